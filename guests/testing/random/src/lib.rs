@@ -49,6 +49,9 @@ fn handle(message: Message) -> Result<Outcome> {
     match call.failure {
         None => log::line(log::Level::Info, "succeeded", &text),
         Some(Failure::Defer) => return Ok(Outcome::defer()),
+        Some(Failure::Delay { seconds }) => {
+            return Ok(Outcome::defer_for(Duration::from_secs(seconds.try_into()?)));
+        }
         Some(Failure::Reject) => {
             let is_permanent = body.failures[&call.handler].1 == Until::Never;
             let reason =

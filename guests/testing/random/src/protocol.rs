@@ -28,6 +28,10 @@ pub(crate) struct Body {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Failure {
     Defer,
+    /// Defers, and asks for this delay.
+    Delay {
+        seconds: i64,
+    },
     Reject,
     Trap,
     Memory,

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::brokers::{Queue, Stored};
 use crate::config::original_name;
 use crate::features::DedupKey;
-use crate::journal::Journal;
+use crate::journal::{Journal, Period};
 use crate::protocol::{Body, Call};
 use crate::run::Run;
 use crate::sender::Message;
@@ -23,8 +23,8 @@ pub(crate) struct Evidence {
     /// The accounts whose balance differs from the sum of their entries.
     pub(crate) wrong_accounts: Vec<String>,
     pub(crate) worker_failures: Vec<Line>,
-    /// The log lines about calls that got no processor before their deadline.
-    starved_calls: Vec<Line>,
+    /// The log lines about calls that ended in a fault.
+    failed_calls: Vec<Line>,
     pub(crate) journal: Journal,
 }
 
@@ -90,7 +90,7 @@ impl Run<'_> {
             histories: BTreeMap::new(),
             wrong_accounts: Vec::new(),
             worker_failures: Vec::new(),
-            starved_calls: Vec::new(),
+            failed_calls: Vec::new(),
             journal: std::mem::take(&mut self.journal.lock()),
         };
 
@@ -124,7 +124,20 @@ impl Evidence {
     /// and never rejects a message (C-18).
     pub(crate) fn has_starved(&self, call: &Call) -> bool {
         let start = format!(r#""began_at":{}"#, call.began_at);
-        self.starved_calls.iter().any(|line| line.field("last_logs").contains(&start))
+        let mut starved = self.failed_calls.iter().filter(|it| it.field("fault") == "starved");
+        starved.any(|line| line.field("last_logs").contains(&start))
+    }
+
+    /// Whether any handler may have had a fault with this call's message. A call can miss its
+    /// deadline before its first log line, and then only the time connects the two.
+    pub(crate) fn has_failed_call(&self, call: &Call) -> bool {
+        let number = format!(r#""number":{},"#, call.number);
+        let life = Period { from: self.messages[call.number].sent_at, to: call.time() };
+        self.failed_calls.iter().any(|line| match line.field("last_logs") {
+            // A refused commit is an `error` without log lines.
+            "" => line.field("fault") != "error" && life.contains(line.at()),
+            logs => logs.contains(&number),
+        })
     }
 
     fn history_mut(&mut self, number: usize, handler: &str) -> &mut History {
@@ -151,8 +164,7 @@ impl Evidence {
     fn add_logs(&mut self, run: &Run<'_>) {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
             self.worker_failures.extend(log.with_message("worker failed"));
-            let faults = log.with_message("handler failed").into_iter();
-            self.starved_calls.extend(faults.filter(|line| line.field("fault") == "starved"));
+            self.failed_calls.extend(log.with_message("handler failed"));
 
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };

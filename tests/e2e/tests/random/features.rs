@@ -13,6 +13,8 @@ const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 
 /// Marks with this `deduplicate.ttl` expire during a run.
 pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
+/// A broker may give messages to the long poll of a host that is gone.
+pub(crate) const LONG_POLL_SECONDS: i64 = 25;
 
 #[derive(Clone)]
 pub(crate) struct Features {
@@ -69,7 +71,7 @@ pub(crate) enum RetryLimit {
 }
 
 impl Features {
-    pub(crate) fn choose(random: &mut StdRng) -> Self {
+    pub(crate) fn choose(seed: u64, random: &mut StdRng) -> Self {
         let broker = one_of(random, &brokers::ALL);
         let (is_sqs, is_rabbitmq) = (broker.name == "sqs", broker.name == "rabbitmq");
         let is_kafka = broker.name == "kafka";
@@ -92,7 +94,7 @@ impl Features {
         let is_classic = (is_rabbitmq || is_kafka) && random.random_bool(0.4);
         let has_three_servers = match broker.name {
             "kafka" => random.random_bool(0.2),
-            "rabbitmq" => !is_classic && random.random_bool(0.6),
+            "rabbitmq" => !is_classic && seed % 2 == 1,
             _ => false,
         };
 
@@ -140,6 +142,14 @@ impl Features {
 
     pub(crate) fn servers(&self) -> usize {
         if self.has_three_servers { 3 } else { 1 }
+    }
+
+    /// How long the broker may still give messages to a host that has stopped.
+    pub(crate) fn long_poll_seconds(&self) -> i64 {
+        match self.broker.name {
+            "sqs" | "pubsub" | "rocketmq" => LONG_POLL_SECONDS,
+            _ => 0,
+        }
     }
 
     pub(crate) fn is_on(&self, broker: &str) -> bool {

@@ -78,6 +78,10 @@ impl Period {
         self.to.duration_since(self.from).as_secs_f64()
     }
 
+    fn overlaps(self, other: Self) -> bool {
+        self.from <= other.to && other.from <= self.to
+    }
+
     pub(crate) fn contains(self, time: Timestamp) -> bool {
         self.from <= time && time <= self.to
     }
@@ -87,6 +91,14 @@ pub(crate) struct StepRecord {
     pub(crate) name: &'static str,
     pub(crate) effects: &'static [Effect],
     pub(crate) period: Period,
+}
+
+/// A host's restart during long delays.
+pub(crate) struct Restart {
+    /// From the signal until the exit.
+    pub(crate) stop: Period,
+    /// Whether the exit code was 0.
+    pub(crate) is_clean: bool,
 }
 
 /// A command that may have made a version active, or a canary.
@@ -111,6 +123,7 @@ pub(crate) struct Journal {
     /// When all hosts were first working. Earlier messages are the backlog of existing queues.
     pub(crate) ready_at: Timestamp,
     pub(crate) steps: Vec<StepRecord>,
+    pub(crate) restarts: Vec<Restart>,
     pub(crate) versions: Vec<VersionChange>,
     /// From the end of a confirmed `pause` to the beginning of `resume`.
     pub(crate) pauses: Vec<Period>,
@@ -130,7 +143,11 @@ impl Journal {
     /// The number of steps with this effect that overlap the period.
     pub(crate) fn count(&self, effect: Effect, period: Period) -> usize {
         let steps = self.steps.iter().filter(|step| step.effects.contains(&effect));
-        steps.filter(|step| step.period.from <= period.to && period.from <= step.period.to).count()
+        steps.filter(|step| step.period.overlaps(period)).count()
+    }
+
+    pub(crate) fn restarts_in(&self, period: Period) -> impl Iterator<Item = &Restart> {
+        self.restarts.iter().filter(move |restart| restart.stop.overlaps(period))
     }
 
     pub(crate) fn has(&self, effect: Effect, period: Period) -> bool {

@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use sha2::{Digest, Sha256};
 
 use crate::features::Features;
-use crate::steps::{COMMANDS, FAULTS, Step};
+use crate::steps::{COMMANDS, FAULTS, RESTART_HOSTS, Step};
 
 const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
@@ -27,7 +27,7 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn new(seed: u64, messages: usize) -> Self {
         let random = &mut StdRng::seed_from_u64(seed);
-        let features = Features::choose(random);
+        let features = Features::choose(seed, random);
         // A fault can explain a repeat or a delay, so runs with few faults are judged more strictly.
         let fault_probability = *[0.0, 0.3, 0.7, 1.0].choose(random).unwrap();
 
@@ -41,12 +41,16 @@ impl Plan {
                 random.random_bool(fault_probability) && !(command.runs_alone)(&features);
             if has_fault { vec![command, fault] } else { vec![command] }
         });
-        let rounds = rounds.collect();
+        let mut rounds: Vec<_> = rounds.collect();
 
         // These come last, so that they don't change what else a seed means. A handler that deletes
         // needs the receipt handle in the event for SQS.
         let has_sns_trigger = !features.deletes && random.random_bool(0.4);
         let has_existing_queues = random.random_bool(0.4) && !features.is_on("embedded");
+        if random.random_bool(0.25) && (RESTART_HOSTS.applies)(&features) {
+            rounds.insert(0, vec![&RESTART_HOSTS]);
+        }
+
         let features = Features { has_sns_trigger, has_existing_queues, ..features };
         Self { seed, messages, rounds, features }
     }

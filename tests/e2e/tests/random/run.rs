@@ -19,13 +19,12 @@ use crate::features::Features;
 use crate::journal::{Effect, Journal, Period, Promise, StepRecord, Suspicion, Violation};
 use crate::machine::Machine;
 use crate::plan::Plan;
-use crate::sender::Sender;
+use crate::sender::{MAX_BATCH, Sender};
 use crate::steps::{self, Step};
 
 /// A round sends its orders in this many parts, one in each tick.
 const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
-const MAX_BATCH: usize = 10;
 /// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
 

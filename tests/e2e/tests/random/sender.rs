@@ -11,6 +11,7 @@ use crate::plan::Plan;
 use crate::protocol::{Body, Failure, Until};
 
 pub(crate) const KEY_HEADER: &str = "event-id";
+pub(crate) const MAX_BATCH: usize = 10;
 
 const DUPLICATE_PROBABILITY: f64 = 0.12;
 /// About this many messages of a run fail in a way that takes seconds.
@@ -68,6 +69,32 @@ impl Sender {
         let mut message = self.new_message(queue);
         message.body.sleep_ms = sleep_ms;
         self.send(message, broker)
+    }
+
+    /// Sends orders that one handler defers once, with this delay. Returns the confirmed ones.
+    pub(crate) fn send_delayed(
+        &mut self,
+        broker: &dyn Broker,
+        handler: &str,
+        seconds: i64,
+        count: usize,
+    ) -> Vec<usize> {
+        let failure = (Failure::Delay { seconds }, Until::Count(1));
+        let mut confirmed = Vec::new();
+        for sent in (0..count).step_by(MAX_BATCH) {
+            let first = self.messages.len();
+            for number in first..first + MAX_BATCH.min(count - sent) {
+                let mut order = self.new_message(Queue::Orders);
+                order.body.failures.insert(handler.to_owned(), failure);
+                // With a shared key, the delays would add up.
+                if let Some(key) = &mut order.ordering_key {
+                    *key = format!("delayed-{number}");
+                }
+                self.messages.push(order);
+            }
+            confirmed.extend(first..first + self.send_from(first, broker));
+        }
+        confirmed
     }
 
     /// Returns a good message that the caller sends in another way.

@@ -2,6 +2,7 @@
 //!
 //! No rule knows a particular step. It knows only the [`Effect`]s that steps declare.
 
+mod delays;
 mod deploying;
 mod report;
 mod results;

@@ -1,18 +1,16 @@
 //! Every retry is bounded, and the right party pays for it.
 
-use super::{Checker, NOTICE_SECONDS};
+use super::{Checker, NOTICE_SECONDS, delays};
 use crate::brokers::{Queue, REFUSAL};
 use crate::config::RETRY_WINDOW_SECONDS;
 use crate::evidence::{DeadLetter, History};
-use crate::features::RetryLimit;
+use crate::features::{LONG_POLL_SECONDS, RetryLimit};
 use crate::journal::{Effect, Period};
 use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 
 /// The neighbour stood still if one of its messages waited longer. This is above the delays of a
 /// busy machine, and below the duration of a slow call.
 const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
-/// A broker may give messages to the long poll of a host that is gone.
-const LONG_POLL_SECONDS: i64 = 25;
 /// ADR 62: the second failure of a worker makes a message a suspect, and the third counts.
 const FAILURES_UNTIL_BLAME: usize = 3;
 
@@ -28,6 +26,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
             }
             no_delivery_is_wasted(checker, &calls);
         }
+        delays::check(checker, history);
         for dead_letter in &history.dead_letters {
             nothing_is_rejected_early(checker, history, dead_letter);
         }
@@ -177,7 +176,7 @@ fn nothing_is_rejected_early(
 
 fn rejects_immediately(checker: &Checker<'_>, call: &Call) -> bool {
     match call.failure {
-        None | Some(Failure::Defer) => false,
+        None | Some(Failure::Defer | Failure::Delay { .. }) => false,
         Some(Failure::Reject) => true,
         Some(_) => checker.features.rejects_faults,
     }

@@ -131,7 +131,9 @@ pub(super) fn destination_outage(run: &Run<'_>, random: &mut StdRng) {
 
     match random.random_range(0..3) {
         0 => machine.kill(),
-        1 => stop_host(run, machine),
+        1 => {
+            stop_host(run, machine);
+        }
         _ => sleep_ms(1_000),
     }
     if !machine.is_running() {
@@ -156,15 +158,22 @@ pub(super) fn busy_machine<'a>(run: &'a Run<'_>, random: &mut StdRng) -> &'a Mac
 fn begin_slow_order<'a>(run: &'a Run<'_>, random: &mut StdRng) -> (&'a Machine, usize) {
     let number = run.sender.lock().send_good(&*run.broker, Queue::Orders, SLOW_ORDER_MS);
     let handler = one_of(random, run.features.handlers);
-    let fields = format!(r#"\"number\":{number},\"handler\":\"{handler}"#);
+    let fields = call_fields(number, handler);
 
     let find = || run.machines.iter().find(|machine| machine.recent_log().contains(&fields));
     happens_within(MAX_WAIT, || find().is_some());
     (find().unwrap_or(run.any_machine(random)), number)
 }
 
+/// The part of a log that shows a handler's call for a message.
+pub(super) fn call_fields(number: usize, handler: &str) -> String {
+    format!(r#"\"number\":{number},\"handler\":\"{handler}"#)
+}
+
+/// Returns whether the shutdown has succeeded.
+///
 /// A host may fail to settle its messages in time, but then it must say so.
-fn stop_host(run: &Run<'_>, machine: &Machine) {
+pub(super) fn stop_host(run: &Run<'_>, machine: &Machine) -> bool {
     let code = machine.stop();
     let reasons = ["shutdown timed out", "settlement failed", "settlement not confirmed"];
     let is_explained = code == 1 && reasons.iter().any(|it| machine.recent_log().contains(it));
@@ -175,4 +184,5 @@ fn stop_host(run: &Run<'_>, machine: &Machine) {
             format!("exit code {code}"),
         );
     }
+    code == 0
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod component;
 mod dead_letters;
+mod delays;
 mod deploying;
 mod faults;
 mod operating;
@@ -14,7 +15,7 @@ use std::thread;
 use rand::rngs::StdRng;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
-use crate::features::{DedupKey, Features};
+use crate::features::{DedupKey, Features, RetryLimit};
 use crate::journal::Effect::{
     self, FailsWorker, Interrupts, Isolates, LosesStore, Releases, Renames,
 };
@@ -84,6 +85,11 @@ pub(crate) const COMMANDS: &[Step] = &[
         .only_if(|it| it.takes_uploads)
         .alone_if(|_| true),
 ];
+
+/// The first round of some runs. In a later one, the hosts could still be recovering from a fault.
+pub(crate) const RESTART_HOSTS: Step =
+    Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
+        .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
 
 /// The last step of every run, when the sources are empty.
 pub(crate) const FINISH: Step = Step::new("finish", 0, finish, &[]);

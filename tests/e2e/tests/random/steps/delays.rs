@@ -1,0 +1,51 @@
+//! The operator restarts the hosts in turn while orders wait for a long delay.
+
+use jiff::Timestamp;
+use rand::rngs::StdRng;
+
+use super::faults::{call_fields, stop_host};
+use super::wait_until_working;
+use crate::brokers::Queue;
+use crate::common::{RECOVERY_TIMEOUT, happens_within};
+use crate::journal::{Period, Restart};
+use crate::run::Run;
+
+/// More than RabbitMQ passes on to a quorum queue without waiting.
+const ORDERS: usize = 40;
+/// If a restart takes longer, the checker can judge less.
+const RESTART_SECONDS: i64 = 4;
+
+pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
+    // The first host restarts twice, so it also passes on delays that it has only taken over.
+    let restarts = run.machines.len() + 1;
+    delay_orders(run, restarts as i64 * RESTART_SECONDS + run.features.long_poll_seconds());
+
+    for machine in run.machines.iter().cycle().take(restarts) {
+        let began = Timestamp::now();
+        let is_clean = stop_host(run, machine);
+        run.journal.lock().restarts.push(Restart { stop: Period::since(began), is_clean });
+        machine.start();
+        wait_until_working(run);
+    }
+
+    // The delays end within this round, so that no fault can excuse anything.
+    let _sender = run.sender.lock();
+    run.wait_for_depth(Queue::Orders, 0);
+}
+
+/// Sends orders that ask for this delay, and waits for their first calls.
+fn delay_orders(run: &Run<'_>, seconds: i64) {
+    // There, a deferred message holds back other keys too.
+    let count = if run.features.is_on("rocketmq") && run.features.is_ordered { 1 } else { ORDERS };
+    // The others are done by then, so they need no further delivery.
+    let handler = run.features.handlers.last().unwrap();
+
+    let mut sender = run.sender.lock();
+    let mut waiting = sender.send_delayed(&*run.broker, handler, seconds, count);
+    let are_called = happens_within(RECOVERY_TIMEOUT, || {
+        let logs = String::from_iter(run.machines.iter().map(|machine| machine.log()));
+        waiting.retain(|number| !logs.contains(&call_fields(*number, handler)));
+        waiting.is_empty()
+    });
+    assert!(are_called, "these orders got no call: {waiting:?}");
+}
