@@ -33,7 +33,7 @@ pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
     run.wait_for_depth(Queue::Orders, 0);
 }
 
-/// Sends orders that ask for this delay, and waits for their first calls.
+/// Sends orders that ask for this delay, and waits until their first calls have ended.
 fn delay_orders(run: &Run<'_>, seconds: i64) {
     // There, a deferred message holds back other keys too.
     let count = if run.features.is_on("rocketmq") && run.features.is_ordered { 1 } else { ORDERS };
@@ -48,4 +48,10 @@ fn delay_orders(run: &Run<'_>, seconds: i64) {
         waiting.is_empty()
     });
     assert!(are_called, "these orders got no call: {waiting:?}");
+
+    // A shutdown may abort a call, and then the message has no delay.
+    for machine in &run.machines {
+        let is_idle = || machine.status_of("subscriptions", "orders")["in_flight"] == 0;
+        assert!(happens_within(RECOVERY_TIMEOUT, is_idle), "the calls don't end");
+    }
 }
