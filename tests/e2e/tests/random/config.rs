@@ -110,16 +110,9 @@ impl File<'_> {
             self.add(format!("component = '{{here}}/{handler}.wasm'"));
         }
 
-        // A killed host's messages come back ten seconds after their deadlines. Calls must outlast
-        // a long freeze, or they wouldn't try to finish with leases that they have lost.
-        let has_slow_calls = match handler {
-            "sibling" => self.plan.has("reload-during-slow-call"),
-            "billing" => self.plan.has("long-freeze"),
-            _ => false,
-        };
         // The revision makes each file differ from the previous one. A longer deadline wouldn't fit
         // an existing subscription of Pub/Sub.
-        let deadline = if has_slow_calls { 20_000 } else { 3_000 } - self.revision.number;
+        let deadline = self.plan.deadline_seconds(handler) * 1_000 - self.revision.number;
         self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
         if self.random.random_bool(0.25) {
             self.add_limit("limits.concurrency", &[MAX_CONCURRENCY, 4, 2]);

@@ -70,6 +70,17 @@ impl Plan {
         if self.features.has_existing_queues { self.messages / 3 } else { 0 }
     }
 
+    pub(crate) fn deadline_seconds(&self, handler: &str) -> u64 {
+        // A killed host's messages come back ten seconds after their deadlines. Calls must outlast
+        // a long freeze, or they wouldn't try to finish with leases that they have lost.
+        let has_slow_calls = match handler {
+            "sibling" => self.has("reload-during-slow-call"),
+            "billing" => self.has("long-freeze"),
+            _ => false,
+        };
+        if has_slow_calls { 20 } else { 3 }
+    }
+
     /// A large run must be fast, so it has no low limits and few costly messages.
     pub(crate) fn is_large(&self) -> bool {
         self.messages > MAX_MESSAGES_OF_A_ROUND

@@ -69,7 +69,7 @@ impl<'a> Run<'a> {
     pub(crate) fn execute(&self) {
         let random = &mut self.plan.random_for("steps");
         if self.features.has_existing_queues {
-            self.broker.create_queues(self.features);
+            self.broker.create_queues(self.plan);
             self.send(self.plan.backlog());
         }
         steps::set_up(self);

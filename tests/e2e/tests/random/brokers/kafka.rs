@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
 use crate::common::block_on;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "kafka", connect };
@@ -52,7 +53,7 @@ impl Broker for Topics {
         format!("[kafka]\n{main}\n[kafka.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, _: &Features) {
+    fn create_queues(&self, _: &Plan) {
         for queue in Queue::DESTINATIONS {
             block_on(self.cluster.lock().create_topic(queue.name(), PARTITIONS, json!({})))
                 .unwrap();

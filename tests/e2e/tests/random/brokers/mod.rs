@@ -15,6 +15,7 @@ use pumphouse_test_brokers::Network;
 use serde_json::Value;
 
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::Message;
 
 /// SQS appears twice, because some features exist only there.
@@ -108,7 +109,7 @@ pub(crate) trait Broker: Sync {
 
     /// Creates the missing queues as another program would, with the broker's defaults if the hosts
     /// accept them.
-    fn create_queues(&self, _: &Features) {
+    fn create_queues(&self, _: &Plan) {
         unreachable!("only a host creates queues on this broker")
     }
 

@@ -12,6 +12,7 @@ use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::databases::Database;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pgmq", connect };
@@ -59,9 +60,9 @@ impl Broker for Pgmq {
         format!("[pgmq]\n{main}\n[pgmq.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, features: &Features) {
+    fn create_queues(&self, plan: &Plan) {
         block_on(Postgres::install_pgmq(&self.database.url)).unwrap();
-        for queue in features.queues() {
+        for queue in plan.features.queues() {
             self.database.execute(&format!("SELECT pgmq.create('{}')", queue.name()));
         }
     }

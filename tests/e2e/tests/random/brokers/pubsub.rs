@@ -13,12 +13,13 @@ use serde_json::{Value, json};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pubsub", connect };
 
-/// Enough for the longest deadlines of a run.
-const ACK_SECONDS: u32 = 40;
+/// What a host needs in addition to its handlers' deadlines.
+const ACK_MARGIN_SECONDS: u64 = 10;
 
 static SERVER: LazyLock<PubsubEmulator> =
     LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
@@ -81,10 +82,17 @@ impl Broker for Pubsub {
         format!("[pubsub]\n{main}\n[pubsub.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, features: &Features) {
+    fn create_queues(&self, plan: &Plan) {
         let topic = |queue: Queue| format!("projects/{}/topics/{}", self.project, queue.name());
-        for queue in features.sources() {
-            let mut input = json!({ "topic": topic(queue), "ackDeadlineSeconds": ACK_SECONDS });
+        for queue in plan.features.sources() {
+            let handlers = match queue {
+                Queue::Orders => plan.features.handlers,
+                other => &[other.handler()],
+            };
+            let deadlines = handlers.iter().map(|handler| plan.deadline_seconds(handler));
+            let seconds = deadlines.sum::<u64>() + ACK_MARGIN_SECONDS;
+
+            let mut input = json!({ "topic": topic(queue), "ackDeadlineSeconds": seconds });
             if queue == Queue::Orders {
                 input["enableMessageOrdering"] = self.is_ordered.into();
                 input["deadLetterPolicy"] = json!({ "deadLetterTopic": topic(Queue::DeadLetters), "maxDeliveryAttempts": 100 });

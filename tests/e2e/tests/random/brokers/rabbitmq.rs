@@ -10,6 +10,7 @@ use serde_json::json;
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
 use crate::common::block_on;
 use crate::features::{Features, RetryLimit};
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "rabbitmq", connect };
@@ -93,9 +94,9 @@ impl Broker for Rabbitmq {
         format!("[rabbitmq]\n{main}\n{login}\n[rabbitmq.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, features: &Features) {
+    fn create_queues(&self, plan: &Plan) {
         let kind = if self.is_classic { "classic" } else { "quorum" };
-        let names = Vec::from_iter(features.queues().map(Queue::name));
+        let names = Vec::from_iter(plan.features.queues().map(Queue::name));
         self.pika(&format!(
             "for name in {names:?}: \
                  channel.queue_declare(name, durable=True, arguments={{'x-queue-type': '{kind}'}})"
@@ -104,9 +105,9 @@ impl Broker for Rabbitmq {
 
         // The hosts refuse the default limit for dead letters and for unlimited retries.
         let (cluster, no_limit) = (self.cluster.lock(), json!({ "delivery-limit": -1 }));
-        for queue in features.queues() {
-            let keeps_limit =
-                queue == Queue::Events || (queue == Queue::Orders && has_delivery_limit(features));
+        for queue in plan.features.queues() {
+            let keeps_limit = queue == Queue::Events
+                || (queue == Queue::Orders && has_delivery_limit(&plan.features));
             if !self.is_classic && !keeps_limit {
                 block_on(cluster.nodes()[0].set_policy(queue.name(), &no_limit)).unwrap();
             }

@@ -11,6 +11,7 @@ use pumphouse_test_brokers::{Network, RocketMq, Setup, TopicKind, unique};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
 use crate::common::block_on;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "rocketmq", connect };
@@ -68,8 +69,8 @@ impl Rocketmq {
         format!("{}-{}", self.prefix, queue.name())
     }
 
-    fn is_fifo(&self, source: Queue) -> bool {
-        self.is_ordered && source == Queue::Orders
+    fn is_fifo(&self, queue: Queue) -> bool {
+        self.is_ordered && matches!(queue, Queue::Orders | Queue::DeadLetters | Queue::Invalid)
     }
 }
 
@@ -81,12 +82,12 @@ impl Broker for Rocketmq {
         format!("[rocketmq]\n{main}\n[rocketmq.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, features: &Features) {
-        for queue in features.queues() {
+    fn create_queues(&self, plan: &Plan) {
+        for queue in plan.features.queues() {
             let kind = if self.is_fifo(queue) { TopicKind::Fifo } else { TopicKind::Normal };
             block_on(SERVER.create_topic(&self.name(queue), QUEUES, kind)).unwrap();
         }
-        for source in features.sources() {
+        for source in plan.features.sources() {
             block_on(SERVER.create_group(&self.name(source), self.is_fifo(source))).unwrap();
         }
     }

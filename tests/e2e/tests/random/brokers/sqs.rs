@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, REFUSAL, Stored};
 use crate::common::block_on;
 use crate::features::{Features, RetryLimit};
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "sqs", connect };
@@ -58,8 +59,8 @@ impl Broker for Sqs {
         format!("[sqs]\n{main}\n[sqs.connections.{EVENTS_CONNECTION}]\n{events}")
     }
 
-    fn create_queues(&self, features: &Features) {
-        for queue in features.queues() {
+    fn create_queues(&self, plan: &Plan) {
+        for queue in plan.features.queues() {
             let (name, mut attributes) = (self.name(queue), json!({}));
             if name.ends_with(".fifo") {
                 attributes["FifoQueue"] = "true".into();
