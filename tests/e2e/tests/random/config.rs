@@ -43,7 +43,9 @@ pub(crate) fn original_name(name: &str) -> &str {
 /// The file of one host, without the table `[host]`.
 pub(crate) fn text(plan: &Plan, broker: &dyn Broker, revision: Revision, host: usize) -> String {
     let random = plan.random_for(&format!("revision {}", revision.number));
-    let mut file = File { plan, broker, revision, host, random, lines: vec![broker.section()] };
+    let provision = if plan.features.has_existing_queues { "" } else { "provision = 'create'" };
+    let lines = vec![broker.section(host, provision)];
+    let mut file = File { plan, broker, revision, host, random, lines };
 
     file.add_tenants();
     for handler in plan.features.handlers {
@@ -108,16 +110,9 @@ impl File<'_> {
             self.add(format!("component = '{{here}}/{handler}.wasm'"));
         }
 
-        // A killed host's messages come back ten seconds after their deadlines. Calls must outlast
-        // a long freeze, or they wouldn't try to finish with leases that they have lost.
-        let has_slow_calls = match handler {
-            "sibling" => self.plan.has("reload-during-slow-call"),
-            "billing" => self.plan.has("long-freeze"),
-            _ => false,
-        };
         // The revision makes each file differ from the previous one. A longer deadline wouldn't fit
         // an existing subscription of Pub/Sub.
-        let deadline = if has_slow_calls { 20_000 } else { 3_000 } - self.revision.number;
+        let deadline = self.plan.deadline_seconds(handler) * 1_000 - self.revision.number;
         self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
         if self.random.random_bool(0.25) {
             self.add_limit("limits.concurrency", &[MAX_CONCURRENCY, 4, 2]);

@@ -13,6 +13,8 @@ const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 
 /// Marks with this `deduplicate.ttl` expire during a run.
 pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
+/// A broker may give messages to the long poll of a host that is gone.
+pub(crate) const LONG_POLL_SECONDS: i64 = 25;
 
 #[derive(Clone)]
 pub(crate) struct Features {
@@ -24,8 +26,10 @@ pub(crate) struct Features {
     pub(crate) uses_stream: bool,
     /// Classic queues on RabbitMQ, or the classic protocol for groups on Kafka.
     pub(crate) is_classic: bool,
-    /// Only on Kafka.
+    /// Only on Kafka, and on RabbitMQ with quorum queues.
     pub(crate) has_three_servers: bool,
+    /// Whether another client creates and fills the queues before the first host starts.
+    pub(crate) has_existing_queues: bool,
     pub(crate) key: DedupKey,
     pub(crate) has_short_ttl: bool,
     pub(crate) handlers: &'static [&'static str],
@@ -67,7 +71,7 @@ pub(crate) enum RetryLimit {
 }
 
 impl Features {
-    pub(crate) fn choose(random: &mut StdRng) -> Self {
+    pub(crate) fn choose(seed: u64, random: &mut StdRng) -> Self {
         let broker = one_of(random, &brokers::ALL);
         let (is_sqs, is_rabbitmq) = (broker.name == "sqs", broker.name == "rabbitmq");
         let is_kafka = broker.name == "kafka";
@@ -86,14 +90,23 @@ impl Features {
             _ => RetryLimit::Deliveries(random.random_range(1..=4)),
         };
 
+        let is_ordered = random.random_bool(0.35) && !is_rabbitmq;
+        let is_classic = (is_rabbitmq || is_kafka) && random.random_bool(0.4);
+        let has_three_servers = match broker.name {
+            "kafka" => random.random_bool(0.2),
+            "rabbitmq" => !is_classic && seed % 2 == 1,
+            _ => false,
+        };
+
         Self {
             broker,
             hosts,
             shares_store,
-            is_ordered: random.random_bool(0.35) && !is_rabbitmq,
+            is_ordered,
             uses_stream: broker.name == "pubsub" && random.random_bool(0.5),
-            is_classic: (is_rabbitmq || is_kafka) && random.random_bool(0.4),
-            has_three_servers: is_kafka && random.random_bool(0.2),
+            is_classic,
+            has_three_servers,
+            has_existing_queues: false,
             key,
             has_short_ttl: key != DedupKey::None && random.random_bool(0.35),
             handlers,
@@ -117,9 +130,26 @@ impl Features {
         [Queue::Orders].into_iter().chain(self.other_sources())
     }
 
+    /// The destinations, and then the sources.
+    pub(crate) fn queues(&self) -> impl Iterator<Item = Queue> + use<> {
+        Queue::DESTINATIONS.into_iter().chain(self.sources())
+    }
+
     /// All sources except the orders. They get only good messages.
     pub(crate) fn other_sources(&self) -> impl Iterator<Item = Queue> + use<> {
         [Queue::Sibling, Queue::Neighbour].into_iter().chain(self.has_twin.then_some(Queue::Twin))
+    }
+
+    pub(crate) fn servers(&self) -> usize {
+        if self.has_three_servers { 3 } else { 1 }
+    }
+
+    /// How long the broker may still give messages to a host that has stopped.
+    pub(crate) fn long_poll_seconds(&self) -> i64 {
+        match self.broker.name {
+            "sqs" | "pubsub" | "rocketmq" => LONG_POLL_SECONDS,
+            _ => 0,
+        }
     }
 
     pub(crate) fn is_on(&self, broker: &str) -> bool {
@@ -155,6 +185,7 @@ impl Features {
             (self.uses_stream, "stream"),
             (self.is_classic, "classic"),
             (self.has_three_servers, "three-servers"),
+            (self.has_existing_queues, "existing-queues"),
             (self.has_short_ttl, "short-ttl"),
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),

@@ -19,13 +19,12 @@ use crate::features::Features;
 use crate::journal::{Effect, Journal, Period, Promise, StepRecord, Suspicion, Violation};
 use crate::machine::Machine;
 use crate::plan::Plan;
-use crate::sender::Sender;
+use crate::sender::{MAX_BATCH, Sender};
 use crate::steps::{self, Step};
 
 /// A round sends its orders in this many parts, one in each tick.
 const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
-const MAX_BATCH: usize = 10;
 /// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
 
@@ -69,9 +68,14 @@ impl<'a> Run<'a> {
     /// Leaves no host running.
     pub(crate) fn execute(&self) {
         let random = &mut self.plan.random_for("steps");
+        if self.features.has_existing_queues {
+            self.broker.create_queues(self.plan);
+            self.send(self.plan.backlog());
+        }
         steps::set_up(self);
+        self.journal.lock().ready_at = Timestamp::now();
 
-        let orders = self.plan.messages.div_ceil(self.plan.rounds.len());
+        let orders = (self.plan.messages - self.plan.backlog()).div_ceil(self.plan.rounds.len());
         let is_moving = self.plan.rounds.iter().all(|steps| {
             self.run_round(steps, orders, random);
             self.wait_for_depth(Queue::Orders, MAX_BACKLOG.max(2 * orders))

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored};
 use crate::common::block_on;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "kafka", connect };
@@ -28,8 +29,7 @@ struct Topics {
 }
 
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
-    let cluster =
-        block_on(Kafka::start_cluster(if features.has_three_servers { 3 } else { 1 })).unwrap();
+    let cluster = block_on(Kafka::start_cluster(features.servers())).unwrap();
     let [proxies, events_proxies] = [(); 2].map(|()| block_on(cluster.proxies()).unwrap());
     for source in features.sources() {
         block_on(cluster.create_topic(source.name(), PARTITIONS, json!({}))).unwrap();
@@ -40,17 +40,24 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Broker for Topics {
-    fn section(&self) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxies: &[TcpProxy]| {
             let servers = Vec::from_iter(proxies.iter().map(TcpProxy::address));
             format!(
-                "bootstrap_servers = {servers:?}\nprovision = 'create'\ngroup_protocol = '{}'\n{}",
+                "bootstrap_servers = {servers:?}\n{provision}\ngroup_protocol = '{}'\n{}",
                 self.protocol,
                 Kafka::SESSION_TIMEOUT
             )
         };
         let (main, events) = (keys(&self.proxies), keys(&self.events_proxies));
         format!("[kafka]\n{main}\n[kafka.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, _: &Plan) {
+        for queue in Queue::DESTINATIONS {
+            block_on(self.cluster.lock().create_topic(queue.name(), PARTITIONS, json!({})))
+                .unwrap();
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -15,6 +15,7 @@ use pumphouse_test_brokers::Network;
 use serde_json::Value;
 
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::Message;
 
 /// SQS appears twice, because some features exist only there.
@@ -58,6 +59,8 @@ pub(crate) enum Queue {
 }
 
 impl Queue {
+    pub(crate) const DESTINATIONS: [Self; 3] = [Self::DeadLetters, Self::Invalid, Self::Events];
+
     /// The handler of a source other than the orders.
     pub(crate) fn handler(self) -> &'static str {
         if self == Self::Twin { Self::Sibling.name() } else { self.name() }
@@ -101,8 +104,14 @@ pub(crate) fn text_fields(object: &Value) -> BTreeMap<String, String> {
 
 /// The queues of one run.
 pub(crate) trait Broker: Sync {
-    /// The broker's section of the configuration. The hosts create missing queues.
-    fn section(&self) -> String;
+    /// The broker's section of a host's configuration. Each connection gets the line `provision`.
+    fn section(&self, host: usize, provision: &str) -> String;
+
+    /// Creates the missing queues as another program would, with the broker's defaults if the hosts
+    /// accept them.
+    fn create_queues(&self, _: &Plan) {
+        unreachable!("only a host creates queues on this broker")
+    }
 
     /// A subscription's key `source`, and any others that this broker needs.
     fn source(&self, queue: Queue) -> String;
@@ -142,9 +151,14 @@ pub(crate) trait Broker: Sync {
     /// Ends [`lose_answers`](Self::lose_answers) and [`refuse_events`](Self::refuse_events).
     fn repair(&self) {}
 
-    /// Kills the server, calls `while_down`, and starts the server again.
+    /// Kills the server or the orders' leader, calls `while_down`, and starts it again.
     fn crash(&self, _while_down: &mut dyn FnMut()) {
         unreachable!("this broker's server is shared with other runs")
+    }
+
+    /// Shuts a node down, calls `while_down`, and starts it again. It may be drained first.
+    fn restart_node(&self, _node: usize, _drains: bool, _while_down: &mut dyn FnMut()) {
+        unreachable!("this broker has no cluster")
     }
 
     /// The URL with which a function deletes its order.

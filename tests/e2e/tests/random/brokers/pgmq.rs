@@ -12,6 +12,7 @@ use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::databases::Database;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pgmq", connect };
@@ -53,11 +54,17 @@ impl Pgmq {
 }
 
 impl Broker for Pgmq {
-    fn section(&self) -> String {
-        let keys =
-            |it: &Route| format!("url.file = {:?}\nprovision = 'create'", it.url_file.path());
+    fn section(&self, _: usize, provision: &str) -> String {
+        let keys = |it: &Route| format!("url.file = {:?}\n{provision}", it.url_file.path());
         let (main, events) = (keys(&self.main), keys(&self.events));
         format!("[pgmq]\n{main}\n[pgmq.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, plan: &Plan) {
+        block_on(Postgres::install_pgmq(&self.database.url)).unwrap();
+        for queue in plan.features.queues() {
+            self.database.execute(&format!("SELECT pgmq.create('{}')", queue.name()));
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

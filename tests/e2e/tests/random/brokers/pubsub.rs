@@ -13,9 +13,13 @@ use serde_json::{Value, json};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, Stored, text_fields};
 use crate::common::block_on;
 use crate::features::Features;
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pubsub", connect };
+
+/// What a host needs in addition to its handlers' deadlines.
+const ACK_MARGIN_SECONDS: u64 = 10;
 
 static SERVER: LazyLock<PubsubEmulator> =
     LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
@@ -41,7 +45,7 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
     for queue in features.sources() {
         pubsub.create_topic(queue);
     }
-    for queue in [Queue::DeadLetters, Queue::Invalid, Queue::Events] {
+    for queue in Queue::DESTINATIONS {
         let topic = pubsub.create_topic(queue);
         pubsub.call("PUT", &format!("subscriptions/{}", queue.name()), json!({ "topic": topic }));
     }
@@ -69,13 +73,32 @@ impl Pubsub {
 }
 
 impl Broker for Pubsub {
-    fn section(&self) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxy: &GrpcProxy| {
             let (project, endpoint) = (&self.project, proxy.endpoint());
-            format!("project = '{project}'\nendpoint = '{endpoint}'\nprovision = 'create'")
+            format!("project = '{project}'\nendpoint = '{endpoint}'\n{provision}")
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[pubsub]\n{main}\n[pubsub.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, plan: &Plan) {
+        let topic = |queue: Queue| format!("projects/{}/topics/{}", self.project, queue.name());
+        for queue in plan.features.sources() {
+            let handlers = match queue {
+                Queue::Orders => plan.features.handlers,
+                other => &[other.handler()],
+            };
+            let deadlines = handlers.iter().map(|handler| plan.deadline_seconds(handler));
+            let seconds = deadlines.sum::<u64>() + ACK_MARGIN_SECONDS;
+
+            let mut input = json!({ "topic": topic(queue), "ackDeadlineSeconds": seconds });
+            if queue == Queue::Orders {
+                input["enableMessageOrdering"] = self.is_ordered.into();
+                input["deadLetterPolicy"] = json!({ "deadLetterTopic": topic(Queue::DeadLetters), "maxDeliveryAttempts": 100 });
+            }
+            self.call("PUT", &format!("subscriptions/{}", queue.name()), input);
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

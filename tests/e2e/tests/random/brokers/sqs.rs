@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::{Broker, BrokerKind, EVENTS_CONNECTION, Queue, REFUSAL, Stored};
 use crate::common::block_on;
 use crate::features::{Features, RetryLimit};
+use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "sqs", connect };
@@ -50,12 +51,31 @@ impl Sqs {
 }
 
 impl Broker for Sqs {
-    fn section(&self) -> String {
+    fn section(&self, _: usize, provision: &str) -> String {
         let keys = |proxy: &SqsProxy| {
-            format!("region = 'us-east-1'\nendpoint = '{}'\nprovision = 'create'", proxy.endpoint())
+            format!("region = 'us-east-1'\nendpoint = '{}'\n{provision}", proxy.endpoint())
         };
         let (main, events) = (keys(&self.proxy), keys(&self.events_proxy));
         format!("[sqs]\n{main}\n[sqs.connections.{EVENTS_CONNECTION}]\n{events}")
+    }
+
+    fn create_queues(&self, plan: &Plan) {
+        for queue in plan.features.queues() {
+            let (name, mut attributes) = (self.name(queue), json!({}));
+            if name.ends_with(".fifo") {
+                attributes["FifoQueue"] = "true".into();
+            }
+            if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
+                let arn =
+                    format!("arn:aws:sqs:us-east-1:000000000000:{}", self.name(Queue::DeadLetters));
+                let policy = json!({ "deadLetterTargetArn": arn, "maxReceiveCount": limit });
+                attributes["RedrivePolicy"] = policy.to_string().into();
+            }
+
+            let input = json!({ "QueueName": name, "Attributes": attributes });
+            let answer = block_on(raw::sqs(&SERVER.endpoint(), "CreateQueue", &input)).unwrap();
+            assert_eq!(answer.status, 200, "{answer:?}");
+        }
     }
 
     fn source(&self, queue: Queue) -> String {

@@ -1,7 +1,9 @@
 //! What can happen during a run. Each round has one of the operator's commands, and maybe a fault.
 
+mod cluster;
 mod component;
 mod dead_letters;
+mod delays;
 mod deploying;
 mod faults;
 mod operating;
@@ -13,7 +15,7 @@ use std::thread;
 use rand::rngs::StdRng;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
-use crate::features::{DedupKey, Features};
+use crate::features::{DedupKey, Features, RetryLimit};
 use crate::journal::Effect::{
     self, FailsWorker, Interrupts, Isolates, LosesStore, Releases, Renames,
 };
@@ -40,6 +42,9 @@ pub(crate) const FAULTS: &[Step] = &[
         .only_if(Features::has_database),
     Step::new("broker-outage", 2, faults::broker_outage, &[Interrupts]).only_if(has_network),
     Step::new("crash-broker", 4, faults::crash_broker, &[Interrupts]).only_if(can_crash_broker),
+    Step::new("kill-leader", 20, cluster::kill_leader, &[Interrupts]).only_if(is_rabbitmq_cluster),
+    Step::new("restart-nodes", 10, cluster::restart_nodes, &[Interrupts])
+        .only_if(is_rabbitmq_cluster),
     Step::new("lose-answers", 2, faults::lose_answers, &[Interrupts]).only_if(has_network),
     Step::new("destination-outage", 4, faults::destination_outage, &[Interrupts])
         .only_if(|it| has_network(it) && it.publishes),
@@ -81,6 +86,11 @@ pub(crate) const COMMANDS: &[Step] = &[
         .alone_if(|_| true),
 ];
 
+/// The first round of some runs. In a later one, the hosts could still be recovering from a fault.
+pub(crate) const RESTART_HOSTS: Step =
+    Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
+        .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
+
 /// The last step of every run, when the sources are empty.
 pub(crate) const FINISH: Step = Step::new("finish", 0, finish, &[]);
 
@@ -120,6 +130,10 @@ fn has_network(features: &Features) -> bool {
 
 fn can_crash_broker(features: &Features) -> bool {
     features.is_on("pgmq") || features.is_on("rabbitmq") || features.is_on("kafka")
+}
+
+fn is_rabbitmq_cluster(features: &Features) -> bool {
+    features.is_on("rabbitmq") && features.has_three_servers
 }
 
 fn can_refuse_events(features: &Features) -> bool {
