@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, EMBEDDED, Endpoint,
-    OpenError, OpenSource, Provision, Section, SourceConfig, SourceInfo,
+    OpenError, OpenSource, Provision, ProvisionError, Section, SinkInfo, SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Queues, Sink};
 use pumphouse_contract::{TextError, text_error, with_causes};
@@ -17,6 +17,8 @@ use pumphouse_reader::parser::{is_name, one_of, string};
 use crate::{CAPABILITIES, EmbeddedQueues, Limits};
 
 const MAX_QUEUE_LEN: usize = 120;
+/// Both stores have this limit.
+const MAX_MESSAGE_BYTES: usize = Limits::MEMORY.message_bytes;
 
 /// The embedded broker as a [`Broker`]. By default, each host opens its own broker.
 #[derive(Debug, Clone, Default)]
@@ -95,6 +97,14 @@ async fn open_durable(context: &ConnectContext) -> Result<EmbeddedQueues, OpenEr
     })
 }
 
+fn source_info() -> SourceInfo {
+    SourceInfo {
+        max_message_bytes: Some(MAX_MESSAGE_BYTES),
+        description: Some("embedded queue".to_owned()),
+        ..SourceInfo::default()
+    }
+}
+
 struct EmbeddedConnection {
     queues: EmbeddedQueues,
     is_shared: bool,
@@ -108,12 +118,9 @@ impl Connection for EmbeddedConnection {
         Box::pin(async {
             let queue = &source.endpoint.name;
             self.queues.create(queue).await.map_err(OpenError::fatal)?;
-
-            // Both stores have this limit.
-            let max_message_bytes = Some(Limits::MEMORY.message_bytes);
             Ok(OpenSource {
                 source: self.queues.source(queue).map_err(OpenError::fatal)?,
-                info: SourceInfo { max_message_bytes, ..SourceInfo::default() },
+                info: source_info(),
             })
         })
     }
@@ -127,6 +134,22 @@ impl Connection for EmbeddedConnection {
                 self.queues.create(&sink.name).await.map_err(OpenError::fatal)?;
             }
             self.queues.sink(&sink.name).map_err(OpenError::fatal)
+        })
+    }
+
+    fn validate_source<'a>(
+        &'a self,
+        _source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
+        Box::pin(async { Ok(source_info()) })
+    }
+
+    fn validate_sink<'a>(
+        &'a self,
+        _sink: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
+        Box::pin(async {
+            Ok(SinkInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), warnings: Vec::new() })
         })
     }
 

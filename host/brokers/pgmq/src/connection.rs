@@ -4,23 +4,22 @@ use std::sync::Arc;
 
 use pumphouse_broker_common::{
     Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo, Timeouts,
+    SourceInfo, Timeouts, Warning,
 };
 use pumphouse_contract::ports::{BoxFuture, ReadUrl, Sink, Source};
 use pumphouse_contract::{Clock, TextError};
 use pumphouse_postgres::url::read_settings;
 
-use crate::key_index;
 use crate::pool::Pool;
 use crate::provision::{Access, provision};
 use crate::queue::Queue;
-use crate::sink::PgmqSink;
+use crate::sink::{Counting, PgmqSink};
 use crate::source::{Order, PgmqSource};
 use crate::wire::MAX_BODY_BYTES;
 
 /// The settings of a destination that the dead-letter commands read.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct HoldsDeadLetters;
+pub struct HoldsDeadLetters;
 
 /// The queues of one database.
 pub struct Pgmq {
@@ -47,12 +46,7 @@ impl Pgmq {
         order: Order,
         mode: Provision,
     ) -> Result<Arc<dyn Source>, ProvisionError> {
-        let queue = self.open(queue, Access::Receive, mode).await?;
-        if order == Order::ByKey && mode == Provision::Create {
-            let created = key_index::create_if_possible(&queue).await;
-            created
-                .map_err(|error| error.into_provision_error(&queue.name, "creating its index"))?;
-        }
+        let (queue, _) = self.open(queue, order.into(), mode).await?;
         Ok(Arc::new(PgmqSource::new(queue, order, self.clock.clone())))
     }
 
@@ -65,7 +59,8 @@ impl Pgmq {
         queue: &str,
         mode: Provision,
     ) -> Result<Arc<dyn Sink>, ProvisionError> {
-        Ok(Arc::new(PgmqSink::new(self.open(queue, Access::Send, mode).await?)))
+        let (queue, _) = self.open(queue, Access::Send, mode).await?;
+        Ok(Arc::new(PgmqSink::new(queue, Counting::Bounded)))
     }
 
     pub(crate) async fn check_url(&self) -> Result<(), TextError> {
@@ -77,26 +72,48 @@ impl Pgmq {
         name: &str,
         access: Access,
         mode: Provision,
-    ) -> Result<Queue, ProvisionError> {
+    ) -> Result<(Queue, Vec<Warning>), ProvisionError> {
         let queue = Queue::new(self.pool.clone(), name, self.timeouts)
             .map_err(|error| ProvisionError::invalid(name, error.into()))?;
-        provision(&queue, access, mode).await?;
-        Ok(queue)
+        let warnings = provision(&queue, access, mode).await?;
+        Ok((queue, warnings))
     }
 
-    async fn validate(&self, queue: &Endpoint, access: Access) -> Result<(), ProvisionError> {
-        self.open(&queue.name, access, Provision::Validate).await.map(drop)
+    async fn validate(
+        &self,
+        queue: &Endpoint,
+        access: Access,
+    ) -> Result<Vec<Warning>, ProvisionError> {
+        Ok(self.open(&queue.name, access, Provision::Validate).await?.1)
     }
 
-    /// Warns at the start, before an incident. Writing dead letters works without read access.
-    async fn warn_unless_readable(&self, queue: &Endpoint) {
-        if queue.provision != Provision::Assume
-            && let Err(error) = self.validate(queue, Access::Receive).await
-            && !error.is_retryable()
-        {
-            let problem = error.to_string();
-            tracing::warn!(queue = queue.name, problem, "dead letters can't be listed or redriven");
+    /// Only warns, because writing dead letters works without read access.
+    async fn validate_reader(&self, queue: &Endpoint) -> Result<Vec<Warning>, ProvisionError> {
+        match self.validate(queue, Access::Receive).await {
+            Err(error) if !error.is_retryable() => Ok(vec![Warning::Setting(format!(
+                "dead letters can't be listed or redriven: {error}"
+            ))]),
+            result => result,
         }
+    }
+}
+
+impl From<Order> for Access {
+    fn from(order: Order) -> Self {
+        if order == Order::ByKey { Self::ReceiveInOrder } else { Self::Receive }
+    }
+}
+
+fn holds_dead_letters(sink: &Endpoint) -> bool {
+    sink.settings.get::<HoldsDeadLetters>().is_some()
+}
+
+fn source_info(queue: &str, warnings: Vec<Warning>) -> SourceInfo {
+    SourceInfo {
+        max_message_bytes: Some(MAX_BODY_BYTES),
+        description: Some(format!("table pgmq.q_{queue}")),
+        warnings,
+        ..SourceInfo::default()
     }
 }
 
@@ -106,10 +123,11 @@ impl Connection for Pgmq {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
-            let queue = &source.endpoint;
-            let source = self.source(&queue.name, *queue.settings()?, queue.provision).await?;
-            let max_message_bytes = Some(MAX_BODY_BYTES);
-            let info = SourceInfo { max_message_bytes, ..SourceInfo::default() };
+            let Endpoint { name, provision, .. } = &source.endpoint;
+            let order: Order = *source.endpoint.settings()?;
+            let (queue, warnings) = self.open(name, order.into(), *provision).await?;
+            let source = Arc::new(PgmqSource::new(queue, order, self.clock.clone()));
+            let info = source_info(name, warnings);
             Ok(OpenSource { source, info })
         })
     }
@@ -119,11 +137,10 @@ impl Connection for Pgmq {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
         Box::pin(async {
-            let opened = self.sink(&sink.name, sink.provision).await?;
-            if sink.settings.get::<HoldsDeadLetters>().is_some() {
-                self.warn_unless_readable(sink).await;
-            }
-            Ok(opened)
+            let (queue, _) = self.open(&sink.name, Access::Send, sink.provision).await?;
+            let counting =
+                if holds_dead_letters(sink) { Counting::Exact } else { Counting::Bounded };
+            Ok(Arc::new(PgmqSink::new(queue, counting)) as Arc<dyn Sink>)
         })
     }
 
@@ -131,15 +148,26 @@ impl Connection for Pgmq {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = Box::pin(self.validate(&source.endpoint, Access::Receive));
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+        Box::pin(async {
+            let queue = &source.endpoint;
+            let access =
+                queue.settings.get::<Order>().copied().map_or(Access::Receive, Access::from);
+            Ok(source_info(&queue.name, self.validate(queue, access).await?))
+        })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(self.validate(sink, Access::Send));
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+        Box::pin(async {
+            let mut warnings = self.validate(sink, Access::Send).await?;
+            if holds_dead_letters(sink) {
+                warnings.extend(self.validate_reader(sink).await?);
+                warnings.sort();
+                warnings.dedup();
+            }
+            Ok(SinkInfo { max_message_bytes: Some(MAX_BODY_BYTES), warnings })
+        })
     }
 }

@@ -5,11 +5,12 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::Warning;
 use tokio::time::Instant;
 use tokio_postgres::Row;
 
 use crate::pool::{CallError, column};
-use crate::queue::Queue;
+use crate::queue::{Queue, with_policies};
 
 /// How often a source looks for the index. Somebody may create or drop it at any time.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -52,6 +53,17 @@ pub(crate) async fn create_if_possible(queue: &Queue) -> Result<(), CallError> {
     Ok(())
 }
 
+/// Warns if the index can't be used.
+pub(crate) async fn check(queue: &Queue) -> Result<Option<Warning>, CallError> {
+    let Some(row) = describe(queue).await? else { return Ok(None) };
+    let name = &queue.name;
+    Ok(find_problem(&row, name)?.map(|cause| {
+        Warning::Setting(format!(
+            "a backlog will slow down the ordered queue {name}, because {cause}"
+        ))
+    }))
+}
+
 /// Remembers whether a source can use the index.
 #[derive(Default)]
 pub(crate) struct KeyIndex(Mutex<LastCheck>);
@@ -67,15 +79,7 @@ impl KeyIndex {
         let is_due = self.0.lock().time.is_none_or(|time| time.elapsed() > CHECK_INTERVAL);
         if is_due && let Some(row) = Box::pin(describe(queue)).await? {
             let problem = find_problem(&row, &queue.name)?;
-            let mut last = self.0.lock();
-            if problem.is_some() && problem != last.problem {
-                tracing::warn!(
-                    queue = queue.name,
-                    problem,
-                    "a backlog will slow down this ordered queue"
-                );
-            }
-            *last = LastCheck { time: Some(Instant::now()), problem };
+            *self.0.lock() = LastCheck { time: Some(Instant::now()), problem };
         }
         Ok(self.0.lock().problem.is_none())
     }
@@ -88,7 +92,8 @@ impl KeyIndex {
 
 /// `None` if the queue doesn't exist.
 async fn describe(queue: &Queue) -> Result<Option<Row>, CallError> {
-    Ok(queue.query(include_str!("sql/key_index.sql"), &[], queue.timeouts.poll_margin).await?.pop())
+    let sql = with_policies(include_str!("sql/key_index.sql"));
+    Ok(queue.query(&sql, &[], queue.timeouts.poll_margin).await?.pop())
 }
 
 fn find_problem(row: &Row, queue: &str) -> Result<Option<String>, CallError> {

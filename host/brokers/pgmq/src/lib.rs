@@ -33,5 +33,5 @@ mod source;
 mod wire;
 
 pub use crate::broker::PgmqBroker;
-pub use crate::connection::Pgmq;
+pub use crate::connection::{HoldsDeadLetters, Pgmq};
 pub use crate::source::{Order, broker_count};

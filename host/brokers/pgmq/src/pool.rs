@@ -15,7 +15,7 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{FromSql, ToSql, Type};
 use tokio_postgres::{Row, SimpleQueryMessage};
 
-const MAX_CONNECTIONS: usize = 12;
+pub(crate) const MAX_CONNECTIONS: usize = 12;
 
 /// The kind of an error says all that callers need, so there is no status.
 pub(crate) type CallError = pumphouse_broker_common::CallError<()>;

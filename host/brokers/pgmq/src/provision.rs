@@ -1,32 +1,34 @@
 //! Creates and checks queues.
 
-use pumphouse_broker_common::{Difference, Provision, ProvisionError};
+use pumphouse_broker_common::{Difference, Provision, ProvisionError, Warning};
 use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
-use crate::pool::{CallError, column};
+use crate::key_index;
+use crate::pool::{CallError, MAX_CONNECTIONS, column};
 use crate::queue::Queue;
 
 const UNTRUSTED_OWNER: &str = include_str!("sql/untrusted_owner.sql");
 
 /// What the host does with a queue.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
     Receive,
+    ReceiveInOrder,
     Send,
 }
 
 impl Access {
     fn table_privileges(self) -> &'static [&'static str] {
         match self {
-            Self::Receive => &["SELECT", "UPDATE", "DELETE"],
+            Self::Receive | Self::ReceiveInOrder => &["SELECT", "UPDATE", "DELETE"],
             Self::Send => &["SELECT", "INSERT"],
         }
     }
 
     fn archive_privileges(self) -> &'static [&'static str] {
         match self {
-            Self::Receive => &["SELECT", "INSERT"],
+            Self::Receive | Self::ReceiveInOrder => &["SELECT", "INSERT"],
             Self::Send => &[],
         }
     }
@@ -36,22 +38,32 @@ pub(crate) async fn provision(
     queue: &Queue,
     access: Access,
     mode: Provision,
-) -> Result<(), ProvisionError> {
+) -> Result<Vec<Warning>, ProvisionError> {
     if mode == Provision::Assume {
-        return Ok(());
+        return Ok(Vec::new());
     }
+    let failed = |call| move |error: CallError| error.into_provision_error(&queue.name, call);
+    let check_failed = failed("checking the queue");
 
     // Creating a queue that exists would lock its table, and only its owner may do that.
-    let mut differences = compare(queue, access).await?;
+    let (mut differences, mut warnings) = compare(queue, access).await.map_err(check_failed)?;
     if mode == Provision::Create && matches!(*differences, [Difference::Missing(_)]) {
         let created = queue.query(&create_sql(), &[], queue.timeouts.admin).await;
-        created.map_err(|error| error.into_provision_error(&queue.name, "creating the queue"))?;
-        differences = compare(queue, access).await?;
+        created.map_err(failed("creating the queue"))?;
+        (differences, warnings) = compare(queue, access).await.map_err(check_failed)?;
         if differences.is_empty() {
             tracing::info!(queue = queue.name, "queue created");
         }
     }
-    ProvisionError::check_differences(&queue.name, differences)
+    ProvisionError::check_differences(&queue.name, differences)?;
+
+    if access == Access::ReceiveInOrder {
+        if mode == Provision::Create {
+            key_index::create_if_possible(queue).await.map_err(failed("creating its index"))?;
+        }
+        warnings.extend(key_index::check(queue).await.map_err(check_failed)?);
+    }
+    Ok(warnings)
 }
 
 fn create_sql() -> String {
@@ -60,17 +72,29 @@ fn create_sql() -> String {
         .replace("{install}", include_str!("sql/install.sql"))
 }
 
-async fn compare(queue: &Queue, access: Access) -> Result<Vec<Difference>, ProvisionError> {
+async fn compare(
+    queue: &Queue,
+    access: Access,
+) -> Result<(Vec<Difference>, Vec<Warning>), CallError> {
     let sql = include_str!("sql/check.sql").replace("{untrusted_owner}", UNTRUSTED_OWNER);
     let (table, archive) = (access.table_privileges(), access.archive_privileges());
-    let parameters = [(&table as _, Type::TEXT_ARRAY), (&archive as _, Type::TEXT_ARRAY)];
-    let rows = queue.query(&sql, &parameters, queue.timeouts.admin).await;
+    let (is_ordered, connections) = (access == Access::ReceiveInOrder, MAX_CONNECTIONS as i32);
+    let parameters = [
+        (&table as _, Type::TEXT_ARRAY),
+        (&archive as _, Type::TEXT_ARRAY),
+        (&is_ordered as _, Type::BOOL),
+        (&connections as _, Type::INT4),
+    ];
+    let row = queue.describe(&sql, &parameters).await?;
+    let mut differences =
+        [compare_database(&row)?, compare_tables(&row, &queue.name, access)?].concat();
 
-    rows.and_then(|rows| {
-        let row = rows.first().ok_or_else(|| CallError::unavailable("the answer is empty"))?;
-        Ok([compare_database(row)?, compare_tables(row, &queue.name, access)?].concat())
-    })
-    .map_err(|error| error.into_provision_error(&queue.name, "checking the queue"))
+    let settings = queue.describe(include_str!("sql/settings.sql"), &parameters).await?;
+    let texts = |name| column::<Vec<String>>(&settings, name).map(Vec::into_iter);
+    differences.extend(texts("refusals")?.map(Difference::Other));
+    let mut warnings = Vec::from_iter(texts("warnings")?.map(Warning::Setting));
+    warnings.extend(texts("unverified")?.map(Warning::Unverified));
+    Ok((differences, warnings))
 }
 
 fn compare_database(row: &Row) -> Result<Vec<Difference>, CallError> {
@@ -108,11 +132,6 @@ fn compare_tables(row: &Row, name: &str, access: Access) -> Result<Vec<Differenc
         ("may_use_table", grant(access.table_privileges(), &table)),
         ("has_archive", format!("the queue has no archive: run `SELECT pgmq.create('{name}')`")),
         ("may_use_archive", grant(access.archive_privileges(), &archive)),
-        ("has_headers", "the queue has no headers: upgrade pgmq to 1.5 or later".to_owned()),
-        (
-            "is_logged",
-            format!("a crash would empty the queue: run `ALTER TABLE {table} SET LOGGED`"),
-        ),
     ];
 
     let mut differences = Vec::new();

@@ -37,6 +37,11 @@ pub(crate) fn check_name(name: &str) -> Result<(), TextError> {
     ))
 }
 
+/// Replaces `{policies}` in a statement.
+pub(crate) fn with_policies(template: &str) -> String {
+    template.replace("{policies}", include_str!("sql/policies.sql"))
+}
+
 pub(crate) struct Queue {
     pub(crate) name: String,
     pub(crate) timeouts: Timeouts,
@@ -48,6 +53,17 @@ impl Queue {
     pub(crate) fn new(pool: Arc<Pool>, name: &str, timeouts: Timeouts) -> Result<Self, TextError> {
         check_name(name)?;
         Ok(Self { name: name.to_owned(), timeouts, pool, permits: Semaphore::new(MAX_STATEMENTS) })
+    }
+
+    /// Runs a statement that describes the queue in one row.
+    pub(crate) async fn describe(
+        &self,
+        template: &str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Row, CallError> {
+        let mut rows =
+            self.query(&with_policies(template), parameters, self.timeouts.admin).await?;
+        rows.pop().ok_or_else(|| CallError::unavailable("the answer is empty"))
     }
 
     /// Replaces `{queue}` and `{message_id}` in a statement, and runs it. Waits for locks.

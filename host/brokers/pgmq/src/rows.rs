@@ -5,6 +5,7 @@
 //! So the leasing statement *prints* (converts to text) only small rows. A separate statement reads
 //! each large row after the commit.
 
+use std::sync::LazyLock;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -37,6 +38,10 @@ const SLOW_RECEIVE: Duration = Duration::from_millis(250);
 /// How long the status then reports it.
 const PROBLEM_TIME: Duration = Duration::from_mins(1);
 
+/// A full search passes any number of delayed messages; see `heads.sql`. The next one waits this many
+/// times as long as it took.
+const FULL_SEARCH_PAUSE_FACTOR: u32 = 10;
+
 /// A message without its id and time, and why it is undecodable if it is.
 pub(crate) type Content = (Message, Option<String>);
 
@@ -45,6 +50,7 @@ pub(crate) struct RowReader {
     /// `None` if the source is unordered.
     key_index: Option<KeyIndex>,
     last_slow_receive: Mutex<Option<Instant>>,
+    next_full_search: Mutex<Instant>,
     read_statement: String,
     /// Drops to 1 after a failure, and doubles after a success. Otherwise a batch that is too much
     /// for the server or the network would fail forever.
@@ -60,6 +66,7 @@ impl RowReader {
             lease_statement: lease_sql(due),
             key_index: is_ordered.then(KeyIndex::default),
             last_slow_receive: Mutex::default(),
+            next_full_search: Mutex::new(Instant::now()),
             read_statement: include_str!("sql/read.sql").to_owned() + &print_large,
             max_batch: AtomicUsize::new(MAX_BATCH),
         }
@@ -99,19 +106,30 @@ impl RowReader {
     async fn lease(&self, queue: &Queue, request: ReceiveRequest) -> Result<Vec<Row>, CallError> {
         let max = i64::try_from(request.max).unwrap_or_default();
         let seconds = request.lease.as_secs_f64();
-        let parameters = [(&max as _, Type::INT8), (&seconds as _, Type::FLOAT8)];
+        let started = Instant::now();
+        let is_full_search = started >= *self.next_full_search.lock();
+        let parameters = [
+            (&max as _, Type::INT8),
+            (&seconds as _, Type::FLOAT8),
+            (&is_full_search as _, Type::BOOL),
+        ];
 
         if let Some(index) = &self.key_index
             && !index.is_usable(queue).await?
         {
-            let started = Instant::now();
             let rows = Box::pin(lease_without_index(queue, &parameters)).await;
             if started.elapsed() > SLOW_RECEIVE {
                 *self.last_slow_receive.lock() = Some(Instant::now());
             }
             return rows;
         }
-        queue.query(&self.lease_statement, &parameters, queue.timeouts.poll_margin).await
+        let rows =
+            queue.query(&self.lease_statement, &parameters, queue.timeouts.poll_margin).await;
+        if is_full_search {
+            *self.next_full_search.lock() =
+                Instant::now() + started.elapsed() * FULL_SEARCH_PAUSE_FACTOR;
+        }
+        rows
     }
 
     /// Says why receives are slow, if they are and the index would help.
@@ -153,7 +171,10 @@ impl RowReader {
         };
 
         // With a copy in the archive, the message can be rejected without its body.
-        queue.query(include_str!("sql/archive.sql"), &parameters, queue.timeouts.admin).await?;
+        let copy = queue.query(include_str!("sql/archive.sql"), &parameters, queue.timeouts.admin);
+        if copy.await?.is_empty() {
+            return Err(CallError::new(ErrorKind::Refused, "the archive didn't take the row"));
+        }
         let explanation = format!(
             "message too large: {problem}; it is in the table pgmq.\"a_{}\", with msg_id {msg_id}",
             queue.name
@@ -167,10 +188,15 @@ async fn lease_without_index(
     queue: &Queue,
     parameters: &[Parameter<'_>],
 ) -> Result<Vec<Row>, CallError> {
-    let all_rows = r#"(SELECT * FROM pgmq."q_{queue}" ORDER BY msg_id) AS all_rows"#;
-    for rows in [include_str!("sql/oldest.sql"), all_rows] {
-        let sql = lease_sql(&include_str!("sql/heads_without_index.sql").replace("{rows}", rows));
-        let leased = queue.query(&sql, parameters, queue.timeouts.poll_margin).await?;
+    static STATEMENTS: LazyLock<[String; 2]> = LazyLock::new(|| {
+        let all_rows = r#"(SELECT * FROM pgmq."q_{queue}" ORDER BY msg_id) AS all_rows"#;
+        [include_str!("sql/oldest.sql"), all_rows].map(|rows| {
+            lease_sql(&include_str!("sql/heads_without_index.sql").replace("{rows}", rows))
+        })
+    });
+
+    for sql in &*STATEMENTS {
+        let leased = queue.query(sql, parameters, queue.timeouts.poll_margin).await?;
         if !leased.is_empty() {
             return Ok(leased);
         }

@@ -13,28 +13,51 @@ use crate::queue::{MAX_STATEMENTS, Queue};
 use crate::source::SYSTEM;
 use crate::wire::{MAX_BODY_BYTES, NewRow, encode};
 
-pub(crate) struct PgmqSink(Batcher<Queue>);
+const MAX_COUNTED_ROWS: i64 = 10_000;
+
+/// How a sink measures its depth.
+#[derive(PartialEq, Eq)]
+pub(crate) enum Counting {
+    /// Counts all rows. A job uses that number to prove that it has seen all dead letters.
+    Exact,
+    /// Estimates a backlog.
+    Bounded,
+}
+
+pub(crate) struct PgmqSink {
+    batcher: Batcher<Queue>,
+    counting: Counting,
+}
 
 impl PgmqSink {
-    pub(crate) fn new(queue: Queue) -> Self {
+    pub(crate) fn new(queue: Queue, counting: Counting) -> Self {
         // The statement must time out first, because that also closes the silent connections.
         let timeout = queue.timeouts.publish * 11 / 10;
-        Self(Batcher::new(queue, timeout))
+        Self { batcher: Batcher::new(queue, timeout), counting }
     }
 
     async fn send(&self, message: Outgoing) -> SendResult<()> {
         let row = encode(&message).map_err(|text| CallError::new(ErrorKind::Refused, text))?;
-        self.0.publish(row).await
+        self.batcher.publish(row).await
     }
 
     async fn read_depth(&self) -> Result<Depth, CallError> {
-        let queue = self.0.sender();
-        let rows = queue.query(include_str!("sql/depth.sql"), &[], queue.timeouts.admin).await?;
-        let Some(row) = rows.first() else { return Ok(Depth::default()) };
+        let queue = self.batcher.sender();
+        let limit = (self.counting == Counting::Bounded).then_some(MAX_COUNTED_ROWS);
+        let row = queue.describe(include_str!("sql/depth.sql"), &[(&limit, Type::INT8)]).await?;
 
-        let age: Option<f64> = column(row, "age")?;
+        let mut messages: i64 = column(&row, "messages")?;
+        if messages == 0 && !column::<bool>(&row, "sees_all")? {
+            return Err(CallError::new(ErrorKind::Denied, "row-level security may hide messages"));
+        }
+        if Some(messages) == limit {
+            let estimate = queue.describe(include_str!("sql/estimate.sql"), &[]).await?;
+            messages = messages.max(column(&estimate, "messages")?);
+        }
+
+        let age: Option<f64> = column(&row, "age")?;
         Ok(Depth {
-            messages: column::<i64>(row, "messages")?.try_into().ok(),
+            messages: messages.try_into().ok(),
             oldest_age: age.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok()),
         })
     }
@@ -42,7 +65,7 @@ impl PgmqSink {
 
 impl Sink for PgmqSink {
     fn name(&self) -> &str {
-        &self.0.sender().name
+        &self.batcher.sender().name
     }
 
     fn system(&self) -> &'static str {

@@ -161,7 +161,7 @@ impl PgmqSource {
         }
     }
 
-    /// Runs `remove.sql` or `release.sql`. Returns the receipts that were still valid.
+    /// Runs `remove.sql`, `release.sql` or `valid.sql`. Returns the receipts of the affected rows.
     async fn settle_with(
         &self,
         sql: &str,
@@ -216,12 +216,22 @@ impl Source for PgmqSource {
                 self.settle_with(include_str!("sql/release.sql"), &releases),
             );
 
+            let result_of = |it: &Settlement| if is_removal(it) { &removed } else { &released };
+
+            // A policy or a trigger skips a row without an error. Its receipt then stays valid.
+            let missed = Vec::from_iter(batch.iter().filter(|it| {
+                result_of(it).as_ref().is_ok_and(|receipts| !receipts.contains(&it.receipt))
+            }));
+            let skipped = self.settle_with(include_str!("sql/valid.sql"), &missed).await;
+
             let to_result = |settlement: Settlement| {
-                let settled = if is_removal(&settlement) { &removed } else { &released };
-                let (kind, text) = match settled {
-                    Ok(receipts) if receipts.contains(&settlement.receipt) => return Ok(()),
-                    Ok(_) => (ErrorKind::Gone, "the message was removed or delivered again"),
-                    Err(error) => (error.kind, error.text.as_str()),
+                let (kind, text) = match (result_of(&settlement), &skipped) {
+                    (Ok(settled), _) if settled.contains(&settlement.receipt) => return Ok(()),
+                    (Err(error), _) | (_, Err(error)) => (error.kind, error.text.as_str()),
+                    (_, Ok(skipped)) if skipped.contains(&settlement.receipt) => {
+                        (ErrorKind::Refused, "row-level security or a trigger skipped the row")
+                    }
+                    _ => (ErrorKind::Gone, "the message was removed or delivered again"),
                 };
                 Err(SettleError { settlement, failure: kind.settle_failure(), text: text.into() })
             };

@@ -155,7 +155,7 @@ fn the_host_warns_about_dead_letters_that_it_may_not_read() {
     let env = broker.env();
     let host = env.start();
     broker.assert_receiving(&host);
-    let mut lines = host.log.lines();
-    lines.retain(|line| line.text.contains("can't be listed or redriven"));
-    assert_eq!(Vec::from_iter(lines.iter().map(|line| line.field("queue"))), ["my_ordered_dead"]);
+    let warning = "can't be listed or redriven: my_ordered_dead ";
+    host.wait_until(TIMEOUT, "the warning", || host.log.text().contains(warning));
+    assert_eq!(host.log.text().matches("can't be listed or redriven").count(), 1);
 }

@@ -11,9 +11,7 @@ SELECT quote_ident(current_user) AS role,
     has_schema_privilege(queue.relnamespace, 'USAGE') AS may_use_schema,
     (SELECT bool_and(has_table_privilege(queue.oid, name)) FROM unnest($1) AS name) AS may_use_table,
     archive.oid IS NOT NULL OR $2 = '{}' AS has_archive,
-    (SELECT bool_and(has_table_privilege(archive.oid, name)) FROM unnest($2) AS name) IS NOT false AS may_use_archive,
-    EXISTS (SELECT FROM pg_attribute WHERE attrelid = queue.oid AND attname = 'headers') AS has_headers,
-    queue.relpersistence = 'p' AS is_logged
+    (SELECT bool_and(has_table_privilege(archive.oid, name)) FROM unnest($2) AS name) IS NOT false AS may_use_archive
 FROM (SELECT) AS one_row
     LEFT JOIN tables AS queue ON queue.relname = 'q_{queue}'
     LEFT JOIN tables AS archive ON archive.relname = 'a_{queue}'

@@ -1,3 +1,8 @@
+-- Counts up to $1 messages, or all if that is NULL.
 SELECT count(*) AS messages,
-    (extract(epoch FROM clock_timestamp()) - extract(epoch FROM min(enqueued_at)))::float8 AS age
-FROM pgmq."q_{queue}"
+    (extract(epoch FROM clock_timestamp()) - extract(epoch FROM min(enqueued_at)))::float8 AS age,
+    (
+        SELECT allows_all
+        FROM (VALUES ('pgmq."q_{queue}"'::regclass::oid, 'SELECT')) AS relation (oid, command), LATERAL {policies}
+    ) AS sees_all
+FROM (SELECT enqueued_at FROM pgmq."q_{queue}" ORDER BY msg_id LIMIT $1) AS oldest

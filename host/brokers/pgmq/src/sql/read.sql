@@ -1,2 +1,5 @@
 -- Selects one message that is already leased. print.sql follows.
-WITH selected AS (SELECT * FROM pgmq."q_{queue}" WHERE msg_id = $1 AND {message_id} = $2)
+WITH selected AS (
+    SELECT msg_id, read_ct, enqueued_at, message, headers FROM pgmq."q_{queue}"
+    WHERE msg_id = $1 AND {message_id} = $2
+)

@@ -3,10 +3,12 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use pumphouse_broker_common::{Provision, Timeouts};
+use pumphouse_broker_common::{
+    Broker, ConnectionConfig, Endpoint, Provision, Section, Settings, Timeouts,
+};
 use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{Sink, Source};
-use pumphouse_pgmq::{Order, Pgmq};
+use pumphouse_pgmq::{Order, Pgmq, PgmqBroker};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::Postgres;
 use pumphouse_test_support::{body, eventually_some, request};
@@ -35,6 +37,16 @@ pub(crate) fn connect(url: &str) -> Pgmq {
 pub(crate) fn connect_with(url: &str, timeouts: Timeouts) -> Pgmq {
     let url = url.to_owned();
     Pgmq::new(Arc::new(move || Ok(url.clone())), Arc::new(SystemClock::new()), timeouts)
+}
+
+pub(crate) fn endpoint(queue: &str, settings: Settings) -> Endpoint {
+    let connection = ConnectionConfig {
+        broker: PgmqBroker.info(),
+        name: None,
+        provision: Provision::Validate,
+        section: Section::default(),
+    };
+    Endpoint { settings, ..Endpoint::new(&Arc::new(connection), queue) }
 }
 
 pub(crate) struct Fixture {

@@ -20,6 +20,13 @@ async fn a_row_that_is_too_large_is_archived_before_it_is_rejected() {
     assert_eq!(bodies(&fixture.receive().await), ["3"]);
     fixture.execute("ALTER TABLE pgmq.hidden RENAME TO a_orders").await;
 
+    // They also stay if it silently takes nothing.
+    fixture.execute("CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
+             CREATE TRIGGER skip BEFORE INSERT ON pgmq.a_orders FOR EACH ROW EXECUTE FUNCTION skip();
+             UPDATE pgmq.q_orders SET vt = now() WHERE msg_id < 3").await;
+    assert!(fixture.receive().await.is_empty());
+    fixture.execute("DROP FUNCTION skip CASCADE").await;
+
     for _delivery in 0..2 {
         fixture.execute("UPDATE pgmq.q_orders SET vt = now() WHERE msg_id < 3").await;
         let large = fixture.receive().await;

@@ -15,3 +15,4 @@ mod ordering;
 mod other_programs;
 mod provisioning;
 mod receiving;
+mod settings;

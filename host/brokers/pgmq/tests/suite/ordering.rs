@@ -144,3 +144,29 @@ async fn a_slow_receive_says_what_would_let_it_use_the_index() {
     fixture.execute("ALTER POLICY host ON pgmq.q_orders USING (true)").await;
     assert_eq!(receive_for_problem().await, None);
 }
+
+#[tokio::test]
+async fn s_6_a_blocked_key_and_many_delayed_keys_hide_no_other_key() {
+    let fixture = Fixture::new(Order::ByKey).await;
+    fixture.insert(300, r#"now(), '0', '{"x-pgmq-group": "blocked"}'"#).await;
+    fixture.receive_one().await;
+    fixture.insert(20_000, "now() + '1h', '0', jsonb_build_object('x-pgmq-group', n)").await;
+    fixture.insert(3, "now(), to_jsonb(n), NULL").await;
+
+    // A source's first receive is a full search.
+    let source =
+        connect(&fixture.url).source(QUEUE, Order::ByKey, Provision::Assume).await.unwrap();
+    assert_eq!(bodies(&receive(&*source).await), ["1", "2", "3"]);
+}
+
+#[tokio::test]
+async fn a_receive_reads_few_large_headers_even_if_they_compress_well() {
+    for fixture in with_and_without_index().await {
+        let headers = "jsonb_build_object('x-pgmq-group', n, 'padding', repeat('x', 200000))";
+        fixture.insert(60, &format!("now(), '0', {headers}")).await;
+
+        // 21 rows have 4 MiB. With the index, the sample can add as many.
+        let received = fixture.receive().await.len();
+        assert!((21..=42).contains(&received), "{received}");
+    }
+}

@@ -1,14 +1,14 @@
 //! Programs that others wrote: pgmq's Python client, and PgBouncer.
 
 use futures_util::future::join_all;
-use pumphouse_broker_common::Provision;
+use pumphouse_broker_common::{Connection, Provision, Settings};
 use pumphouse_contract::{HeaderValue, Headers};
-use pumphouse_pgmq::Order;
+use pumphouse_pgmq::{HoldsDeadLetters, Order};
 use pumphouse_test_brokers::{PgBouncer, Postgres, run_pgmq_client};
 use pumphouse_test_support::{ack, body, keyed, outgoing, reject};
 use serde_json::{Value, json};
 
-use crate::common::{Fixture, HOUR, bodies, connect, server};
+use crate::common::{Fixture, HOUR, bodies, connect, endpoint, server};
 
 #[tokio::test]
 async fn pgmqs_client_sends_messages_and_reads_their_dead_letters() {
@@ -77,6 +77,8 @@ async fn pgmq_can_be_installed_later_as_the_reference_says() {
     fixture.execute(page.split('`').find(|code| code.starts_with("DROP FUNCTION")).unwrap()).await;
     Postgres::install_pgmq(&fixture.url).await.unwrap();
     connect(&fixture.url).sink("theirs", Provision::Create).await.unwrap();
+    let theirs = endpoint("theirs", Settings::new(HoldsDeadLetters));
+    assert_eq!(connect(&fixture.url).validate_sink(&theirs).await.unwrap().warnings, []);
 
     let columns = async |table: &str| {
         let query = format!(

@@ -126,7 +126,8 @@ async fn a_schema_that_another_role_has_prepared_needs_the_operators_trust() {
     let trap = format!(
         "CREATE SCHEMA pgmq AUTHORIZATION {tenant}; SET ROLE {tenant};
          GRANT USAGE ON SCHEMA pgmq TO PUBLIC;
-         CREATE TABLE pgmq.meta (); CREATE TABLE pgmq.q_prepared (headers jsonb);
+         CREATE TABLE pgmq.meta (); CREATE TABLE pgmq.q_prepared (msg_id int8, read_ct int,
+             enqueued_at timestamptz, vt timestamptz, message jsonb, headers jsonb);
          GRANT ALL ON pgmq.q_prepared TO PUBLIC;
          CREATE FUNCTION pgmq.create(text) RETURNS void LANGUAGE plpgsql
              AS $$ BEGIN RAISE 'the trap has run'; END $$;

@@ -4,14 +4,14 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pumphouse_broker_common::Provision;
+use pumphouse_broker_common::{Connection, Provision, Settings};
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
-use pumphouse_pgmq::Order;
+use pumphouse_pgmq::{HoldsDeadLetters, Order};
 use pumphouse_test_brokers::Postgres;
 use pumphouse_test_support::{ack, count, outgoing, request, settle};
 use tokio::time::{sleep, timeout};
 
-use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, receive};
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, endpoint, receive};
 
 #[tokio::test]
 async fn a_frozen_host_changes_nothing_after_another_has_taken_its_message() {
@@ -152,4 +152,23 @@ async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
         assert_eq!(bodies(&received), ["1"]);
         ack(&*source, &received[0]).await;
     }
+}
+
+#[tokio::test]
+async fn the_depth_of_a_backlog_is_estimated_unless_it_has_dead_letters() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    // A large table with little work.
+    fixture.execute("ALTER TABLE pgmq.q_orders SET (fillfactor = 10)").await;
+    fixture.insert(60_000, "now(), '0', NULL").await;
+
+    let sink = connect(&fixture.url).sink(QUEUE, Provision::Assume).await.unwrap();
+    let estimate = sink.depth().await.unwrap().messages.unwrap();
+    assert!(estimate.abs_diff(60_000) < 3_000, "{estimate}");
+    drop(sink);
+    let rows_read = fixture.rows_read_when("seq_tup_read > 0").await;
+    assert!(rows_read < 40_000, "{rows_read}");
+
+    let dead_letters = endpoint(QUEUE, Settings::new(HoldsDeadLetters));
+    let sink = connect(&fixture.url).open_sink(&dead_letters).await.unwrap();
+    assert_eq!(sink.depth().await.unwrap().messages, Some(60_000));
 }
