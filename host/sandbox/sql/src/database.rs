@@ -80,6 +80,10 @@ impl PostgresDatabase {
             let start = *first_attempt.get_or_insert_with(Instant::now);
             let watcher = LockWatcher::new(&pooled);
             let error = match watcher.run(begin(&mut pooled, mark), |_| {}).await {
+                // The session was reset, so the handler didn't cause that. A failover did.
+                Ok(_) if pooled.backend.wire.became_read_only && !pooled.backend.is_read_only => {
+                    WireError::ReadOnly
+                }
                 Ok(found) => return Ok((pooled, found)),
                 Err(error) => error,
             };

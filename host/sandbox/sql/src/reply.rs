@@ -36,6 +36,8 @@ pub(crate) enum WireError {
     Lost(#[from] io::Error),
     #[error("the server doesn't answer")]
     Unresponsive,
+    #[error("the database has become read-only")]
+    ReadOnly,
     #[error(
         "the server doesn't answer a statement on `pumphouse_marks` within {0:?}; check the server, \
          and the table's locks and triggers"
@@ -68,7 +70,6 @@ impl Reply {
             Message::RowDescription(columns) => self.columns = Some(columns),
             Message::CommandComplete(body) => body.tag()?.clone_into(&mut self.tag),
             Message::ErrorResponse(body) => self.error = Some(ServerError::parse(&body)?),
-            Message::ParameterStatus(_) => self.changed_setting = true,
             Message::CloseComplete
             | Message::EmptyQueryResponse
             | Message::NoData

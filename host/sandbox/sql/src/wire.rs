@@ -44,6 +44,8 @@ pub(crate) struct Wire {
     pub(crate) pending: usize,
     /// As of the last reply. Never `PerCall`.
     pub(crate) status: TransactionStatus,
+    /// Since the login, `default_transaction_read_only` has changed to `on`.
+    pub(crate) became_read_only: bool,
 }
 
 impl Wire {
@@ -55,6 +57,7 @@ impl Wire {
             is_malformed: false,
             pending: 0,
             status: TransactionStatus::Idle,
+            became_read_only: false,
         }
     }
 
@@ -160,6 +163,12 @@ impl Wire {
                     let overhead = row.ranges().count()? * VALUE_OVERHEAD_BYTES;
                     bytes_left = bytes_left.checked_sub(overhead).ok_or(WireError::TooLarge)?;
                     reply.rows.push(row);
+                }
+                Message::ParameterStatus(body) => {
+                    reply.changed_setting = true;
+                    if body.name()? == "default_transaction_read_only" {
+                        self.became_read_only = body.value()? == "on";
+                    }
                 }
                 message => reply.add(message)?,
             }

@@ -1,10 +1,12 @@
 //! A server that is away, silent or read-only, and a handler that only pretends so.
 
-use pumphouse_contract::ports::{CommitError, Interruption, LockWait};
+use pumphouse_contract::ports::{
+    CommitError, DatabaseGrant, Interruption, LockWait, TransactionMode,
+};
 use pumphouse_sql::databases;
 use pumphouse_test_brokers::Postgres;
 
-use super::{Call, Role, mark, open};
+use super::{Call, Role, grant, mark, open};
 use crate::common::eventually;
 
 fn is_outage(result: &Result<(), CommitError>) -> bool {
@@ -54,6 +56,40 @@ async fn a_read_only_database_is_an_outage_unless_the_url_asks_for_one() {
     let call = Call::begin(&open(&*databases(None), "acme/ledger", &url, 1)).await;
     assert_eq!(call.value("SELECT FROM pg_class FOR UPDATE").await, "25006");
     assert_eq!(call.0.interruption(), None);
+}
+
+#[tokio::test]
+async fn a_former_primary_gets_no_calls_although_it_keeps_its_connections() {
+    let (old_server, new) = (Postgres::start().await.unwrap(), Role::new().await);
+    let old = Postgres::connect(&old_server.create_database().await.unwrap()).await.unwrap();
+    for statement in ["CREATE ROLE @role LOGIN PASSWORD 'sesame'", "CREATE DATABASE @database"] {
+        old.batch_execute(&new.expand(statement)).await.unwrap();
+    }
+
+    // The shared server stands for the standby.
+    new.admin("ALTER ROLE @role SET default_transaction_read_only = on").await;
+    let url = new.url.replace('@', &format!("@{},", old_server.address()));
+    let pools = [TransactionMode::PerCall, TransactionMode::Manual].map(|transactions| {
+        databases(None).open(DatabaseGrant { transactions, ..grant("acme/ledger", &url) })
+    });
+    let calls = [Call::begin(&pools[0]).await, Call::begin(&pools[1]).await];
+
+    old.batch_execute("ALTER SYSTEM SET default_transaction_read_only = on").await.unwrap();
+    old.batch_execute("SELECT pg_reload_conf()").await.unwrap();
+    new.admin("ALTER ROLE @role RESET ALL").await;
+    for call in calls {
+        let fence = "SELECT current_setting('default_transaction_read_only')";
+        eventually("the fence", async || (call.value(fence).await == "on").then_some(())).await;
+    }
+
+    // After a `SET`, a refused write would count as the handler's fault.
+    for (pool, table) in pools.iter().zip(["a", "b"]) {
+        let call = Call::begin(pool).await;
+        call.run("SET lock_timeout = '1min'").await;
+        call.run(&format!("CREATE TABLE {table} AS SELECT 1")).await;
+        call.commit().await.unwrap();
+        assert_eq!(new.count(&format!("@role.{table}")).await, 1);
+    }
 }
 
 #[tokio::test]
