@@ -12,10 +12,12 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
     match *arguments {
         [] => Some(everyday(&["everyday"]).and(in_process(&[]))),
         // The names of single rows replace their group.
-        ["everyday" | "everyday-long" | "isolation", row, ..] if !row.starts_with('-') => {
+        ["everyday" | "everyday-long" | "isolation" | "backlog", row, ..]
+            if !row.starts_with('-') =>
+        {
             Some(everyday(arguments.get(1..)?))
         }
-        ["everyday" | "everyday-long" | "isolation", ..] => Some(everyday(arguments)),
+        ["everyday" | "everyday-long" | "isolation" | "backlog", ..] => Some(everyday(arguments)),
         [_] | ["store" | "deploy" | "effects", ..] => Some(in_process(arguments)),
         _ => None,
     }

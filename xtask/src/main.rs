@@ -45,6 +45,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare ordinary handlers with plain workers; `--write` updates docs/results/benchmarks.md
   bench isolation [ROW...] [--quick] [--write]
                            compare a host with and without a process for each tenant
+  bench backlog [ROW...] [--quick] [--write]
+                           compare the cost of a message in a short queue and in a long one
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/results/hostile.md
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]

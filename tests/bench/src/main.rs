@@ -2,8 +2,8 @@
 //! one run.
 //!
 //! Run them with `cargo xtask bench [NAME]`. `docs/results/benchmarks.md` describes the measurements and
-//! the results. The groups `everyday`, `everyday-long` and `isolation` are a separate crate, in
-//! `everyday`.
+//! the results. The groups `everyday`, `everyday-long`, `isolation` and `backlog` are a separate
+//! crate, in `everyday`.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod children;

@@ -10,10 +10,8 @@ use serde_json::Value;
 use crate::report::{Cells, verdict};
 use crate::throughput::median;
 
-const CONFIGURATION: &str = r#"
-[embedded]
-mode = "memory"
-
+/// A tenant with an empty handler, and its subscription `empty`.
+pub(crate) const TENANT: &str = r#"
 [tenants.bench]
 limits.concurrency = 64
 handlers.empty.component = "{guests}/bench.wasm"
@@ -25,7 +23,7 @@ concurrency = 64
 "#;
 
 const ROUNDS: usize = 3;
-const BODY_BYTES: usize = 256;
+pub(crate) const BODY_BYTES: usize = 256;
 /// The messages of one `pumphouse publish`.
 const BATCH_SIZE: usize = 200;
 const BATCHES: usize = 100;
@@ -76,7 +74,8 @@ fn take_turns<T>(
     measure: impl Fn(&TestEnv, &Host) -> Result<T>,
 ) -> Result<(Vec<T>, Vec<T>)> {
     let turn = |isolation: &str| -> Result<T> {
-        let env = TestEnv::with_host(&format!("isolation = {isolation:?}"), CONFIGURATION);
+        let configuration = format!("[embedded]\nmode = 'memory'\n{TENANT}");
+        let env = TestEnv::with_host(&format!("isolation = {isolation:?}"), &configuration);
         let host = env.start();
         let result = measure(&env, &host)?;
 
@@ -99,7 +98,7 @@ fn take_turns<T>(
 /// Publishes during a pause, so that publishing isn't measured.
 fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
     handle_first_message(env, host)?;
-    set_paused(env, true)?;
+    set_paused(env, "empty", true)?;
     let batch = vec![body(); BATCH_SIZE];
     for _ in 0..batches {
         env.publish_all("empty", &[], &batch);
@@ -108,7 +107,7 @@ fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
     let messages = (batches * BATCH_SIZE) as f64;
     let cpu = || cpu_seconds(host.id()).context("the host has ended");
     let (cpu_before, started) = (cpu()?, Instant::now());
-    set_paused(env, false)?;
+    set_paused(env, "empty", false)?;
     wait_for_acks(host, 1.0 + messages, BACKLOG_POLL_INTERVAL)?;
     Ok(Round {
         per_second: messages / started.elapsed().as_secs_f64(),
@@ -116,7 +115,7 @@ fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
     })
 }
 
-fn handle_first_message(env: &TestEnv, host: &Host) -> Result<()> {
+pub(crate) fn handle_first_message(env: &TestEnv, host: &Host) -> Result<()> {
     let _id = publish_to(&env.admin(), "empty", &body());
     wait_for_acks(host, 1.0, MESSAGE_POLL_INTERVAL)
 }
@@ -125,32 +124,24 @@ fn body() -> Value {
     "x".repeat(BODY_BYTES).into()
 }
 
-fn set_paused(env: &TestEnv, is_paused: bool) -> Result<()> {
-    let url = format!("{}/v1/subscriptions/empty/pause", env.admin());
+pub(crate) fn set_paused(env: &TestEnv, subscription: &str, is_paused: bool) -> Result<()> {
+    let url = format!("{}/v1/subscriptions/{subscription}/pause", env.admin());
     let method = if is_paused { "PUT" } else { "DELETE" };
     let response = request(method, &url, &env.token(), &Value::Null);
     ensure!(response.status < 300, "{method} {url} failed: {response:?}");
     Ok(())
 }
 
+pub(crate) fn acks(host: &Host, subscription: &str) -> f64 {
+    let labels = [("subscription", subscription), ("outcome", "ack")];
+    host.metrics().sum("pumphouse_deliveries_total", &labels)
+}
+
 fn wait_for_acks(host: &Host, total: f64, interval: Duration) -> Result<()> {
     let started = Instant::now();
-    while host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")]) < total {
+    while acks(host, "empty") < total {
         ensure!(started.elapsed() < TIMEOUT, "messages weren't handled:\n{}", host.log.text());
         sleep(interval);
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn messages_are_timed_with_and_without_a_worker() {
-        for cells in [throughput(true).unwrap(), first_message(true).unwrap()] {
-            assert!(!cells.concat().contains("NaN"), "{cells:?}");
-        }
-        pumphouse_e2e::remove_binary_link();
-    }
 }

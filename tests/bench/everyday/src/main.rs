@@ -6,6 +6,7 @@
 //! with `cargo xtask bench everyday`. `docs/results/benchmarks.md` describes the method and the results.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
+mod backlog;
 mod contestant;
 mod embedded;
 mod page;
@@ -60,7 +61,8 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
     let mut servers = Servers::start(&setup)?;
 
     let outcomes = throughput::measure(&setup, &mut servers, &rows::entrants(rows));
-    let results = rows.iter().map(|row| {
+    let (mut results, mut backlogs) = (Vec::new(), Vec::new());
+    for row in rows {
         let cells = match row.test {
             Test::Throughput { ours, theirs, target } => {
                 report::compare(&outcomes, ours, theirs, target)
@@ -69,21 +71,24 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
             Test::Tenants => tenants::measure(&setup, &mut servers),
             Test::Embedded => embedded::throughput(is_quick),
             Test::FirstMessage => embedded::first_message(is_quick),
+            Test::Backlog(kind) => backlog::measure(kind, is_quick),
         };
-        Line::new(row.label.to_owned(), cells)
-    });
-    let results: Vec<_> = results.collect();
+        let table = if matches!(row.test, Test::Backlog(_)) { &mut backlogs } else { &mut results };
+        table.push(Line::new(row.label.to_owned(), cells));
+    }
     pumphouse_e2e::remove_binary_link();
     let details: Vec<_> = outcomes.iter().map(report::details).collect();
 
-    for (heading, lines) in [(report::RESULTS, &results), (report::DETAILS, &details)] {
+    for (heading, lines) in
+        [(report::RESULTS, &results), (report::BACKLOGS, &backlogs), (report::DETAILS, &details)]
+    {
         if !lines.is_empty() {
             println!("\n{heading}");
             lines.iter().for_each(|line| println!("{line}"));
         }
     }
 
-    let results: Vec<_> = results.into_iter().map(Line::without_target).collect();
+    let results: Vec<_> = results.into_iter().chain(backlogs).map(Line::without_target).collect();
     if writes_page {
         page::write(results.iter().chain(&details))?;
     }
@@ -91,4 +96,23 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
     let failed = results.iter().chain(&details).any(Line::has_failed);
     ensure!(!failed, "some rows failed; the reasons are above the tables");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backlog::Kind;
+
+    /// One test, because all hosts share the link to the program.
+    #[test]
+    fn messages_are_timed_with_and_without_a_worker_and_behind_a_backlog() {
+        for cells in [embedded::throughput(true).unwrap(), embedded::first_message(true).unwrap()] {
+            assert!(!cells.concat().contains("NaN"), "{cells:?}");
+        }
+        // The benchmark itself fails unless the host handles the messages.
+        for kind in [Kind::Embedded, Kind::Pgmq] {
+            backlog::measure(kind, true).unwrap();
+        }
+        pumphouse_e2e::remove_binary_link();
+    }
 }

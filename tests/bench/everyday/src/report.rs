@@ -9,6 +9,7 @@ use crate::throughput::{Figures, Outcome, median};
 
 pub(crate) const RESULTS: &str =
     "| | Pumphouse | comparison | result | target |\n|---|---|---|---|---|";
+pub(crate) const BACKLOGS: &str = "| 10,000 → 1,000,000 messages | host's CPU | broker's CPU | both | host's peak memory | target |\n|---|---|---|---|---|---|";
 pub(crate) const DETAILS: &str = "| | messages per second | CPU | memory | concurrent requests | TLS connections |\n|---|---|---|---|---|---|";
 
 /// The cells of a row, after its label.

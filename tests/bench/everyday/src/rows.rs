@@ -4,6 +4,8 @@ use std::fmt;
 
 use pumphouse_test_brokers::Kafka;
 
+use crate::backlog::Kind;
+
 /// A project in the folder `handlers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Handler {
@@ -152,6 +154,7 @@ pub(crate) enum Test {
     Tenants,
     Embedded,
     FirstMessage,
+    Backlog(Kind),
 }
 
 /// A row of the table of results.
@@ -169,6 +172,7 @@ impl Row {
         match self.test {
             Test::Throughput { theirs, .. } if theirs.runner.is_worker() => &["everyday"],
             Test::Throughput { .. } | Test::Embedded | Test::FirstMessage => &["isolation"],
+            Test::Backlog(_) => &["backlog"],
             Test::Starting => &["everyday-long"],
             Test::Tenants => &["everyday-long", "isolation"],
         }
@@ -191,7 +195,7 @@ const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> T
     }
 }
 
-pub(crate) static ROWS: [Row; 17] = [
+pub(crate) static ROWS: [Row; 21] = [
     Row {
         name: "js",
         label: "JavaScript with `fetch`",
@@ -274,6 +278,26 @@ pub(crate) static ROWS: [Row; 17] = [
     },
     Row { name: "embedded", label: "an empty Rust handler", test: Test::Embedded },
     Row { name: "first-message", label: "a tenant's first message", test: Test::FirstMessage },
+    Row {
+        name: "backlog-embedded",
+        label: "embedded, on disk, hot key and 10 others",
+        test: Test::Backlog(Kind::Embedded),
+    },
+    Row {
+        name: "backlog-pgmq",
+        label: "PostgreSQL, ordered, hot key and 10 others",
+        test: Test::Backlog(Kind::Pgmq),
+    },
+    Row {
+        name: "backlog-rabbitmq",
+        label: "RabbitMQ, quorum queue without keys",
+        test: Test::Backlog(Kind::Rabbitmq),
+    },
+    Row {
+        name: "backlog-kafka",
+        label: "Kafka, 100 partitions, hot key and 1,000 others",
+        test: Test::Backlog(Kind::Kafka),
+    },
 ];
 
 /// The rows with these names or in these groups. `None` if there is no name, or one is unknown.

@@ -177,6 +177,12 @@ impl Kafka {
         self.first(|node| &node.control)
     }
 
+    /// The process of the first node, if it runs.
+    #[must_use]
+    pub fn process_id(&self) -> Option<u32> {
+        self.nodes.first()?.process.as_ref()?.id().as_raw_nonzero().get().try_into().ok()
+    }
+
     fn first(&self, port: fn(&Node) -> &Port) -> String {
         self.nodes.first().map(port).map(address).unwrap_or_default()
     }

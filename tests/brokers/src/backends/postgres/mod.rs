@@ -148,6 +148,12 @@ impl Postgres {
         format!("127.0.0.1:{}", self.port.number)
     }
 
+    /// The parent of the server's other processes, if it runs.
+    #[must_use]
+    pub fn process_id(&self) -> Option<u32> {
+        self.process.as_ref()?.id().as_raw_nonzero().get().try_into().ok()
+    }
+
     /// The server's self-signed certificate, as PEM.
     #[must_use]
     pub fn ca_file(&self) -> PathBuf {
