@@ -140,7 +140,8 @@ impl Checkpoint {
             encoder.offset_after(previous, offset);
             encoder
                 .number(u64::from(deliveries.min(MAX_DELIVERIES)) << 1 | u64::from(key.is_some()));
-            encoder.number((delay.min(MAX_DELAY).as_millis() as u64).div_ceil(DELAY_UNIT));
+            let millis = delay.min(MAX_DELAY).as_nanos().div_ceil(1_000_000) as u64;
+            encoder.number(millis.div_ceil(DELAY_UNIT));
             if let Some(key) = key {
                 encoder.hash(key);
             }

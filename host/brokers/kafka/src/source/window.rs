@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use pumphouse_contract::store::IdHash;
-use pumphouse_contract::{Mono, Timestamp};
+use pumphouse_contract::{Clock, Mono, Timestamp};
 
 use super::checkpoint::{Checkpoint, Fingerprint, KeyHash, MAX_HEADS, SavedHead};
 use crate::wire::Record;
@@ -21,12 +21,28 @@ pub(super) const MAX_RECORDS: usize = 10_000;
 pub(super) const MAX_BYTES: usize = 64 << 20;
 /// A window that stays almost full reads this often.
 const REFILL_INTERVAL: Duration = Duration::from_secs(1);
+/// Timestamps are rounded down, so their difference can be too large by this much.
+const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
 
 /// Both clocks. Delays use the monotonic one, but another host knows only the wall clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Now {
     pub(super) mono: Mono,
     pub(super) wall: Timestamp,
+}
+
+/// A thread can be suspended between reading the two clocks. In these orders, that makes a delay
+/// longer, and never shorter.
+impl Now {
+    pub(super) fn for_saving(clock: &dyn Clock) -> Self {
+        let mono = clock.mono();
+        Self { mono, wall: clock.wall() }
+    }
+
+    pub(super) fn for_restoring(clock: &dyn Clock) -> Self {
+        let wall = clock.wall();
+        Self { wall, mono: clock.mono() }
+    }
 }
 
 /// One delivery of a record.
@@ -175,7 +191,8 @@ impl Window {
         if saved.is_some() || is_follower {
             self.add_size(&record);
             if let (Some(head), Some(saved)) = (self.admit(record, key), saved) {
-                let delay = saved.delay.saturating_sub(now.wall.since(written_at));
+                let elapsed = now.wall.since(written_at).saturating_sub(TIMESTAMP_PRECISION);
+                let delay = saved.delay.saturating_sub(elapsed);
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
             }
         }

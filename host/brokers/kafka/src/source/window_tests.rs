@@ -1,5 +1,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -44,6 +45,49 @@ fn s_6_a_deferred_record_holds_up_only_its_key() {
     assert_eq!(take(&mut window, 9, 499), [id(3, 1)]);
     assert_eq!(window.next_available(), Some(at(500).mono));
     assert_eq!(take(&mut window, 9, 500), [id(0, 2)]);
+}
+
+/// Advances by `step` at each reading.
+struct SteppingClock {
+    micros: AtomicU64,
+    step: u64,
+}
+
+impl Clock for SteppingClock {
+    fn wall(&self) -> Timestamp {
+        Timestamp(self.mono().0.as_millis() as u64)
+    }
+
+    fn mono(&self) -> Mono {
+        Mono(Duration::from_micros(self.micros.fetch_add(self.step, Ordering::Relaxed)))
+    }
+}
+
+#[test]
+fn a_takeover_never_shortens_a_delay() {
+    let mut wrong = Vec::new();
+    for (name, due, saved_at, saving_step, restoring_step) in [
+        ("a delay with a fraction of a millisecond", 4_001_800, 900, 0, 0),
+        ("a commit late in a millisecond", 4_000_900, 900, 0, 0),
+        ("a suspended old owner", 4_000_000, 0, 50_000, 0),
+        ("a suspended new owner", 4_000_000, 0, 0, 50_000),
+    ] {
+        let (mut window, due) = (window_with([1]), Mono(Duration::from_micros(due)));
+        take(&mut window, 1, 0);
+        window.release(id(0, 1), due);
+        let clock = SteppingClock { micros: AtomicU64::new(saved_at), step: saving_step };
+        let commit = window.checkpoint(Now::for_saving(&clock)).to_commit(0);
+
+        let clock = SteppingClock { micros: AtomicU64::new(1_000_000), step: restoring_step };
+        let mut window = Window::new(Checkpoint::from_commit(&commit), 0);
+        window.insert(record(0, Some(1)), Now::for_restoring(&clock));
+
+        let restored = window.next_available().unwrap();
+        if !(due..=due.plus(Duration::from_millis(101))).contains(&restored) {
+            wrong.push((name, due, restored));
+        }
+    }
+    assert_eq!(wrong, []);
 }
 
 #[test]

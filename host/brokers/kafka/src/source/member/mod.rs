@@ -161,10 +161,6 @@ impl Member<'_> {
         is_unused
     }
 
-    fn now(&self) -> Now {
-        Now { mono: self.client.clock.mono(), wall: self.client.clock.wall() }
-    }
-
     fn with_cause(&self, error: Error) -> Error {
         let mut error = match client::fatal_error(self.consumer.client()) {
             Some(fatal) => fatal,
@@ -193,7 +189,7 @@ impl Member<'_> {
     /// Commits the windows that have changed, or all if the lease needs a renewal.
     fn commit(&mut self) -> Result<(), Error> {
         self.check_membership()?;
-        let now = self.now();
+        let now = Now::for_saving(&*self.client.clock);
         if now.mono < self.retry_commit_at {
             return Ok(());
         }

@@ -27,7 +27,7 @@ const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
 impl Member<'_> {
     /// Moves fetched records into their windows. Returns whether there may be more.
     pub(super) fn read(&mut self) -> Result<bool, Error> {
-        let (now, mut events) = (self.now(), 0);
+        let (now, mut events) = (Now::for_restoring(&*self.client.clock), 0);
         while events < MAX_POLL_BATCH {
             match client::poll(self.consumer, Duration::ZERO) {
                 None => break,
@@ -90,7 +90,7 @@ impl Member<'_> {
 
     /// The client doesn't name the partition, so this rewinds each one at the reported position.
     fn rewind_after(&mut self, truncation: Truncation) {
-        let (now, state) = (self.now(), self.shared.state.lock());
+        let (now, state) = (Now::for_saving(&*self.client.clock), self.shared.state.lock());
         let checkpoints =
             state.partitions.iter().map(|(number, it)| (*number, it.window.checkpoint(now)));
         let checkpoints = Vec::from_iter(checkpoints);
