@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, ProvisionError, SinkInfo, SourceConfig, SourceInfo,
+    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
+    SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
 use crate::client::Client;
 use crate::dead_letters::DeadLetterReader;
-use crate::provision::{self, TopicSettings};
+use crate::provision;
 use crate::settings::{Role, SourceSpec, TopicSpec};
 use crate::sink::TopicSink;
 use crate::source::{GroupSource, Memberships};
@@ -27,8 +28,12 @@ fn source_spec(source: &SourceConfig) -> Result<&SourceSpec, ProvisionError> {
 }
 
 impl Kafka {
-    async fn provision(&self, endpoint: &Endpoint) -> Result<TopicSettings, ProvisionError> {
+    async fn provision(&self, endpoint: &Endpoint) -> Result<SourceInfo, ProvisionError> {
         provision::topic(&self.client, endpoint.settings()?, endpoint.provision).await
+    }
+
+    async fn validate(&self, endpoint: &Endpoint) -> Result<SourceInfo, ProvisionError> {
+        provision::topic(&self.client, endpoint.settings()?, Provision::Validate).await
     }
 }
 
@@ -42,9 +47,7 @@ impl Connection for Kafka {
             let spec = source_spec(source)?.clone();
             let opened = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
 
-            let TopicSettings { retention, max_message_bytes, .. } =
-                self.provision(&source.endpoint).await?;
-            let info = SourceInfo { retention, max_message_bytes, ..SourceInfo::default() };
+            let info = self.provision(&source.endpoint).await?;
             Ok(OpenSource { source: Arc::new(opened), info })
         })
     }
@@ -80,16 +83,17 @@ impl Connection for Kafka {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = self.validate_sink(&source.endpoint);
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+        Box::pin(self.validate(&source.endpoint))
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(async { provision::validate(&self.client, sink.settings()?).await });
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+        Box::pin(async {
+            let SourceInfo { max_message_bytes, warnings, .. } = self.validate(sink).await?;
+            Ok(SinkInfo { max_message_bytes, warnings })
+        })
     }
 
     fn other_reader<'a>(

@@ -20,11 +20,12 @@
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and sinks.
-//! 2. `sink` and `provision`, and then `source` and `dead_letters`, do the work.
+//! 2. `sink`, `provision` and `checks`, and then `source` and `dead_letters`, do the work.
 //! 3. `wire` converts records, and `client` connects.
 //! 4. `metadata` is the format of a commit's text, and `settings` has the plain data.
 
 mod broker;
+mod checks;
 mod client;
 mod connection;
 mod dead_letters;

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::{Difference, Provision, ProvisionError, none_if_missing};
-use rdkafka::admin::{AdminOptions, ConfigResource, NewTopic, ResourceSpecifier, TopicReplication};
+use pumphouse_broker_common::{Provision, ProvisionError, SourceInfo, none_if_missing};
+use rdkafka::admin::{AdminOptions, NewTopic, TopicReplication};
 use tokio::runtime::Handle;
 
+use crate::checks::{self, Findings};
 use crate::client::Client;
 use crate::client::error::{Code, Error, from_code, from_kafka};
 use crate::settings::{Role, SourceSpec, TopicSpec};
@@ -21,36 +22,13 @@ const PROBE_GROUP: &str = "any-other-group";
 const CREATION_CHECKS: u32 = 50;
 const CREATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A topic's settings. They are unknown without the permission to describe them.
-#[derive(Debug, Default)]
-pub(crate) struct TopicSettings {
-    pub(crate) retention: Option<Duration>,
-    pub(crate) max_message_bytes: Option<usize>,
-    is_compacted: Option<bool>,
-}
-
-impl From<&ConfigResource> for TopicSettings {
-    fn from(config: &ConfigResource) -> Self {
-        let value = |name| config.get(name)?.value.as_deref();
-        let policy = value("cleanup.policy");
-        let retention =
-            value("retention.ms").filter(|_| policy.is_some_and(|it| it.contains("delete")));
-        Self {
-            // -1 means forever.
-            retention: retention.and_then(|millis| millis.parse().ok()).map(Duration::from_millis),
-            max_message_bytes: value("max.message.bytes").and_then(|bytes| bytes.parse().ok()),
-            is_compacted: policy.map(|policy| policy.contains("compact")),
-        }
-    }
-}
-
 pub(crate) async fn topic(
     client: &Arc<Client>,
     spec: &TopicSpec,
     provision: Provision,
-) -> Result<TopicSettings, ProvisionError> {
+) -> Result<SourceInfo, ProvisionError> {
     if provision == Provision::Assume {
-        return Ok(TopicSettings::default());
+        return Ok(SourceInfo::default());
     }
     match check_exists(client, &spec.topic).await {
         Err(ProvisionError::Differs { .. }) if provision == Provision::Create => {
@@ -59,30 +37,10 @@ pub(crate) async fn topic(
         result => result?,
     }
 
-    let settings = call(client, spec, "reading its settings", describe).await?;
-    if spec.role == Role::DeadLetters && settings.is_compacted.is_none() {
-        tracing::warn!(
-            topic = spec.topic,
-            "destination not checked for compaction, which would lose dead letters; allow DescribeConfigs"
-        );
-    }
-    check_settings(spec, &settings).map(|()| settings)
-}
-
-/// Repeats the checks of [`topic`], without creating or logging anything.
-pub(crate) async fn validate(client: &Arc<Client>, spec: &TopicSpec) -> Result<(), ProvisionError> {
-    check_exists(client, &spec.topic).await?;
-    if spec.role != Role::DeadLetters {
-        return Ok(());
-    }
-    check_settings(spec, &call(client, spec, "reading its settings", describe).await?)
-}
-
-fn check_settings(spec: &TopicSpec, settings: &TopicSettings) -> Result<(), ProvisionError> {
-    let problem = "it is compacted, so Kafka would keep only the last dead letter of each key; set its cleanup.policy to delete";
-    let is_unsafe = spec.role == Role::DeadLetters && settings.is_compacted == Some(true);
-    let differences = Vec::from_iter(is_unsafe.then(|| Difference::Other(problem.to_owned())));
-    ProvisionError::check_differences(&format!("topic {}", spec.topic), differences)
+    let Findings { info, differences } =
+        call(client, spec, "reading its settings", checks::run).await?;
+    ProvisionError::check_differences(&format!("topic {}", spec.topic), differences)?;
+    Ok(info)
 }
 
 pub(crate) async fn check_exists(client: &Arc<Client>, topic: &str) -> Result<(), ProvisionError> {
@@ -140,7 +98,10 @@ fn create(client: &Client, spec: &TopicSpec) -> Result<(), Error> {
     let mut topic =
         NewTopic::new(&spec.topic, SERVER_DEFAULT, TopicReplication::Fixed(SERVER_DEFAULT));
     if spec.role == Role::DeadLetters {
-        topic = topic.set("cleanup.policy", "delete").set("retention.ms", DEAD_LETTER_RETENTION_MS);
+        topic = topic
+            .set("cleanup.policy", "delete")
+            .set("retention.ms", DEAD_LETTER_RETENTION_MS)
+            .set("retention.bytes", "-1");
     }
 
     let admin = client.admin()?;
@@ -157,12 +118,4 @@ fn create(client: &Client, spec: &TopicSpec) -> Result<(), Error> {
         std::thread::sleep(CREATION_CHECK_INTERVAL);
     }
     Err(Error::unavailable("the servers don't know the new topic yet"))
-}
-
-/// Blocks. If Kafka refuses, the crate returns no entries instead of the error.
-fn describe(client: &Client, spec: &TopicSpec) -> Result<TopicSettings, Error> {
-    let (admin, topic) = (client.admin()?, ResourceSpecifier::Topic(&spec.topic));
-    let results = Handle::current().block_on(admin.describe_configs([&topic], &options(client)));
-    let config = results.map_err(from_kafka)?.pop().and_then(Result::ok);
-    Ok(config.as_ref().map(TopicSettings::from).unwrap_or_default())
 }

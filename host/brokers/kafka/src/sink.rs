@@ -71,12 +71,16 @@ impl TopicSink {
             with_timeout(self.client.timeouts.publish, self.send(&producer, message)).await;
         result.map_err(|error| self.client.handle_error(&producer, error))
     }
-}
 
-/// A compacted topic refuses a record without a key as invalid, and with it the rest of its batch.
-fn blames(code: Code, message: &Outgoing) -> bool {
-    matches!(code, Code::MessageSizeTooLarge | Code::MessageBatchTooLarge)
-        || (code == Code::InvalidRecord && message.ordering_key.is_none())
+    /// A record is invalid if it lacks a key in a compacted topic, or decompresses to too much. Kafka
+    /// then refuses the rest of its batch too.
+    fn blames(&self, code: Code, message: &Outgoing) -> bool {
+        match code {
+            Code::MessageSizeTooLarge | Code::MessageBatchTooLarge => true,
+            Code::InvalidRecord => message.ordering_key.is_none() || self.check(message).is_err(),
+            _ => false,
+        }
+    }
 }
 
 impl Sink for TopicSink {
@@ -99,7 +103,7 @@ impl Sink for TopicSink {
                 let error = Error { status: error.status.or(Some(Code::Fail)), ..error };
                 let can_shrink = message.rejection.is_some();
                 error
-                    .refused_only_if(|code| blames(*code, &message))
+                    .refused_only_if(|code| self.blames(*code, &message))
                     .into_publish_error(self.name(), can_shrink)
             })
         })

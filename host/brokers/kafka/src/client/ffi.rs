@@ -8,11 +8,15 @@ use std::time::Duration;
 use std::{ptr, slice};
 
 use pumphouse_broker_common::{ErrorKind, saturating_i32};
+use rdkafka::bindings::rd_kafka_AclOperation_t::{
+    RD_KAFKA_ACL_OPERATION_READ, RD_KAFKA_ACL_OPERATION_WRITE,
+};
 use rdkafka::client::{NativeClient, OAuthToken};
 use rdkafka::message::BorrowedMessage;
 use rdkafka::types::RDKafkaRespErr::{RD_KAFKA_RESP_ERR__NOENT, RD_KAFKA_RESP_ERR_NO_ERROR};
 use rdkafka::types::{
-    RDKafkaAdminOp, RDKafkaAdminOptions, RDKafkaEvent, RDKafkaQueue, RDKafkaRespErr,
+    RDKafkaAdminOp, RDKafkaAdminOptions, RDKafkaEvent, RDKafkaQueue, RDKafkaResourceType,
+    RDKafkaRespErr,
 };
 use rdkafka::{TopicPartitionList, bindings};
 
@@ -208,13 +212,20 @@ fn wait_for_answer(
     }
 }
 
-/// Part of the random id that Kafka gives each new topic. Servers before 2.8 have none, so it is
-/// always 0 there. Blocks.
-pub(super) fn topic_id(
+pub(crate) struct TopicDescription {
+    /// Part of the random id that Kafka gives each new topic. Always 0 before Kafka 2.8.
+    pub(crate) id: TopicId,
+    /// Both are `None` if the server doesn't report permissions.
+    pub(crate) may_read: Option<bool>,
+    pub(crate) may_write: Option<bool>,
+}
+
+/// Blocks.
+pub(super) fn describe_topic(
     client: &NativeClient,
     topic: &str,
     timeout: Duration,
-) -> Result<TopicId, Error> {
+) -> Result<TopicDescription, Error> {
     let name = to_c_string(topic)?;
 
     // SAFETY: the client outlives the queue, and each call copies its arguments. The event is the
@@ -226,7 +237,17 @@ pub(super) fn topic_id(
             bindings::rd_kafka_TopicCollection_of_topic_names([name.as_ptr()].as_mut_ptr(), 1),
             bindings::rd_kafka_TopicCollection_destroy,
         );
-        bindings::rd_kafka_DescribeTopics(client.ptr(), topics.0, ptr::null(), queue.0);
+        let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_DESCRIBETOPICS;
+        let options = Owned(
+            bindings::rd_kafka_AdminOptions_new(client.ptr(), operation),
+            bindings::rd_kafka_AdminOptions_destroy,
+        );
+        let error = Owned(
+            bindings::rd_kafka_AdminOptions_set_include_authorized_operations(options.0, 1),
+            bindings::rd_kafka_error_destroy,
+        );
+        check(bindings::rd_kafka_error_code(error.0))?;
+        bindings::rd_kafka_DescribeTopics(client.ptr(), topics.0, options.0, queue.0);
 
         let (event, mut length) = (wait_for_answer(&queue, timeout)?, 0);
         let result = bindings::rd_kafka_event_DescribeTopics_result(event.0);
@@ -236,7 +257,65 @@ pub(super) fn topic_id(
 
         check(bindings::rd_kafka_error_code(bindings::rd_kafka_TopicDescription_error(topic)))?;
         let id = bindings::rd_kafka_TopicDescription_topic_id(topic);
-        Ok(bindings::rd_kafka_Uuid_least_significant_bits(id) as TopicId)
+        let allowed =
+            bindings::rd_kafka_TopicDescription_authorized_operations(topic, &raw mut length);
+        let allowed = to_slice(allowed, length);
+        Ok(TopicDescription {
+            id: bindings::rd_kafka_Uuid_least_significant_bits(id) as TopicId,
+            may_read: allowed.map(|it| it.contains(&RD_KAFKA_ACL_OPERATION_READ)),
+            may_write: allowed.map(|it| it.contains(&RD_KAFKA_ACL_OPERATION_WRITE)),
+        })
+    }
+}
+
+/// The settings of a topic, a group or a server. Blocks.
+///
+/// The crate needs another client for that, hides a refusal, and fails on a group's own settings.
+pub(super) fn config(
+    client: &NativeClient,
+    kind: RDKafkaResourceType,
+    name: &str,
+    timeout: Duration,
+) -> Result<BTreeMap<String, String>, Error> {
+    let name = to_c_string(name)?;
+
+    // SAFETY: the client outlives the queue, and each call copies its arguments. The event is the
+    // answer to our request, and owns everything that is read from it. Its texts end with a zero.
+    unsafe {
+        let queue =
+            Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
+        let mut request = Owned(
+            bindings::rd_kafka_ConfigResource_new(kind, name.as_ptr()),
+            bindings::rd_kafka_ConfigResource_destroy,
+        );
+        if request.0.is_null() {
+            return Err(Error::new(ErrorKind::Refused, "the name is empty"));
+        }
+        bindings::rd_kafka_DescribeConfigs(
+            client.ptr(),
+            &raw mut request.0,
+            1,
+            ptr::null(),
+            queue.0,
+        );
+
+        let (event, mut length) = (wait_for_answer(&queue, timeout)?, 0);
+        let result = bindings::rd_kafka_event_DescribeConfigs_result(event.0);
+        let resources =
+            bindings::rd_kafka_DescribeConfigs_result_resources(result, &raw mut length);
+        let resource = to_slice(resources, length).and_then(<[_]>::first);
+        let resource = *resource.ok_or_else(|| from_code(Code::BadMessage))?;
+        check(bindings::rd_kafka_ConfigResource_error(resource))?;
+
+        let text = |text: *const c_char| {
+            (!text.is_null()).then(|| CStr::from_ptr(text).to_string_lossy().into_owned())
+        };
+        let entries = bindings::rd_kafka_ConfigResource_configs(resource, &raw mut length);
+        let entries = to_slice(entries, length).unwrap_or_default().iter().filter_map(|entry| {
+            let name = text(bindings::rd_kafka_ConfigEntry_name(*entry));
+            name.zip(text(bindings::rd_kafka_ConfigEntry_value(*entry)))
+        });
+        Ok(entries.collect())
     }
 }
 

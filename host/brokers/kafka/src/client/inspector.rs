@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
+use rdkafka::types::RDKafkaResourceType;
 
 use super::error::{Code, Error, from_code, from_kafka};
 use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
@@ -26,7 +27,7 @@ pub(crate) struct Inspector<'a> {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PartitionInfo {
     pub(crate) number: i32,
-    pub(crate) has_leader: bool,
+    pub(crate) leader: Option<i32>,
 }
 
 impl<'a> Inspector<'a> {
@@ -48,13 +49,31 @@ impl<'a> Inspector<'a> {
         }
         let partitions = topic.partitions().iter();
         Ok(partitions
-            .map(|it| PartitionInfo { number: it.id(), has_leader: it.leader() >= 0 })
+            .map(|it| PartitionInfo {
+                number: it.id(),
+                leader: (it.leader() >= 0).then(|| it.leader()),
+            })
             .collect())
     }
 
     pub(crate) fn topic_id(&self, topic: &str) -> Result<TopicId, Error> {
-        let id = ffi::topic_id(self.producer.inner.client().native_client(), topic, TIMEOUT);
-        id.map_err(|error| self.handle_error(error))
+        Ok(self.describe_topic(topic)?.id)
+    }
+
+    pub(crate) fn describe_topic(&self, topic: &str) -> Result<ffi::TopicDescription, Error> {
+        let client = self.producer.inner.client().native_client();
+        ffi::describe_topic(client, topic, TIMEOUT).map_err(|error| self.handle_error(error))
+    }
+
+    /// The settings of a topic, a group or a server.
+    pub(crate) fn config(
+        &self,
+        kind: RDKafkaResourceType,
+        name: &str,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let client = self.producer.inner.client().native_client();
+        ffi::config(client, kind, name, self.client.timeouts.admin)
+            .map_err(|error| self.handle_error(error))
     }
 
     /// The offsets that a partition has.

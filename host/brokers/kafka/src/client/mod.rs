@@ -28,7 +28,7 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
 pub(crate) use self::context::{Context, Rebalance};
 use self::error::{Error, from_kafka};
-use self::inspector::Inspector;
+pub(crate) use self::inspector::{Inspector, PartitionInfo};
 use crate::metadata::Commit;
 use crate::settings::{ClientSettings, GroupProtocol, Sasl};
 
@@ -48,6 +48,9 @@ const COMMON: &[(&str, &str)] = &[
     ("reconnect.backoff.max.ms", "2000"),
 ];
 
+/// A server refuses a whole batch that is too large, so batches stay small.
+pub(crate) const BATCH_BYTES: u64 = 16_384;
+
 const PRODUCER: &[(&str, &str)] = &[
     // Waits for all replicas, and keeps the order if a leader changes.
     ("enable.idempotence", "true"),
@@ -58,8 +61,6 @@ const PRODUCER: &[(&str, &str)] = &[
     ("compression.type", "zstd"),
     // Before compression. The client may fail to decompress more, and so to read its dead letters.
     ("message.max.bytes", "32000000"),
-    // A server refuses a whole batch that is too large, so batches stay small.
-    ("batch.size", "16384"),
 ];
 
 /// Kafka's tools reset a group to the end that includes open transactions. With `read_committed`,
@@ -115,9 +116,10 @@ impl Client {
         }
         self.run(|client| {
             let timeout = client.timeouts.publish.as_millis().to_string();
+            let batch = BATCH_BYTES.to_string();
             client.get_or_create(
                 &client.producer,
-                &[PRODUCER, &[("message.timeout.ms", &timeout)]].concat(),
+                &[PRODUCER, &[("message.timeout.ms", &timeout), ("batch.size", &batch)]].concat(),
             )
         })
         .await

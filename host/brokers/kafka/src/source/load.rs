@@ -8,7 +8,7 @@ use super::window::Window;
 use crate::client::error::Error;
 use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
-use crate::settings::SourceSpec;
+use crate::settings::{SourceSpec, Start};
 
 /// A partition's first window, and any loss that was found while loading it.
 pub(super) struct LoadedPartition {
@@ -37,23 +37,28 @@ impl LoadedPartition {
 /// for one would stop the others too.
 pub(super) fn partitions(
     client: &Client,
-    SourceSpec { topic, group, .. }: &SourceSpec,
+    spec: &SourceSpec,
     topic_id: TopicId,
     numbers: &[i32],
 ) -> Result<Vec<LoadedPartition>, Error> {
     if numbers.is_empty() {
         return Ok(Vec::new());
     }
+    let SourceSpec { topic, group, .. } = spec;
     let inspector = client.inspector()?;
     let partitions = inspector.partitions(topic)?;
     let commits = inspector.commits(group, topic, &partitions)?;
     let has_leader =
-        |number: &&i32| partitions.iter().any(|it| it.number == **number && it.has_leader);
+        |number: &&i32| partitions.iter().any(|it| it.number == **number && it.leader.is_some());
 
     let load_one = |&number: &i32| {
         let offsets = inspector.offsets(topic, number)?;
         let (start, end) = (offsets.start, offsets.end);
         let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
+        if spec.start == Start::Latest && start < end && !commits.contains_key(&number) {
+            let problem = old_records_problem(spec, &[number], end.abs_diff(start));
+            tracing::warn!(topic, group, problem, "partition is read from its beginning");
+        }
 
         if saved.next > end || saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id)) {
             return Ok(LoadedPartition::after_truncation(number, &saved, start));
@@ -88,6 +93,15 @@ pub(super) fn start_at_end(
     client::commit(consumer, topic, &commits)?;
     tracing::warn!(topic, group, "no committed offsets; starting at the end of the topic");
     Ok(())
+}
+
+/// Describes partitions that `start = "latest"` doesn't skip, because others have a commit.
+pub(crate) fn old_records_problem(spec: &SourceSpec, partitions: &[i32], records: u64) -> String {
+    let SourceSpec { topic, group, .. } = spec;
+    let numbers = Vec::from_iter(partitions.iter().map(i32::to_string)).join(",");
+    format!(
+        "group {group} has no offset for {topic}:{numbers}, so about {records} existing records run despite start = \"latest\"; to skip them, stop the hosts and run `kafka-consumer-groups.sh --group {group} --topic {topic}:{numbers} --reset-offsets --to-latest --execute`"
+    )
 }
 
 /// Records that were gone before the group had settled them.

@@ -103,7 +103,7 @@ async fn check_regularly(client: Arc<Client>, topic: String, shared: Arc<Shared>
             Ok((partitions, topic_id)) => (partitions, topic_id, None),
             Err(error) => (Vec::new(), None, Some(error)),
         };
-        let without_leader = partitions.iter().filter(|it| !it.has_leader).map(|it| it.number);
+        let without_leader = partitions.iter().filter(|it| it.leader.is_none()).map(|it| it.number);
         let without_leader = Vec::from_iter(without_leader);
 
         let is_healthy = error.is_none() && without_leader.is_empty();

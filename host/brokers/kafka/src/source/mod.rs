@@ -27,6 +27,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use self::checkpoint::{Checkpoint, MAX_DELAY};
+pub(crate) use self::load::old_records_problem;
 use self::membership::Membership;
 pub(crate) use self::membership::Memberships;
 use self::state::{LeasedBatch, PendingCommit, ReceiptData, Shared, State};

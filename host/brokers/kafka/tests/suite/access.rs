@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use crate::common::{Host, PROTOCOLS, Setup, assert_says, depth, next, server, wait_for_error};
 
 /// `keys` are those of `sasl`, in which `FILE` stands for the file with the secret.
-async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, NamedTempFile) {
+pub(crate) async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, NamedTempFile) {
     let file = NamedTempFile::new().unwrap();
     fs::write(&file, secret).unwrap();
     let section = format!(
@@ -25,7 +25,7 @@ async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, NamedTempFil
     (Setup { section, addresses: vec![server().await.sasl_address()], ..setup }, file)
 }
 
-const ALICE: &str = "mechanism = 'PLAIN', username = 'alice', password = FILE";
+pub(crate) const ALICE: &str = "mechanism = 'PLAIN', username = 'alice', password = FILE";
 
 /// Uses each kind of client.
 async fn assert_works(host: &Host) {

@@ -35,6 +35,7 @@ pub(crate) struct Setup {
     pub(crate) provision: &'static str,
     pub(crate) protocol: &'static str,
     pub(crate) start: &'static str,
+    pub(crate) session: &'static str,
     pub(crate) section: String,
 }
 
@@ -47,6 +48,7 @@ impl Setup {
             provision: "create",
             protocol: "consumer",
             start: "earliest",
+            session: Kafka::SESSION_TIMEOUT,
             section: String::new(),
         }
     }
@@ -86,16 +88,15 @@ impl Setup {
     }
 
     pub(crate) async fn try_connect(&self) -> Result<Host, OpenError> {
-        let Self { topic, addresses, provision, protocol, start, section } = self;
+        let Self { topic, addresses, provision, protocol, start, session, section } = self;
         let text = format!(
             "[kafka]\nbootstrap_servers = {addresses:?}\nprovision = '{provision}'\n\
-             group_protocol = '{protocol}'\n{}\n{section}\n\
+             group_protocol = '{protocol}'\n{session}\n{section}\n\
              [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n\
              grants.publish.events.kafka.topic = '{topic}-events'\n\
              [subscriptions.orders]\nhandler = 'acme/work'\n\
              source.kafka = {{ topic = '{topic}', group = '{topic}', start = '{start}' }}\n\
-             dead_letter.kafka.topic = '{topic}-dead'",
-            Kafka::SESSION_TIMEOUT
+             dead_letter.kafka.topic = '{topic}-dead'"
         );
         let loaded =
             pumphouse_config::parse(&text, Path::new("a.toml"), &Brokers::new().with(KafkaBroker));

@@ -14,4 +14,5 @@ mod dead_letters;
 mod faults;
 mod groups;
 mod other_programs;
+mod settings;
 mod topics;
