@@ -154,6 +154,16 @@ pub trait Source: Send + Sync {
     /// rejected message that has no destination. Implement it with [`Source::routes_rejections`].
     fn mark_rejected(&self, _receipt: &Receipt) {}
 
+    /// Whether a delivery can be released without counting it. The host then releases the messages
+    /// that wait long for their database, because another host may reach it.
+    fn can_undo_count(&self) -> bool {
+        false
+    }
+
+    /// Keeps this delivery from counting. The host then releases it. It may call this repeatedly.
+    /// Implement it with [`Source::can_undo_count`].
+    fn undo_count(&self, _receipt: &Receipt) {}
+
     /// Extends the lease of a delivery, so that it ends `lease` from now. Doesn't raise the
     /// delivery count. Only called if [`Capabilities::extends_lease`] is true.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>>;

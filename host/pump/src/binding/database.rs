@@ -2,12 +2,13 @@
 //! subscription receives nothing (T-4).
 
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{Begun, Database, DatabaseUnavailable, Interruption};
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::blame::FailureHistory;
 use super::call_end::NoCall;
@@ -18,6 +19,9 @@ use crate::incoming::Incoming;
 use crate::lanes::Lanes;
 use crate::record::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
+
+/// A restart or a failover usually ends sooner.
+const LONG_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The handler's database, as one binding uses it.
 pub(super) struct HandlerDatabase {
@@ -35,6 +39,7 @@ pub(super) struct HandlerDatabase {
     /// message has an `Arc` of the text, so the status clears when the last one ends.
     transaction_problem: parking_lot::Mutex<Weak<String>>,
     failures: parking_lot::Mutex<FailureHistory>,
+    unavailable_since: parking_lot::Mutex<Option<Instant>>,
 }
 
 /// Which message has written the mark of a key.
@@ -62,6 +67,7 @@ impl HandlerDatabase {
             lanes: Lanes::default(),
             transaction_problem: parking_lot::Mutex::default(),
             failures: parking_lot::Mutex::default(),
+            unavailable_since: parking_lot::Mutex::default(),
         })
     }
 
@@ -174,13 +180,21 @@ impl HandlerDatabase {
         self.transaction_problem.lock().upgrade().map(|problem| problem.to_string())
     }
 
+    pub(super) fn has_long_outage(&self) -> bool {
+        self.unavailable_since.lock().is_some_and(|since| since.elapsed() >= LONG_OUTAGE)
+    }
+
     fn report(&self, error: Option<&DatabaseUnavailable>) {
         match error {
             Some(error) => {
+                self.unavailable_since.lock().get_or_insert_with(Instant::now);
                 let problem = format!("the handler's database is unavailable: {error}");
                 self.health.record_outage(&self.dependency, &problem);
             }
-            None => self.health.end_outage(&self.dependency),
+            None => {
+                *self.unavailable_since.lock() = None;
+                self.health.end_outage(&self.dependency);
+            }
         }
     }
 }

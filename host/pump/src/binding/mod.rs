@@ -244,6 +244,14 @@ impl Binding {
                     Err(why) => Ok(TryResult::Decided(self.decide_unpublished(&why, attempt))),
                 }
             }
+            // Another host may reach the database. This one receives nothing until it does too.
+            NoCall::DatabaseUnavailable
+                if self.subscription.source.can_undo_count()
+                    && !attempt.incoming.is_redriven()
+                    && self.database().is_some_and(HandlerDatabase::has_long_outage) =>
+            {
+                Err(Recalled)
+            }
             NoCall::DatabaseUnavailable => {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
                 Ok(TryResult::TryAgain)

@@ -179,8 +179,8 @@ impl Processor<'_> {
         is_removed
     }
 
-    /// Lets the binding decide. If a pause, a shutdown or a lost lease *recalls* the message first,
-    /// decides to release it.
+    /// Lets the binding decide. If a pause, a shutdown, a lost lease or a long outage *recalls* the
+    /// message first, decides to release it.
     async fn decide(&self, binding: &Binding, attempt: &mut Attempt<'_>) -> Decision {
         if let Ok(decision) = binding.handle(attempt).await {
             return decision;
@@ -201,8 +201,17 @@ impl Processor<'_> {
             None => {}
         }
 
+        // After a count of 0, nobody would look in the store for the bindings that are done.
+        let needs_count = self.context.bindings.len() > 1 && self.incoming.is_first_delivery();
+        if attempt.record.unfinished_call_since.is_none() && !needs_count {
+            self.undo_count();
+        }
         self.count_release_without_outcome();
         self.decide_recalled()
+    }
+
+    fn undo_count(&self) {
+        self.context.subscription.source.undo_count(&self.leased.delivery().receipt);
     }
 
     fn decide_recalled(&self) -> Decision {
@@ -265,9 +274,10 @@ impl Processor<'_> {
         action == Action::Remove
     }
 
-    /// Releases the message without calling a handler. The broker still counts the delivery (C-18).
+    /// Releases the message without calling a handler. Most brokers still count the delivery (C-18).
     async fn release_without_call(&self, delay: Duration, waiter: &mut Waiter<'_>) {
         self.count_release_without_outcome();
+        self.undo_count();
         waiter.slot.free();
         self.settle(Action::Release(delay), None, waiter).await;
     }

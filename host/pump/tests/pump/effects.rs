@@ -350,6 +350,31 @@ async fn t_4_a_subscription_waits_for_its_database_at_the_start_and_later() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn t_4_a_long_outage_leaves_messages_to_other_hosts_if_that_costs_no_delivery() {
+    let (ledger, setup) = strict(Has::MarksInDatabase, &[]);
+    *setup.source.can_undo_count.lock().unwrap() = true;
+    let pump = handle(&setup, "before").await;
+    let receives = || setup.source.receives.lock().unwrap().len();
+
+    for id in ["first outage", "second outage"] {
+        ledger.records().is_database_away = true;
+        setup.source.publish(id, Some("key"));
+        sleep(Duration::from_secs(5)).await;
+        assert_eq!(pump.status().in_flight, 1);
+
+        let receives_before = receives();
+        sleep(OUTAGE).await;
+        assert_waits(&pump, "the handler's database is unavailable: connection refused");
+        assert_eq!(setup.source.ready(), [id]);
+        assert_eq!((setup.source.counted_deliveries(id), receives()), (0, receives_before));
+
+        ledger.records().is_database_away = false;
+        wait_until_empty(&setup).await;
+        assert_eq!(ledger.records().rows_of(id), 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn t_4_a_full_disk_releases_a_message_but_does_not_reject_it() {
     let (ledger, setup) = strict(Has::MarksInDatabase, &[Ending::DiskFull; 7]);
     setup.source.publish("a", None);

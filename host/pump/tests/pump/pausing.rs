@@ -50,3 +50,16 @@ async fn c_18_a_pause_or_a_shutdown_costs_a_message_one_delivery_at_most() {
         stop(&pump).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn c_18_a_shutdown_costs_no_delivery_if_the_source_can_undo_its_count() {
+    let setup = setup(FIFO, CONCURRENT, always(Outcome::Ack));
+    *setup.source.can_undo_count.lock().unwrap() = true;
+    let pump = setup.start();
+    sleep(Duration::from_secs(1)).await;
+    pump.drain();
+
+    setup.source.publish("m", None);
+    stop(&pump).await;
+    assert_eq!(setup.source.counted_deliveries("m"), 0);
+}

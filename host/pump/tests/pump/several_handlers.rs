@@ -330,3 +330,21 @@ async fn c_18_a_recalled_delivery_counts_as_released_once() {
     assert_eq!(setup.source.ready(), ["m"]);
     assert_eq!(setup.events.count("ReleasedWithoutCall"), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn c_20_a_handler_that_is_done_is_not_called_again_after_a_long_outage() {
+    let (ledger, [a, b]) = (Ledger::default(), [(); 2].map(|()| always(Outcome::Ack)));
+    let (mut setup, _) = setup_with(CAPABILITIES, 4, &[&a, &b]);
+    setup.subscription.bindings[1].grants.database =
+        ledger.setup(Has::Database).binding().grants.database.take();
+    *setup.source.can_undo_count.lock().unwrap() = true;
+    let _pump = setup.start();
+    sleep(S(1)).await;
+
+    ledger.records().is_database_away = true;
+    setup.source.publish("m", None);
+    sleep(S(60)).await;
+    ledger.records().is_database_away = false;
+    wait_until_empty(&setup).await;
+    assert_eq!([counts(&a), counts(&b)], [[0], [1]]);
+}

@@ -75,6 +75,7 @@ pub struct FakeSource {
     /// How long before its delivery a message was published.
     pub backlog_time: Mutex<Duration>,
     pub problem: Mutex<Option<String>>,
+    pub can_undo_count: Mutex<bool>,
     clock: Arc<dyn Clock>,
 }
 
@@ -99,6 +100,7 @@ impl FakeSource {
             unavailable_until: Mutex::default(),
             backlog_time: Mutex::default(),
             problem: Mutex::default(),
+            can_undo_count: Mutex::default(),
             clock,
         })
     }
@@ -126,6 +128,10 @@ impl FakeSource {
     pub fn delete(&self, id: &str) {
         self.queue.lock().unwrap().leased.retain(|_, (leased, _)| leased != id);
         self.arrived.notify_one();
+    }
+
+    pub fn counted_deliveries(&self, id: &str) -> u32 {
+        self.queue.lock().unwrap().deliveries[id]
     }
 
     pub fn left(&self) -> usize {
@@ -271,6 +277,17 @@ impl Source for FakeSource {
         let queue = self.queue.lock().unwrap();
         if let Some((id, _)) = queue.leased.get(&*receipt.as_text()) {
             self.marked_rejected.lock().unwrap().push((id.clone(), queue.deliveries[id]));
+        }
+    }
+
+    fn can_undo_count(&self) -> bool {
+        *self.can_undo_count.lock().unwrap()
+    }
+
+    fn undo_count(&self, receipt: &Receipt) {
+        let Queue { leased, deliveries, .. } = &mut *self.queue.lock().unwrap();
+        if self.can_undo_count() {
+            *deliveries.get_mut(&leased[&*receipt.as_text()].0).unwrap() -= 1;
         }
     }
 

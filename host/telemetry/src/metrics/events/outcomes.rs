@@ -48,7 +48,7 @@ impl OutcomeMetrics {
             ),
             released: scope.counter(
                 "pumphouse_released_total",
-                "Deliveries released without calling the handler. The broker still counts them",
+                "Deliveries released without calling the handler. Most brokers still count them",
             ),
 
             send_duration: subscription.request_timer(scope, "send", &[]),
