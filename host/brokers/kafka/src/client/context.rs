@@ -76,6 +76,10 @@ impl Context {
         }
     }
 
+    pub(crate) fn has_cause(&self, code: Code) -> bool {
+        self.state.lock().recent_cause().is_some_and(|cause| cause.status == Some(code))
+    }
+
     /// The rebalance that waits for an answer.
     pub(crate) fn pending_rebalance(&self) -> Option<Rebalance> {
         self.state.lock().rebalance.clone()

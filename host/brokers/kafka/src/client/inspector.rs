@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::store::IdHash;
 use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
 use rdkafka::types::RDKafkaResourceType;
@@ -58,6 +59,14 @@ impl<'a> Inspector<'a> {
 
     pub(crate) fn topic_id(&self, topic: &str) -> Result<TopicId, Error> {
         Ok(self.describe_topic(topic)?.id)
+    }
+
+    /// Includes the addresses, because clusters that were set up from one template share their id.
+    pub(crate) fn cluster_hash(&self) -> Option<u32> {
+        let mut parts = self.client.settings.bootstrap_servers.clone();
+        parts.sort();
+        parts.push(self.producer.inner.client().fetch_cluster_id(TIMEOUT)?);
+        Some(IdHash::of(&parts.join(",")).0 as u32)
     }
 
     pub(crate) fn describe_topic(&self, topic: &str) -> Result<ffi::TopicDescription, Error> {

@@ -78,8 +78,13 @@ const CONSUMER: &[(&str, &str)] = &[
     // A partition that is resumed waits for the fetch in progress.
     ("fetch.wait.max.ms", "200"),
     ("fetch.queue.backoff.ms", "10"),
-    ("fetch.max.bytes", "16777216"),
-    ("queued.max.messages.kbytes", "16384"),
+    // The client decompresses a whole answer, and gzip can expand it a thousand times. A larger
+    // batch still arrives, alone.
+    ("fetch.max.bytes", "1048576"),
+    // A full window discards what was fetched ahead for it, and later fetches that again.
+    ("max.partition.fetch.bytes", "262144"),
+    ("queued.max.messages.kbytes", "4096"),
+    ("queued.min.messages", "10000"),
 ];
 
 pub(crate) struct Client {
@@ -181,6 +186,18 @@ impl Client {
             ]),
         }
         Ok(self.create(&settings)?.0)
+    }
+
+    /// A consumer that reads partitions from these offsets, without joining the group. Blocks.
+    pub(crate) fn reader(
+        &self,
+        group: &str,
+        topic: &str,
+        positions: impl IntoIterator<Item = (i32, i64)>,
+    ) -> Result<Consumer, Error> {
+        let consumer = self.consumer(group)?;
+        consumer.assign(&position_list(topic, positions)?).map_err(from_kafka)?;
+        Ok(consumer)
     }
 
     /// Use it briefly, because nothing renews its token or reads its errors. Blocks.

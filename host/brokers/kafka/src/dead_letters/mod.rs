@@ -150,9 +150,8 @@ impl Cursor {
             );
         }
 
-        let consumer = client.consumer(&dead_letter_group(&topic))?;
         let positions = partitions.iter().map(|(number, partition)| (*number, partition.position));
-        consumer.assign(&client::position_list(&topic, positions)?).map_err(from_kafka)?;
+        let consumer = client.reader(&dead_letter_group(&topic), &topic, positions)?;
         Ok(Self { consumer, topic, partitions, failure: None })
     }
 

@@ -33,6 +33,8 @@ pub(super) struct Checkpoint {
     /// A commit names only the topic, so it may reach a new topic with the same name. `None` if
     /// another program has made the commit.
     pub(super) topic_id: Option<TopicId>,
+    /// A hash of the cluster's id and addresses. `None` if the commit must not apply to a copy.
+    pub(super) cluster: Option<u32>,
     /// Each record before this offset is settled, unless it's a head or a follower.
     pub(super) next: i64,
     /// Identifies the last record before `next`, if that is known.
@@ -83,6 +85,7 @@ impl Checkpoint {
     pub(super) fn at(offset: i64) -> Self {
         Self {
             topic_id: None,
+            cluster: None,
             next: offset,
             last_record: None,
             heads: Vec::new(),
@@ -147,7 +150,12 @@ impl Checkpoint {
             }
             previous = offset;
         }
-        encoder.finish(TAG)
+
+        let mut commit = encoder.finish(TAG);
+        if let Some(cluster) = self.cluster {
+            commit.metadata += &format!("@{cluster:x}");
+        }
+        commit
     }
 
     /// Ignores the metadata of another program. That may repeat records, but never skips one.
@@ -156,9 +164,12 @@ impl Checkpoint {
     }
 
     fn read(commit: &Commit) -> Option<Self> {
-        let mut decoder = Decoder::new(commit, TAG)?;
+        let (text, cluster) = commit.metadata.split_once('@').unwrap_or((&commit.metadata, ""));
+        let mut decoder =
+            Decoder::new(&Commit { offset: commit.offset, metadata: text.to_owned() }, TAG)?;
         let mut checkpoint = Self::at(decoder.offset_after(commit.offset)?);
         checkpoint.topic_id = Some(decoder.hash()?);
+        checkpoint.cluster = u32::from_str_radix(cluster, 16).ok();
         checkpoint.followers = decoder.number()?;
         checkpoint.first_follower = decoder.offset_after(commit.offset)?;
         checkpoint.written_at = Timestamp(decoder.number()?);
@@ -212,6 +223,7 @@ mod tests {
     fn the_largest_checkpoint_fits_into_a_commit() {
         let spread = checkpoint(1 << 62, [(1 << 34, LARGEST); MAX_HEADS]);
         let largest = Checkpoint {
+            cluster: Some(u32::MAX),
             followers: u64::MAX,
             first_follower: spread.next,
             written_at: Timestamp(u64::MAX),
@@ -268,6 +280,7 @@ mod tests {
         #[test]
         fn a_commit_keeps_its_checkpoint(
             first in 0..1_i64 << 60,
+            cluster in any::<Option<u32>>(),
             last_hash in any::<Option<u32>>(),
             heads in prop::collection::vec(
                 (1..1_i64 << 30, any::<Option<u32>>(), 0..=MAX_DELIVERIES, 0..43_200_u64),
@@ -278,7 +291,8 @@ mod tests {
                 (gap, SavedHead { offset: 0, key, deliveries, delay: Duration::from_secs(seconds) })
             });
             let last_record = last_hash.map(|hash| Fingerprint { offset: first - 1, hash });
-            let saved = Checkpoint { topic_id: Some(6), last_record, ..checkpoint(first, heads) };
+            let saved =
+                Checkpoint { topic_id: Some(6), cluster, last_record, ..checkpoint(first, heads) };
             prop_assert_eq!(Checkpoint::from_commit(&saved.to_commit(6)), saved);
         }
 

@@ -1,8 +1,11 @@
 //! Finds where a partition's new owner continues, and which records were lost. All calls block.
 
+use std::collections::BTreeMap;
+
 use pumphouse_contract::Mono;
 
 use super::checkpoint::Checkpoint;
+use super::copies;
 use super::state::{OwnedPartition, State};
 use super::window::Window;
 use crate::client::error::Error;
@@ -39,6 +42,7 @@ pub(super) fn partitions(
     client: &Client,
     spec: &SourceSpec,
     topic_id: TopicId,
+    cluster: Option<u32>,
     numbers: &[i32],
 ) -> Result<Vec<LoadedPartition>, Error> {
     if numbers.is_empty() {
@@ -51,7 +55,15 @@ pub(super) fn partitions(
     let has_leader =
         |number: &&i32| partitions.iter().any(|it| it.number == **number && it.leader.is_some());
 
-    let load_one = |&number: &i32| {
+    let is_of_other_topic =
+        |saved: &Checkpoint| saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id));
+    // Within one cluster, a host may have read its last record from the new topic.
+    let may_be_copy = |saved: &Checkpoint| {
+        is_of_other_topic(saved) && saved.cluster.zip(cluster).is_some_and(|(old, new)| old != new)
+    };
+
+    let (mut found, mut last_records) = (Vec::new(), BTreeMap::new());
+    for &number in numbers.iter().filter(has_leader) {
         let offsets = inspector.offsets(topic, number)?;
         let (start, end) = (offsets.start, offsets.end);
         let saved = commits.get(&number).map_or(Checkpoint::at(start), Checkpoint::from_commit);
@@ -60,13 +72,26 @@ pub(super) fn partitions(
             tracing::warn!(topic, group, problem, "partition is read from its beginning");
         }
 
-        if saved.next > end || saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id)) {
-            return Ok(LoadedPartition::after_truncation(number, &saved, start));
+        if let Some(last) = saved.last_record
+            && may_be_copy(&saved)
+            && offsets.contains(&last.offset)
+        {
+            last_records.insert(number, last);
+        }
+        found.push((number, saved, start, end));
+    }
+
+    let copies = copies::find(client, spec, last_records)?;
+    let loaded = found.into_iter().map(|(number, saved, start, end)| {
+        let skips_nothing = may_be_copy(&saved) && saved.next <= start;
+        let is_replaced = is_of_other_topic(&saved) && !copies.contains(&number) && !skips_nothing;
+        if saved.next > end || is_replaced {
+            return LoadedPartition::after_truncation(number, &saved, start);
         }
         let loss = Loss::of_retention(&saved, number, start);
-        Ok(LoadedPartition { number, window: Window::new(saved, start), loss })
-    };
-    numbers.iter().filter(has_leader).map(load_one).collect()
+        LoadedPartition { number, window: Window::new(saved, start), loss }
+    });
+    Ok(loaded.collect())
 }
 
 /// Commits the end of all partitions, unless the group has a commit.

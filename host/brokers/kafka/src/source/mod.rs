@@ -7,9 +7,11 @@
 //! Kafka, and `state.rs` connects them with this file.
 
 mod checkpoint;
+mod copies;
 mod load;
 mod member;
 mod membership;
+mod memory;
 mod state;
 mod window;
 
@@ -20,9 +22,9 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    Settlement, Source,
+    Settlement, Source, Unfinished,
 };
-use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Mono, Receipt};
+use pumphouse_contract::{BrokerCount, Delivery, Lease, Mono, Receipt};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
@@ -172,7 +174,7 @@ async fn deliver(
     for LeasedBatch { records, commit } in taken {
         if let Err(error) = confirm(shared, commit, deadline).await {
             shared.update(|state| {
-                for (data, _) in records {
+                for (data, ..) in records {
                     if let Some(partition) = state.partition_of(data) {
                         partition.window.put_back(data.delivery);
                         // The commit with the raised count may still arrive.
@@ -184,8 +186,8 @@ async fn deliver(
             continue;
         }
 
-        deliveries.extend(records.into_iter().map(|(data, record)| {
-            let count = BrokerCount::Approximate(Count(data.delivery.number - 1));
+        deliveries.extend(records.into_iter().map(|(data, count, record)| {
+            let count = BrokerCount::Approximate(count);
             record.into_delivery(count, lease, data.to_receipt())
         }));
     }
@@ -270,6 +272,19 @@ impl Source for GroupSource {
         })
     }
 
+    fn can_undo_count(&self) -> bool {
+        true
+    }
+
+    fn undo_count(&self, receipt: &Receipt) {
+        let Some(data) = ReceiptData::from_receipt(receipt) else { return };
+        self.with_state(|state| {
+            if let Some(partition) = state.partition_of(data) {
+                partition.window.undo_count(data.delivery);
+            }
+        });
+    }
+
     /// Needs no request. The member's commits keep the partition.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let until = self.client.clock.mono().plus(lease);
@@ -324,6 +339,15 @@ impl Source for GroupSource {
 
     fn lost(&self) -> u64 {
         self.with_state(|state| state.lost_records).unwrap_or(0)
+    }
+
+    fn oldest_unfinished(&self) -> Option<Unfinished> {
+        self.with_state(|state| {
+            let heads = state.partitions.values().filter_map(|it| it.window.oldest_head());
+            let (since, record) = heads.min_by_key(|(since, _)| *since)?;
+            let key = record.message.ordering_key.clone();
+            Some(Unfinished { age: self.client.clock.mono().since(since), key })
+        })?
     }
 
     fn problem(&self) -> Option<String> {

@@ -10,18 +10,16 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut};
 use parking_lot::Mutex;
-use pumphouse_contract::{Mono, Receipt};
+use pumphouse_contract::{Count, Mono, Receipt};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::checkpoint::MAX_HEADS;
-use super::window::{DeliveryId, MAX_BYTES, MAX_RECORDS, Window};
+use super::window::{DeliveryId, MAX_RECORDS, Window};
 use crate::client::error::Error;
 use crate::metadata::TopicId;
 use crate::wire::Record;
 
-/// Even one of many partitions needs room for a few large records.
-const MIN_WINDOW_BYTES: usize = 4 << 20;
 /// How long `status` shows a loss.
 const LOSS_SHOWN_FOR: Duration = Duration::from_hours(1);
 /// The client tries such a batch again twice a second.
@@ -183,7 +181,7 @@ impl ReceiptData {
 
 /// Records of one partition that may be delivered when their counts are committed.
 pub(super) struct LeasedBatch {
-    pub(super) records: Vec<(ReceiptData, Record)>,
+    pub(super) records: Vec<(ReceiptData, Count, Record)>,
     pub(super) commit: PendingCommit,
 }
 
@@ -204,7 +202,9 @@ impl State {
             let assignment = partition.assignment;
             let data = |delivery| ReceiptData { partition: number, assignment, delivery };
             let records = partition.window.take(max, now, until).into_iter();
-            let records: Vec<_> = records.map(|(id, record)| (data(id), record)).collect();
+            let records: Vec<_> = records
+                .map(|(id, record)| (data(id), partition.window.count_before(id), record))
+                .collect();
             if records.is_empty() {
                 continue;
             }
@@ -225,11 +225,6 @@ impl State {
         active.filter_map(|partition| partition.window.next_available()).min()
     }
 
-    /// The size at which a window is full.
-    pub(super) fn max_window_bytes(&self) -> usize {
-        (MAX_BYTES / self.partitions.len().max(1)).max(MIN_WINDOW_BYTES)
-    }
-
     /// Why a receive fails. Prefers a permanent error, because it is usually the cause.
     pub(super) fn error(&self) -> Option<Error> {
         let errors = self.topic_error.iter().chain(&self.member_error);
@@ -248,7 +243,11 @@ impl State {
         let recent = |event: &Option<(Mono, String)>, max_age| {
             event.as_ref().filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())
         };
-        let waiting = self.partitions.iter().find_map(|(number, it)| self.why_waiting(*number, it));
+        let max_bytes = self.max_window_bytes(self.held_bytes());
+        let waiting = self
+            .partitions
+            .iter()
+            .find_map(|(number, it)| Self::why_waiting(*number, it, max_bytes));
         let is_ours = |it: &&i32| self.partitions.contains_key(it) || self.unloaded.contains(it);
         let without_leader = self.without_leader.iter().find(is_ours);
         let problems = [
@@ -260,16 +259,15 @@ impl State {
         problems.into_iter().flatten().reduce(|first, second| format!("{first}; also, {second}"))
     }
 
-    fn why_waiting(&self, number: i32, partition: &OwnedPartition) -> Option<String> {
-        let (max_bytes, left) = (self.max_window_bytes(), partition.window.left_to_restore());
+    fn why_waiting(number: i32, partition: &OwnedPartition, max_bytes: usize) -> Option<String> {
+        let left = partition.window.left_to_restore();
         if left >= LONG_RESTORE {
             Some(format!(
                 "partition {number} waits while the host reads it again from its oldest deferred record; {left} offsets are left"
             ))
         } else if partition.window.is_blocked(max_bytes) {
             Some(format!(
-                "deferred records fill the window of partition {number} ({MAX_HEADS} keys, {MAX_RECORDS} records or {} MiB); its other keys wait until some are handled or rejected",
-                max_bytes >> 20
+                "deferred records fill the window of partition {number} ({MAX_HEADS} keys, {MAX_RECORDS} records or its share of memory); its other keys wait until some are handled or rejected"
             ))
         } else {
             None

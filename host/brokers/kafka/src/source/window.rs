@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::Duration;
 
 use pumphouse_contract::store::IdHash;
-use pumphouse_contract::{Clock, Mono, Timestamp};
+use pumphouse_contract::{Clock, Count, Mono, Timestamp};
 
 use super::checkpoint::{Checkpoint, Fingerprint, KeyHash, MAX_HEADS, SavedHead};
 use crate::wire::Record;
@@ -73,6 +73,11 @@ struct Head {
     record: Record,
     key: Option<KeyHash>,
     deliveries: u32,
+    /// How many of them don't count, and the number of the last such one.
+    uncounted: u32,
+    last_uncounted: u32,
+    /// When this host restored it, or first delivered it.
+    held_since: Option<Mono>,
     /// When its lease or its delay ends.
     available_at: Mono,
     /// Whether `available_at` is the end of a lease.
@@ -194,6 +199,7 @@ impl Window {
                 let elapsed = now.wall.since(written_at).saturating_sub(TIMESTAMP_PRECISION);
                 let delay = saved.delay.saturating_sub(elapsed);
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
+                head.held_since = Some(now.mono);
             }
         }
         self.position = restoring.next_needed_offset(self.position);
@@ -234,7 +240,16 @@ impl Window {
     fn add_head(&mut self, record: Record, key: Option<KeyHash>) -> &mut Head {
         let available_at = Mono::default();
         let entry = self.heads.entry(record.offset);
-        entry.or_insert(Head { record, key, deliveries: 0, available_at, is_leased: false })
+        entry.or_insert(Head {
+            record,
+            key,
+            deliveries: 0,
+            uncounted: 0,
+            last_uncounted: 0,
+            held_since: None,
+            available_at,
+            is_leased: false,
+        })
     }
 
     /// Leases up to `max` records, and counts their deliveries. Returns at most one of each key.
@@ -246,6 +261,7 @@ impl Window {
         let lease = |head: &mut Head| {
             head.deliveries = head.deliveries.saturating_add(1);
             (head.available_at, head.is_leased) = (until, true);
+            head.held_since.get_or_insert(now);
             (
                 DeliveryId { offset: head.record.offset, number: head.deliveries },
                 head.record.clone(),
@@ -272,6 +288,23 @@ impl Window {
             head.deliveries -= 1;
             (head.available_at, head.is_leased) = (Mono::default(), false);
         }
+    }
+
+    /// Keeps a delivery in progress from counting. Its number isn't used again, because its
+    /// settlement may be repeated.
+    pub(super) fn undo_count(&mut self, id: DeliveryId) {
+        if let Some(head) = self.head_of(id)
+            && head.last_uncounted != id.number
+        {
+            head.uncounted += 1;
+            head.last_uncounted = id.number;
+        }
+    }
+
+    /// The number of counted deliveries before a new one.
+    pub(super) fn count_before(&self, id: DeliveryId) -> Count {
+        let uncounted = self.heads.get(&id.offset).map_or(0, |head| head.uncounted);
+        Count(id.number.saturating_sub(uncounted + 1))
     }
 
     /// Whether the record was delivered again since. Only then is it too late to settle it. A
@@ -315,6 +348,12 @@ impl Window {
         self.heads.values().map(|head| head.available_at).min().filter(|_| self.restoring.is_none())
     }
 
+    /// The head that this host has held longest, and since when.
+    pub(super) fn oldest_head(&self) -> Option<(Mono, &Record)> {
+        let held = self.heads.values().filter_map(|head| Some((head.held_since?, &head.record)));
+        held.min_by_key(|(since, _)| *since)
+    }
+
     pub(super) fn has_leases(&self, now: Mono) -> bool {
         self.heads.values().any(|head| head.is_leased && head.available_at > now)
     }
@@ -322,6 +361,10 @@ impl Window {
     /// The number of records that no receive has reached yet.
     pub(super) fn backlog(&self) -> usize {
         self.backlog.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Whether reading must stop. A restore needs all its records, so it goes on.
@@ -361,13 +404,14 @@ impl Window {
         let save = |head: &Head| SavedHead {
             offset: head.record.offset,
             key: head.key,
-            deliveries: head.deliveries,
+            deliveries: head.deliveries.saturating_sub(head.uncounted),
             delay: if head.is_leased { Duration::ZERO } else { head.available_at.since(now.mono) },
         };
         let next = self.backlog.front().map_or(self.position, |record| record.offset);
         let first_followers = self.followers.values().filter_map(VecDeque::front);
         Checkpoint {
             topic_id: None,
+            cluster: None,
             next,
             // A restore may have ended before it reached this record.
             last_record: self.last_record.filter(|last| last.offset < next),

@@ -105,6 +105,35 @@ fn c_1_a_lease_that_ends_counts_and_its_delivery_settles_nothing() {
 }
 
 #[test]
+fn a_count_is_undone_once_and_the_old_receipt_settles_nothing() {
+    let mut window = window_with([1]);
+    for number in [1, 2] {
+        assert_eq!(take(&mut window, 1, 0), [id(0, number)]);
+        window.release(id(0, number), at(0).mono);
+    }
+    [1, 2, 2].into_iter().for_each(|number| window.undo_count(id(0, number)));
+    assert_eq!(window.checkpoint(at(0)).heads[0].deliveries, 1);
+
+    let again = take(&mut window, 1, 0)[0];
+    assert_eq!(window.count_before(again), Count(1));
+    assert!(window.is_superseded(id(0, 2)));
+}
+
+#[test]
+fn a_head_keeps_its_age_until_it_is_removed() {
+    let mut window = window_with([1, 2]);
+    let oldest = |window: &Window| window.oldest_head().map(|(since, it)| (since, it.offset));
+    assert_eq!(oldest(&window), None);
+
+    take(&mut window, 1, 5);
+    window.release(id(0, 1), at(6).mono);
+    take(&mut window, 2, 9);
+    assert_eq!(oldest(&window), Some((at(5).mono, 0)));
+    window.remove(id(0, 2));
+    assert_eq!(oldest(&window), Some((at(9).mono, 1)));
+}
+
+#[test]
 fn too_many_deferred_keys_block_the_window_until_one_is_removed() {
     let mut window = window_with(0..=MAX_HEADS as u32);
     let taken = take(&mut window, 999, 0);

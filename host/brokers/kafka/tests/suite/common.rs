@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use pumphouse_broker_common::{Broker, Brokers, ConnectContext, Connection, OpenError, OpenSource};
 use pumphouse_config::Subscription;
-use pumphouse_contract::Delivery;
 use pumphouse_contract::ports::{ReceiveError, Sink, Source};
+use pumphouse_contract::{Clock, Delivery};
 use pumphouse_kafka::KafkaBroker;
 use pumphouse_pump::SystemClock;
 use pumphouse_test_brokers::{Kafka, KafkaRecord, TcpProxy, unique};
@@ -36,6 +36,7 @@ pub(crate) struct Setup {
     pub(crate) protocol: &'static str,
     pub(crate) start: &'static str,
     pub(crate) session: &'static str,
+    pub(crate) clock: Arc<dyn Clock>,
     pub(crate) section: String,
 }
 
@@ -49,6 +50,7 @@ impl Setup {
             protocol: "consumer",
             start: "earliest",
             session: Kafka::SESSION_TIMEOUT,
+            clock: Arc::new(SystemClock::new()),
             section: String::new(),
         }
     }
@@ -88,7 +90,7 @@ impl Setup {
     }
 
     pub(crate) async fn try_connect(&self) -> Result<Host, OpenError> {
-        let Self { topic, addresses, provision, protocol, start, session, section } = self;
+        let Self { topic, addresses, provision, protocol, start, session, clock, section } = self;
         let text = format!(
             "[kafka]\nbootstrap_servers = {addresses:?}\nprovision = '{provision}'\n\
              group_protocol = '{protocol}'\n{session}\n{section}\n\
@@ -103,8 +105,7 @@ impl Setup {
         let subscription =
             loaded.unwrap_or_else(|errors| panic!("{errors}")).config.subscriptions.remove(0);
 
-        let context =
-            ConnectContext { clock: Arc::new(SystemClock::new()), state_directory: "".into() };
+        let context = ConnectContext { clock: clock.clone(), state_directory: "".into() };
         let connection =
             KafkaBroker.connect(&subscription.source.endpoint.connection, &context).await?;
         Ok(Host { connection, subscription })

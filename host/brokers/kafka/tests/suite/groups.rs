@@ -109,6 +109,45 @@ async fn s_6_a_partition_moves_only_after_its_calls() {
 }
 
 #[tokio::test]
+async fn a_partition_that_stays_goes_on_while_another_waits_for_its_call() {
+    with_each_protocol(2, async |setup| {
+        setup.send(&KEYS.map(|key| (key, "long"))).await;
+        let first = setup.source().await;
+        let calls = take(&*first, 2).await;
+        let second = setup.source().await;
+        assert_idle(&*second).await;
+        second.set_paused(true); // keeps it in the group
+        setup.wait_for_members(2).await;
+        sleep(2 * SECOND).await;
+
+        let ids =
+            setup.send(&[("b", "during"), ("e", "during"), ("f", "during"), ("g", "during")]).await;
+        assert!(ids.iter().any(|id| id.split(':').nth(1) != ids[0].split(':').nth(1)));
+        let during = next(&*first).await;
+        // This would fail if a partition had already moved.
+        for call in calls.iter().chain([&during]) {
+            ack(&*first, call).await;
+        }
+
+        second.set_paused(false);
+        let mut missing = [ids, setup.send(&KEYS.map(|key| (key, "after"))).await].concat();
+        missing.retain(|id| *id != during.message.id);
+        eventually_some("each record once", async || {
+            for source in [&first, &second] {
+                for delivery in poll(&**source, 9).await.unwrap_or_default() {
+                    missing
+                        .remove(missing.iter().position(|id| *id == delivery.message.id).unwrap());
+                    ack(&**source, &delivery).await;
+                }
+            }
+            missing.is_empty().then_some(())
+        })
+        .await;
+    })
+    .await;
+}
+
+#[tokio::test]
 async fn c_1_the_count_rises_while_hosts_come_and_go() {
     with_each_protocol(1, async |setup| {
         setup.send(&[("k", "always fails")]).await;
@@ -150,9 +189,14 @@ async fn a_host_that_stops_receiving_leaves_its_partitions_to_others() {
     let setup = Setup::with_partitions(1).await;
     let first = setup.source().await;
     setup.send(&[("k", "1")]).await;
-    ack(&*first, &next(&*first).await).await;
+    let without_call = next(&*first).await;
+    first.undo_count(&without_call.receipt);
+    release(&*first, &without_call, Duration::ZERO).await;
 
     let second = setup.source().await;
+    let again = next(&*second).await;
+    assert_eq!((body(&again), count(&again)), ("1", Count(0)));
+    ack(&*second, &again).await;
     setup.send(&[("k", "2")]).await;
     ack(&*second, &next(&*second).await).await;
 

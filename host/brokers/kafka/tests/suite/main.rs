@@ -15,4 +15,5 @@ mod faults;
 mod groups;
 mod other_programs;
 mod settings;
+mod takeovers;
 mod topics;

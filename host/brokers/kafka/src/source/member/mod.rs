@@ -11,7 +11,9 @@
 
 mod read;
 mod rebalance;
+mod second_reader;
 
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
@@ -19,6 +21,7 @@ use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::Mono;
 use rdkafka::consumer::Consumer as _;
 
+use super::checkpoint::Checkpoint;
 use super::state::Shared;
 use super::window::Now;
 use crate::client::error::{Code, Error, from_kafka};
@@ -68,6 +71,9 @@ fn run_session(
         shared,
         consumer: &consumer,
         topic_id: 0,
+        cluster: None,
+        second_reader: None,
+        held_bytes: 0,
         leave_reason: None,
         renew_at: Mono::default(),
         retry_commit_at: Mono::default(),
@@ -97,6 +103,12 @@ struct Member<'a> {
     consumer: &'a Consumer,
     /// The topic's id when this member joined.
     topic_id: TopicId,
+    /// For [`Checkpoint::cluster`].
+    cluster: Option<u32>,
+    /// Reads the partitions that stay, during a long rebalance.
+    second_reader: Option<Arc<Consumer>>,
+    /// The size of all windows. Adding them up for each record would be slow.
+    held_bytes: usize,
     /// If this is set, the member finishes its calls and leaves.
     leave_reason: Option<Error>,
     /// When to commit even if nothing has changed.
@@ -145,6 +157,9 @@ impl Member<'_> {
             && state.topic_id.is_some_and(|id| are_different_topics(id, self.topic_id));
         drop(state);
 
+        if has_changed {
+            self.cluster = None;
+        }
         if has_changed && self.leave_reason.is_none() {
             self.renew_at = Mono::default();
             self.start_leaving(Error::unavailable("the topic was created again"));
@@ -198,7 +213,9 @@ impl Member<'_> {
             (now.mono >= self.renew_at, Vec::new(), Vec::new());
         for (number, partition) in &self.shared.state.lock().partitions {
             if is_renewal || partition.needs_commit() {
-                commits.push((*number, partition.window.checkpoint(now).to_commit(self.topic_id)));
+                let saved =
+                    Checkpoint { cluster: self.cluster, ..partition.window.checkpoint(now) };
+                commits.push((*number, saved.to_commit(self.topic_id)));
                 versions.push((*number, partition.version()));
             }
         }

@@ -11,7 +11,7 @@ use rdkafka::{Message as _, Offset};
 
 use super::Member;
 use crate::client::error::{Code, Error, Truncation, from_kafka};
-use crate::client::{self, partition_list};
+use crate::client::{self, Consumer, partition_list};
 use crate::source::checkpoint::Checkpoint;
 use crate::source::load::LoadedPartition;
 use crate::source::state::OwnedPartition;
@@ -27,13 +27,22 @@ const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
 impl Member<'_> {
     /// Moves fetched records into their windows. Returns whether there may be more.
     pub(super) fn read(&mut self) -> Result<bool, Error> {
+        self.held_bytes = self.shared.state.lock().held_bytes();
+        let mut has_more = self.read_from(self.consumer)?;
+        if let Some(reader) = self.second_reader.clone() {
+            has_more |= self.read_from(&reader)?;
+        }
+        Ok(has_more)
+    }
+
+    fn read_from(&mut self, from: &Consumer) -> Result<bool, Error> {
         let (now, mut events) = (Now::for_restoring(&*self.client.clock), 0);
         while events < MAX_POLL_BATCH {
-            match client::poll(self.consumer, Duration::ZERO) {
+            match client::poll(from, Duration::ZERO) {
                 None => break,
-                Some(Ok(record)) => self.insert(&record, now)?,
-                Some(Err(KafkaError::PartitionEOF(partition))) => self.reach_end(partition),
-                Some(Err(error)) => self.handle_error(from_kafka(error))?,
+                Some(Ok(record)) => self.insert(from, &record, now)?,
+                Some(Err(KafkaError::PartitionEOF(partition))) => self.reach_end(from, partition),
+                Some(Err(error)) => self.handle_error(from, from_kafka(error))?,
             }
             events += 1;
         }
@@ -44,12 +53,16 @@ impl Member<'_> {
         Ok(events == MAX_POLL_BATCH)
     }
 
-    fn insert(&mut self, record: &BorrowedMessage<'_>, now: Now) -> Result<(), Error> {
+    fn insert(
+        &mut self,
+        from: &Consumer,
+        record: &BorrowedMessage<'_>,
+        now: Now,
+    ) -> Result<(), Error> {
         let (number, record) = (record.partition(), Record::read(record));
         self.leave_if_unloaded(number);
 
         let mut state = self.shared.state.lock();
-        let max_bytes = state.max_window_bytes();
         let Some(partition) = active(&mut state.partitions, number) else { return Ok(()) };
 
         if partition.window.is_replacement(&record) {
@@ -60,23 +73,25 @@ impl Member<'_> {
         }
 
         let position_without_skip = partition.window.position().max(record.offset);
+        let bytes_before = partition.window.bytes();
         partition.window.insert(record, now);
-        let (position, is_full) =
-            (partition.window.position(), partition.window.is_full(max_bytes));
-        if is_full {
-            partition.fetch_paused_at = Some(now.mono);
-        }
+        self.held_bytes += partition.window.bytes() - bytes_before;
+        let position = partition.window.position();
+        let full = state.pause_full_windows(number, self.held_bytes, now.mono);
         drop(state);
 
-        let topic = &self.spec.topic;
         if position - position_without_skip >= MIN_SEEK_DISTANCE {
-            // If this fails, the window ignores the records in between.
-            let _ = self.consumer.seek(topic, number, Offset::Offset(position), SEEK_TIMEOUT);
+            self.skip_to(from, number, position);
         }
-        if is_full {
-            self.consumer.pause(&partition_list(topic, [number])).map_err(from_kafka)?;
+        if !full.is_empty() {
+            from.pause(&partition_list(&self.spec.topic, full)).map_err(from_kafka)?;
         }
         Ok(())
+    }
+
+    /// If this fails, the window ignores the records in between.
+    pub(super) fn skip_to(&self, consumer: &Consumer, number: i32, position: i64) {
+        let _ = consumer.seek(&self.spec.topic, number, Offset::Offset(position), SEEK_TIMEOUT);
     }
 
     /// A replaced record doesn't show where the new records begin.
@@ -89,7 +104,7 @@ impl Member<'_> {
     }
 
     /// The client doesn't name the partition, so this rewinds each one at the reported position.
-    fn rewind_after(&mut self, truncation: Truncation) {
+    fn rewind_after(&mut self, from: &Consumer, truncation: Truncation) {
         let (now, state) = (Now::for_saving(&*self.client.clock), self.shared.state.lock());
         let checkpoints =
             state.partitions.iter().map(|(number, it)| (*number, it.window.checkpoint(now)));
@@ -97,7 +112,7 @@ impl Member<'_> {
         drop(state);
 
         for (number, saved) in checkpoints {
-            let position = client::position(self.consumer, &self.spec.topic, number);
+            let position = client::position(from, &self.spec.topic, number);
             // If only the backlog was truncated, the checkpoint is still right.
             if position == Some(truncation.position) && truncation.end < saved.next {
                 self.rewind(number, &saved, saved.offset().min(truncation.end));
@@ -122,9 +137,9 @@ impl Member<'_> {
         }
     }
 
-    fn reach_end(&mut self, number: i32) {
+    fn reach_end(&mut self, from: &Consumer, number: i32) {
         self.leave_if_unloaded(number);
-        let end = client::position(self.consumer, &self.spec.topic, number).unwrap_or(0);
+        let end = client::position(from, &self.spec.topic, number).unwrap_or(0);
         if let Some(partition) = active(&mut self.shared.state.lock().partitions, number)
             && partition.window.reach_end(end)
         {
@@ -134,33 +149,24 @@ impl Member<'_> {
 
     /// Resumes the paused partitions whose windows have room.
     pub(super) fn resume(&self) -> Result<(), Error> {
-        let (now, mut state) = (self.client.clock.mono(), self.shared.state.lock());
-        let (max_bytes, mut numbers) = (state.max_window_bytes(), Vec::new());
-        for (number, partition) in &mut state.partitions {
-            if let Some(paused_at) = partition.fetch_paused_at
-                && partition.window.needs_records(max_bytes, now.since(paused_at))
-            {
-                partition.fetch_paused_at = None;
-                numbers.push(*number);
-            }
-        }
-        drop(state);
-
+        let numbers = self.shared.state.lock().resume_windows(self.client.clock.mono());
         if numbers.is_empty() {
             return Ok(());
         }
-        self.consumer.resume(&partition_list(&self.spec.topic, numbers)).map_err(from_kafka)
+        let list = partition_list(&self.spec.topic, numbers);
+        let mut consumers = self.second_reader.as_deref().into_iter().chain([self.consumer]);
+        consumers.try_for_each(|it| it.resume(&list)).map_err(from_kafka)
     }
 
-    fn handle_error(&mut self, error: Error) -> Result<(), Error> {
-        let cause = self.consumer.context().with_cause(error.clone()).text;
+    fn handle_error(&mut self, from: &Consumer, error: Error) -> Result<(), Error> {
+        let cause = from.context().with_cause(error.clone()).text;
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
             // Retention also causes this error. The next member reports that loss.
             Some(Code::AutoOffsetReset | Code::LogTruncation) => {
                 if let Some(truncation) = Truncation::parse(&cause) {
-                    self.rewind_after(truncation);
+                    self.rewind_after(from, truncation);
                 }
                 true
             }

@@ -11,9 +11,8 @@ use crate::client::{self, Rebalance, ffi, partition_list};
 use crate::settings::{SourceSpec, Start};
 use crate::source::load::{self, LoadedPartition};
 
-/// How long calls may continue after the group has asked for their partition. Meanwhile, the client
-/// fetches no records, not even for the partitions that stay.
-const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
+/// How long calls may continue after the group has asked for their partition.
+pub(super) const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl Member<'_> {
     pub(super) fn rebalance(&mut self) -> Result<(), Error> {
@@ -25,15 +24,23 @@ impl Member<'_> {
         let failure = match self.consumer.context().pending_rebalance() {
             _ if !is_member => self.finish_joining().err(),
             Some(Rebalance::Assign(numbers)) => {
-                match load::partitions(self.client, self.spec, self.topic_id, &numbers) {
+                match load::partitions(
+                    self.client,
+                    self.spec,
+                    self.topic_id,
+                    self.cluster,
+                    &numbers,
+                ) {
                     Ok(loaded) => return self.assign(&numbers, loaded),
                     Err(error) => Some(error),
                 }
             }
             Some(Rebalance::Revoke(numbers)) if self.drain(|it| numbers.contains(it)) => {
+                self.stop_second_reader();
                 return self.revoke(numbers);
             }
-            Some(Rebalance::Revoke(_)) | None => None,
+            Some(Rebalance::Revoke(_)) => self.start_second_reader_if_slow().err(),
+            None => None,
         };
 
         let Some(error) = failure else { return Ok(()) };
@@ -45,7 +52,9 @@ impl Member<'_> {
         if !ffi::has_joined(self.consumer.client().native_client()) {
             return Ok(());
         }
-        self.topic_id = self.client.inspector()?.topic_id(&self.spec.topic)?;
+        let inspector = self.client.inspector()?;
+        self.topic_id = inspector.topic_id(&self.spec.topic)?;
+        self.cluster = inspector.cluster_hash();
 
         // Later, missing offsets mean that the topic was created again, and all its records are new.
         if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {

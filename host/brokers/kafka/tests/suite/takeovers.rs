@@ -1,0 +1,151 @@
+//! Hosts that continue the work of others: after a restart, in a copy, or in a backlog.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_contract::ports::{Action, Settlement};
+use pumphouse_contract::{Clock, Count, Mono, Timestamp};
+use pumphouse_pump::SystemClock;
+use pumphouse_test_support::{ack, body, count, eventually, eventually_some, release};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::producer::{FutureProducer, FutureRecord};
+use rdkafka::{ClientConfig, TopicPartitionList};
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::common::{SECOND, Setup, next, server, take};
+
+struct LaterClock(SystemClock, Duration);
+
+impl Clock for LaterClock {
+    fn wall(&self) -> Timestamp {
+        Timestamp(self.0.wall().0 + self.1.as_millis() as u64)
+    }
+
+    fn mono(&self) -> Mono {
+        self.0.mono()
+    }
+}
+
+#[tokio::test]
+async fn a_long_delay_and_its_count_survive_restarts_and_reloads() {
+    let setup = Setup::with_partitions(1).await;
+    let after = |minutes| {
+        let clock = Arc::new(LaterClock(SystemClock::new(), Duration::from_mins(minutes)));
+        Setup { clock, ..setup.clone() }
+    };
+    setup.send(&[("k", "deferred"), ("k", "follower")]).await;
+    let mut source = setup.source().await;
+    release(&*source, &next(&*source).await, Duration::from_hours(1)).await;
+
+    for minutes in [15, 30, 45] {
+        let host = after(minutes).connect().await;
+        for step in ["restart", "reload"] {
+            std::mem::replace(&mut source, host.source().await).close().await;
+            setup.send(&[("", step)]).await;
+            let delivery = next(&*source).await;
+            assert_eq!(body(&delivery), step);
+            assert_eq!(source.oldest_unfinished().unwrap().key.unwrap(), "k");
+            ack(&*source, &delivery).await;
+        }
+    }
+    source.close().await;
+
+    let due = next(&*after(61).source().await).await;
+    assert_eq!((body(&due), count(&due)), ("deferred", Count(1)));
+}
+
+fn client_config(setup: &Setup) -> ClientConfig {
+    let mut config = ClientConfig::new();
+    config.set("bootstrap.servers", setup.addresses.join(",")).set("group.id", &setup.topic);
+    config
+}
+
+/// Sends each body to each partition.
+async fn fill(setup: &Setup, partitions: i32, bodies: &[&str], time: Timestamp) {
+    let sender: FutureProducer = client_config(setup)
+        .set("compression.type", "lz4")
+        .set("enable.idempotence", "true")
+        .create()
+        .unwrap();
+    let mut reports = Vec::new();
+    for partition in 0..partitions {
+        for body in bodies {
+            let record = FutureRecord::<(), _>::to(&setup.topic)
+                .partition(partition)
+                .payload(*body)
+                .timestamp(time.0.cast_signed());
+            reports.push(sender.send_result(record).unwrap());
+        }
+    }
+    for report in reports {
+        report.await.unwrap().unwrap();
+    }
+}
+
+/// A new topic behind another address looks like one in another cluster.
+#[tokio::test]
+async fn a_copied_commit_applies_only_if_the_last_record_matches() {
+    let test = async |has_new_address, bodies: [&str; 4], expected: &[(&str, Count)], lost| {
+        let (setup, time) = (Setup::with_partitions(1).await, SystemClock::new().wall());
+        fill(&setup, 1, &["a", "b", "c"], time).await;
+        let source = setup.source().await;
+        let deliveries = take(&*source, 3).await;
+        ack(&*source, &deliveries[0]).await;
+        ack(&*source, &deliveries[2]).await;
+        source.close().await;
+
+        let tool = || client_config(&setup).create::<BaseConsumer>().unwrap();
+        let mut partition = TopicPartitionList::new();
+        partition.add_partition(&setup.topic, 0);
+        let read = async || tool().committed_offsets(partition.clone(), 10 * SECOND).ok();
+        let commit = eventually_some("the commit", read).await;
+
+        server().await.run(json!({ "do": "delete", "topic": setup.topic })).await.unwrap();
+        eventually_some("no commit", async || (read().await? != commit).then_some(())).await;
+        let create = async || server().await.create_topic(&setup.topic, 1, json!({})).await.ok();
+        eventually_some("the new topic", create).await;
+        fill(&setup, 1, &bodies, time).await;
+        eventually_some("its commit", async || tool().commit(&commit, CommitMode::Sync).ok()).await;
+
+        let (moved, _proxy) = setup.with_proxy().await;
+        let source = if has_new_address { moved.source().await } else { setup.source().await };
+        let deliveries = take(&*source, expected.len()).await;
+        assert_eq!(Vec::from_iter(deliveries.iter().map(|it| (body(it), count(it)))), expected);
+        assert_eq!(source.lost(), lost);
+    };
+
+    test(true, ["a", "b", "c", "d"], &[("b", Count(1)), ("d", Count(0))], 0).await;
+    test(true, ["a", "b", "other", "d"], &[("a", Count(0))], 1).await;
+    // A running host may have read the last record from the new topic.
+    test(false, ["a", "b", "c", "d"], &[("a", Count(0))], 1).await;
+}
+
+#[tokio::test]
+async fn many_partitions_share_one_limit_for_memory_and_all_make_progress() {
+    const BODY_BYTES: usize = 1 << 18;
+    let (setup, large) = (Setup::with_partitions(40).await, "x".repeat(BODY_BYTES));
+    fill(&setup, 40, &[&*large; 16], SystemClock::new().wall()).await;
+
+    let source = setup.source().await;
+    ack(&*source, &next(&*source).await).await;
+    source.set_paused(true); // keeps it in the group
+    let mebibytes = || (source.buffered() * BODY_BYTES) >> 20;
+    eventually("full windows", || mebibytes() >= 60).await;
+    sleep(2 * SECOND).await;
+    assert!(mebibytes() <= 128, "{} MiB", mebibytes());
+
+    source.set_paused(false);
+    let mut ids = HashSet::new();
+    for _ in 0..9 {
+        let deliveries = take(&*source, 71).await.into_iter();
+        let batch = deliveries.map(|it| {
+            assert!(ids.insert(it.message.id.clone()));
+            Settlement { receipt: it.receipt, action: Action::Remove }
+        });
+        // If a commit is slow, the next one includes these.
+        source.settle(batch.collect()).await;
+    }
+    setup.wait_for_lag(0).await;
+}
