@@ -28,7 +28,7 @@ use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 
 pub(crate) use self::context::{Context, Rebalance};
 use self::error::{Error, from_kafka};
-use self::inspector::Inspector;
+pub(crate) use self::inspector::{Inspector, PartitionInfo};
 use crate::metadata::Commit;
 use crate::settings::{ClientSettings, GroupProtocol, Sasl};
 
@@ -48,6 +48,9 @@ const COMMON: &[(&str, &str)] = &[
     ("reconnect.backoff.max.ms", "2000"),
 ];
 
+/// A server refuses a whole batch that is too large, so batches stay small.
+pub(crate) const BATCH_BYTES: u64 = 16_384;
+
 const PRODUCER: &[(&str, &str)] = &[
     // Waits for all replicas, and keeps the order if a leader changes.
     ("enable.idempotence", "true"),
@@ -58,8 +61,6 @@ const PRODUCER: &[(&str, &str)] = &[
     ("compression.type", "zstd"),
     // Before compression. The client may fail to decompress more, and so to read its dead letters.
     ("message.max.bytes", "32000000"),
-    // A server refuses a whole batch that is too large, so batches stay small.
-    ("batch.size", "16384"),
 ];
 
 /// Kafka's tools reset a group to the end that includes open transactions. With `read_committed`,
@@ -77,8 +78,13 @@ const CONSUMER: &[(&str, &str)] = &[
     // A partition that is resumed waits for the fetch in progress.
     ("fetch.wait.max.ms", "200"),
     ("fetch.queue.backoff.ms", "10"),
-    ("fetch.max.bytes", "16777216"),
-    ("queued.max.messages.kbytes", "16384"),
+    // The client decompresses a whole answer, and gzip can expand it a thousand times. A larger
+    // batch still arrives, alone.
+    ("fetch.max.bytes", "1048576"),
+    // A full window discards what was fetched ahead for it, and later fetches that again.
+    ("max.partition.fetch.bytes", "262144"),
+    ("queued.max.messages.kbytes", "4096"),
+    ("queued.min.messages", "10000"),
 ];
 
 pub(crate) struct Client {
@@ -115,9 +121,10 @@ impl Client {
         }
         self.run(|client| {
             let timeout = client.timeouts.publish.as_millis().to_string();
+            let batch = BATCH_BYTES.to_string();
             client.get_or_create(
                 &client.producer,
-                &[PRODUCER, &[("message.timeout.ms", &timeout)]].concat(),
+                &[PRODUCER, &[("message.timeout.ms", &timeout), ("batch.size", &batch)]].concat(),
             )
         })
         .await
@@ -179,6 +186,18 @@ impl Client {
             ]),
         }
         Ok(self.create(&settings)?.0)
+    }
+
+    /// A consumer that reads partitions from these offsets, without joining the group. Blocks.
+    pub(crate) fn reader(
+        &self,
+        group: &str,
+        topic: &str,
+        positions: impl IntoIterator<Item = (i32, i64)>,
+    ) -> Result<Consumer, Error> {
+        let consumer = self.consumer(group)?;
+        consumer.assign(&position_list(topic, positions)?).map_err(from_kafka)?;
+        Ok(consumer)
     }
 
     /// Use it briefly, because nothing renews its token or reads its errors. Blocks.

@@ -1,5 +1,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -46,6 +47,49 @@ fn s_6_a_deferred_record_holds_up_only_its_key() {
     assert_eq!(take(&mut window, 9, 500), [id(0, 2)]);
 }
 
+/// Advances by `step` at each reading.
+struct SteppingClock {
+    micros: AtomicU64,
+    step: u64,
+}
+
+impl Clock for SteppingClock {
+    fn wall(&self) -> Timestamp {
+        Timestamp(self.mono().0.as_millis() as u64)
+    }
+
+    fn mono(&self) -> Mono {
+        Mono(Duration::from_micros(self.micros.fetch_add(self.step, Ordering::Relaxed)))
+    }
+}
+
+#[test]
+fn a_takeover_never_shortens_a_delay() {
+    let mut wrong = Vec::new();
+    for (name, due, saved_at, saving_step, restoring_step) in [
+        ("a delay with a fraction of a millisecond", 4_001_800, 900, 0, 0),
+        ("a commit late in a millisecond", 4_000_900, 900, 0, 0),
+        ("a suspended old owner", 4_000_000, 0, 50_000, 0),
+        ("a suspended new owner", 4_000_000, 0, 0, 50_000),
+    ] {
+        let (mut window, due) = (window_with([1]), Mono(Duration::from_micros(due)));
+        take(&mut window, 1, 0);
+        window.release(id(0, 1), due);
+        let clock = SteppingClock { micros: AtomicU64::new(saved_at), step: saving_step };
+        let commit = window.checkpoint(Now::for_saving(&clock)).to_commit(0);
+
+        let clock = SteppingClock { micros: AtomicU64::new(1_000_000), step: restoring_step };
+        let mut window = Window::new(Checkpoint::from_commit(&commit), 0);
+        window.insert(record(0, Some(1)), Now::for_restoring(&clock));
+
+        let restored = window.next_available().unwrap();
+        if !(due..=due.plus(Duration::from_millis(101))).contains(&restored) {
+            wrong.push((name, due, restored));
+        }
+    }
+    assert_eq!(wrong, []);
+}
+
 #[test]
 fn c_1_a_lease_that_ends_counts_and_its_delivery_settles_nothing() {
     let mut window = window_with([1]);
@@ -58,6 +102,35 @@ fn c_1_a_lease_that_ends_counts_and_its_delivery_settles_nothing() {
     assert!(window.is_superseded(id(0, 1)) && !window.extend(id(0, 1), at(0).mono));
     window.remove(id(0, 1));
     assert_eq!(window.checkpoint(at(0)).offset(), 0);
+}
+
+#[test]
+fn a_count_is_undone_once_and_the_old_receipt_settles_nothing() {
+    let mut window = window_with([1]);
+    for number in [1, 2] {
+        assert_eq!(take(&mut window, 1, 0), [id(0, number)]);
+        window.release(id(0, number), at(0).mono);
+    }
+    [1, 2, 2].into_iter().for_each(|number| window.undo_count(id(0, number)));
+    assert_eq!(window.checkpoint(at(0)).heads[0].deliveries, 1);
+
+    let again = take(&mut window, 1, 0)[0];
+    assert_eq!(window.count_before(again), Count(1));
+    assert!(window.is_superseded(id(0, 2)));
+}
+
+#[test]
+fn a_head_keeps_its_age_until_it_is_removed() {
+    let mut window = window_with([1, 2]);
+    let oldest = |window: &Window| window.oldest_head().map(|(since, it)| (since, it.offset));
+    assert_eq!(oldest(&window), None);
+
+    take(&mut window, 1, 5);
+    window.release(id(0, 1), at(6).mono);
+    take(&mut window, 2, 9);
+    assert_eq!(oldest(&window), Some((at(5).mono, 0)));
+    window.remove(id(0, 2));
+    assert_eq!(oldest(&window), Some((at(9).mono, 1)));
 }
 
 #[test]

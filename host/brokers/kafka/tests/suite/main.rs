@@ -14,4 +14,6 @@ mod dead_letters;
 mod faults;
 mod groups;
 mod other_programs;
+mod settings;
+mod takeovers;
 mod topics;
