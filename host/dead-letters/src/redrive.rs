@@ -419,7 +419,8 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
     let ([binding], [_]) = (&*subscription.bindings, &*target.handlers) else {
         return refuse("the subscription has several handlers");
     };
-    let may_be_duplicate = match binding.deduplicate.as_ref().map(|settings| &settings.key) {
+    let key = binding.deduplicate.as_ref().map(|settings| &settings.key);
+    let may_be_duplicate = match key {
         Some(DeduplicationKey::Header(name)) => message.headers.get(name).is_some(),
         _ => false,
     };
@@ -436,6 +437,8 @@ fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(
         "it would get a new id, so a transaction that is already committed could be repeated"
     } else if !binding.grants.destinations.is_empty() {
         "it would get a new id, and so would the messages that its handler may have published"
+    } else if matches!(key, Some(DeduplicationKey::Id)) {
+        "it would get a new id, so `deduplicate` wouldn't recognize a second copy"
     } else {
         return Ok(());
     };

@@ -128,6 +128,14 @@ impl Host {
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
+    /// Adds two copies of one dead letter, as a crash does if the destination doesn't deduplicate.
+    pub(crate) async fn reject_twice(&self, body: &str) {
+        for _ in 0..2 {
+            let letter = Outgoing { deduplication_id: None, ..self.dead_letter(None, body) };
+            self.indexing_sink.publish(letter).await.unwrap();
+        }
+    }
+
     /// Like [`reject`](Self::reject), with another `rejectedBy`.
     pub(crate) async fn reject_by(&self, rejected_by: &str, body: &str) -> Entry {
         self.indexing_sink.publish(self.dead_letter_of(rejected_by, None, body)).await.unwrap();

@@ -120,6 +120,30 @@ async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected(
 }
 
 #[tokio::test]
+async fn t_7_two_copies_of_a_dead_letter_cause_one_call_if_the_id_is_the_key() {
+    let directory = tempfile::tempdir().unwrap();
+    let deduplicate = Deduplicate {
+        store: pumphouse_sqlite::open(directory.path()).unwrap().keys,
+        scope: "acme/work".into(),
+        key: DeduplicationKey::Id,
+        ttl: Duration::from_hours(1),
+    };
+    let host = Host::start_with(|it| it.bindings[0].deduplicate = Some(deduplicate)).await;
+    host.reject_twice("a").await;
+
+    let results = host.results(job(redrive(), &[])).await;
+    assert_eq!(host.handler.calls(), ["a"]);
+    assert!(matches!(*results, [Handled, Duplicate] | [Duplicate, Handled]), "{results:?}");
+
+    // The source would give each copy another id.
+    host.reject_twice("b").await;
+    let via_source = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
+    let results = host.results(job(via_source, &[])).await;
+    assert_eq!(results.iter().filter(|result| **result == Failed).count(), 2);
+    assert_eq!((host.depth("work"), host.depth("dead")), (0, 3));
+}
+
+#[tokio::test]
 async fn d_7_a_blocked_dead_letter_is_redriven_once_and_removed_later() {
     let host = Host::start().await;
     let first = host.reject(Some("k"), "first").await;

@@ -156,7 +156,7 @@ impl Committer {
             && let Some(settings) = self.settings.deduplication_in_store()
             && deduplicate::key_in_header(settings, incoming.message).is_some()
         {
-            let key = deduplicate::key(settings, incoming.message);
+            let key = deduplicate::key(settings, incoming);
             let id = deduplicate::id_hash(incoming);
             let request = self.store.retry(|| settings.store.first_id(&key, id, settings.ttl));
 

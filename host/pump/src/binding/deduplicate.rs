@@ -24,10 +24,11 @@ pub(super) fn missing_header<'a>(
     (name != names::FIRST_MESSAGE_ID && key_in_header(settings, message).is_none()).then_some(name)
 }
 
-/// The key in the store that a message shares with its duplicates. Long keys are shortened, so that
-/// senders can't fill the store.
-pub(super) fn key(settings: &Deduplicate, message: &Message) -> Key {
-    let name = abbreviate(key_in_header(settings, message).as_deref().unwrap_or(&message.id));
+/// The key in the store that a message shares with its duplicates and its redrives. Long keys are
+/// shortened, so that senders can't fill the store.
+pub(super) fn key(settings: &Deduplicate, incoming: &Incoming<'_>) -> Key {
+    let in_header = key_in_header(settings, incoming.message);
+    let name = abbreviate(in_header.as_deref().unwrap_or_else(|| id_at_source(incoming)));
     Key { kind: KeyKind::Deduplication, scope: settings.scope.clone(), name }
 }
 

@@ -151,13 +151,14 @@ impl Binding {
         let incoming = attempt.incoming;
 
         if let Some(settings) = self.settings.deduplication_in_store() {
-            let key = deduplicate::key(settings, incoming.message);
+            let key = deduplicate::key(settings, incoming);
             let lock = self.store.lock_unless_marked(&*settings.store, &key);
             attempt.key_lock = self.store.before_call(&mut attempt.waiter, lock).await?;
             attempt.key_locked_at = Some(Instant::now());
 
             if attempt.key_lock.is_none() {
-                // If the key isn't the message id, other messages can have the same key.
+                // If the key isn't the message id, other messages can have the same key. That includes
+                // the id before a redrive, because senders choose it on some brokers.
                 attempt.record.mark_may_be_of_other_message = key.name != incoming.message.id;
                 return Ok(KeyStatus::AlreadyHandled);
             }
