@@ -9,6 +9,7 @@ use proptest::sample::select;
 use pumphouse_contract::Budget;
 use pumphouse_contract::ports::Action;
 use pumphouse_pump::Recipients::Unfinished;
+use pumphouse_pump::RedriveError;
 use tokio::time::sleep;
 
 use crate::common::ledger::{Ending, Has, Ledger, MESSAGES_PER_CALL, Publish, Records, redriven};
@@ -215,7 +216,11 @@ proptest! {
             ledger.records().endings.clear();
             ledger.records().publishes.clear();
             for transfer in &case.transfers {
-                pump.redrive(redriven(transfer), Unfinished).await.unwrap();
+                match pump.redrive(redriven(transfer), Unfinished).await {
+                    // It found the original's mark. The work must be complete all the same.
+                    Err(RedriveError::Duplicate) if case.has == Has::MarksInStore => {}
+                    result => result.unwrap(),
+                }
             }
         });
         prop_assert!(case.transfers.iter().all(|transfer| world.is_complete(transfer)));
