@@ -359,6 +359,13 @@ pub fn metadata_to_send(message: &Outgoing) -> Option<&RejectionMetadata> {
     if message.is_bare_copy() { None } else { message.rejection.as_ref() }
 }
 
+/// Whether a redrive returns this message to its source. It may then have what only its sender may
+/// set. A handler can't forge the header (P-6).
+#[must_use]
+pub fn is_redriven(message: &Outgoing) -> bool {
+    message.rejection.is_none() && message.headers.get(names::REDRIVEN_FROM).is_some()
+}
+
 /// A replacement for an ordering key or an id that the broker would refuse: its SHA-256 in
 /// hexadecimal.
 #[must_use]

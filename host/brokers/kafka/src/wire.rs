@@ -3,7 +3,7 @@
 //! A record can have what a message can't: a binary key, and null instead of a body or of a
 //! header's value. The message shows these in a way that a copy turns back into the original.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use base64::Engine;
@@ -24,7 +24,8 @@ use crate::client::ffi;
 const BINARY_KEY: &str = "base64:";
 /// A message with this header and an empty body is a record with a null value: a tombstone.
 const NULL_BODY: &str = "kafka-null-body";
-/// Each of these headers names one whose empty value stands for null.
+/// Each of these headers names one whose empty value stands for null. If another header with
+/// that name is really empty, it is `NAME[N]`, for the one after N empty or null ones.
 const NULL_HEADER: &str = "kafka-null-header";
 /// An estimate of the memory that an empty record needs.
 const RECORD_OVERHEAD: usize = 256;
@@ -103,8 +104,10 @@ impl Parts {
             null_headers.filter_map(|(_, value)| value.as_str()).collect();
 
         let mut headers = Vec::new();
+        let mut empty = EmptyHeaders::default();
         let mut add = |name: &str, value: &[u8]| {
-            let is_null = value.is_empty() && null_headers.contains(name);
+            let is_null = value.is_empty()
+                && (null_headers.contains(name) || null_headers.contains(&*empty.number(name)));
             headers.push((name.to_owned(), (!is_null).then(|| value.to_vec())));
         };
         if let Some(content_type) = &message.content_type {
@@ -132,13 +135,20 @@ impl Parts {
 
     fn into_message(self) -> Message {
         let (mut headers, mut markers) = (Vec::new(), Vec::new());
+        let not_null = self.headers.iter().filter(|(_, it)| it.as_ref().is_some_and(Vec::is_empty));
+        let really_empty: HashSet<_> = not_null.map(|(name, _)| name.clone()).collect();
+        let mut empty = EmptyHeaders::default();
+
         for (name, value) in self.headers {
             // A sender's marker would make an empty value look like null.
             if name == NULL_BODY || name == NULL_HEADER || names::COUNTERS.contains(&&*name) {
                 continue;
             }
+            let needs_number =
+                value.as_ref().is_none_or(Vec::is_empty) && really_empty.contains(&name);
+            let numbered = needs_number.then(|| empty.number(&name));
             if value.is_none() {
-                markers.push((NULL_HEADER.to_owned(), HeaderValue::from(name.as_str())));
+                markers.push((NULL_HEADER.to_owned(), numbered.as_deref().unwrap_or(&name).into()));
             }
             let value = match String::from_utf8(value.unwrap_or_default()) {
                 Ok(text) => HeaderValue::Text(text),
@@ -157,6 +167,18 @@ impl Parts {
             body: self.value.unwrap_or_default(),
             ..Message::default()
         }
+    }
+}
+
+/// Counts the empty or null headers of each name.
+#[derive(Default)]
+struct EmptyHeaders(HashMap<String, usize>);
+
+impl EmptyHeaders {
+    /// Returns `NAME[0]`, then `NAME[1]`, and so on.
+    fn number(&mut self, name: &str) -> String {
+        let number = self.0.entry(name.to_owned()).and_modify(|number| *number += 1).or_default();
+        format!("{name}[{number}]")
     }
 }
 
@@ -212,13 +234,12 @@ mod tests {
         fn c_11_a_copy_has_the_key_value_and_headers_of_its_record(
             key in any::<Option<Vec<u8>>>(),
             value in prop::option::of(prop::collection::vec(any::<u8>(), 0..3)),
-            headers in prop::collection::btree_map(
-                "[a-z]{0,3}",
-                prop::option::of(prop::collection::vec(any::<u8>(), 0..3)),
-                0..5,
+            headers in prop::collection::vec(
+                ("[ab]?", prop::option::of(prop::collection::vec(any::<u8>(), 0..3))),
+                0..8,
             ),
         ) {
-            let parts = Parts { key, value: value.map(Bytes::from), headers: Vec::from_iter(headers) };
+            let parts = Parts { key, value: value.map(Bytes::from), headers };
             prop_assert_eq!(Parts::new(&parts.clone().into_message().into()), parts);
         }
     }

@@ -87,7 +87,8 @@ impl BatchSender for Queue {
     }
 
     async fn send(&self, rows: &[NewRow]) -> Result<Vec<SendResult<()>>, CallError> {
-        let bodies = Vec::from_iter(rows.iter().map(|row| &row.body));
+        let bodies =
+            Vec::from_iter(rows.iter().map(|row| (!row.body.is_empty()).then_some(&row.body)));
         let headers = Vec::from_iter(rows.iter().map(|row| &row.headers));
         let delays = Vec::from_iter(rows.iter().map(|row| row.delay.as_secs_f64()));
         let parameters = [

@@ -7,7 +7,7 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PubsubMessage, Recei
 use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Receipt, Timestamp};
 
-use crate::outgoing::RULES;
+use crate::outgoing::{CLIENT_TRACEPARENT, CLIENT_TRACESTATE, RULES};
 
 /// Reads the count from Pub/Sub's own field, without allocating (C-6). It is always 0 if the
 /// subscription has no dead-letter policy.
@@ -34,7 +34,7 @@ pub(crate) fn to_delivery(received: ReceivedMessage, lease: Lease) -> Delivery {
 
 fn decode(message: PubsubMessage) -> Message {
     let mut attributes = message.attributes.into_iter().collect();
-    rename_trace_context(&mut attributes);
+    copy_trace_context(&mut attributes);
     Message {
         id: message.message_id,
         published_at: message.publish_time.and_then(|time| to_timestamp(time.seconds, time.nanos)),
@@ -42,15 +42,15 @@ fn decode(message: PubsubMessage) -> Message {
     }
 }
 
-/// Gives the trace context of Google's client libraries its W3C names, unless the message has a
-/// `traceparent`.
-fn rename_trace_context(attributes: &mut BTreeMap<String, String>) {
+/// Copies the trace context of Google's client libraries to its W3C names, unless the message has
+/// a `traceparent`.
+fn copy_trace_context(attributes: &mut BTreeMap<String, String>) {
     if !attributes.keys().any(|name| name.eq_ignore_ascii_case(TRACEPARENT))
-        && let Some(parent) = attributes.remove("googclient_traceparent")
+        && let Some(parent) = attributes.get(CLIENT_TRACEPARENT).cloned()
     {
         attributes.insert(TRACEPARENT.to_owned(), parent);
-        if let Some(state) = attributes.remove("googclient_tracestate") {
-            attributes.insert("tracestate".to_owned(), state);
+        if let Some(state) = attributes.get(CLIENT_TRACESTATE).cloned() {
+            attributes.entry("tracestate".to_owned()).or_insert(state);
         }
     }
 }

@@ -112,7 +112,7 @@ fn google_trace_context_gets_its_w3c_names() {
     let message = read(received(attributes(pairs)));
     let headers: Vec<_> =
         message.headers.iter().filter_map(|(n, v)| Some((n, v.as_str()?))).collect();
-    assert_eq!(headers, [("traceparent", "00-a-b-01"), ("tracestate", "x=y")]);
+    assert_eq!(headers, [pairs, [("traceparent", "00-a-b-01"), ("tracestate", "x=y")]].concat());
     let both = [("googclient_traceparent", "theirs"), ("traceparent", "ours")];
     let both = read(received(attributes(both)));
     assert_eq!((both.headers.text("traceparent"), both.headers.len()), (Some("ours"), 2));

@@ -20,10 +20,12 @@
 //! A source that contains dead letters (C-7) restores everything that was not removed or
 //! shortened. A message that isn't a copy is sent unchanged or refused, with its numbers as text.
 //! Google's own attributes (`googclient_…`, `CloudPubSubDeadLetterSource…`) are removed from it
-//! too.
+//! too, except for the trace context of a redriven message.
 
 use bytes::Bytes;
-use pumphouse_broker_common::attributes::{AttributeRules, TotalLimit, hash_key, metadata_to_send};
+use pumphouse_broker_common::attributes::{
+    AttributeRules, TotalLimit, hash_key, is_redriven, metadata_to_send,
+};
 use pumphouse_contract::copy::names::MOVED_PREFIX;
 use pumphouse_contract::{Outgoing, TextError, text_error};
 
@@ -37,6 +39,8 @@ const REQUEST_OVERHEAD: usize = 2_048;
 
 /// Google's client libraries add attributes with this prefix to every message that they publish.
 const CLIENT_PREFIX: &str = "googclient_";
+pub(crate) const CLIENT_TRACEPARENT: &str = "googclient_traceparent";
+pub(crate) const CLIENT_TRACESTATE: &str = "googclient_tracestate";
 
 pub(crate) const RULES: AttributeRules = AttributeRules {
     total: TotalLimit::Count(MAX_ATTRIBUTES),
@@ -76,6 +80,13 @@ pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, TextError> {
         return Err("Pub/Sub can't delay messages".into());
     }
 
+    let mut attributes = Vec::new();
+    if is_redriven(&message) {
+        for name in [CLIENT_TRACEPARENT, CLIENT_TRACESTATE] {
+            attributes.extend(message.headers.text(name).map(|text| (name.into(), text.into())));
+        }
+    }
+
     let has_metadata = metadata_to_send(&message).is_some();
     // Pub/Sub adds these attributes to messages that its dead-letter policy forwards.
     message.headers.retain(|name| !name.starts_with(MOVED_PREFIX));
@@ -86,7 +97,7 @@ pub(crate) fn encode(mut message: Outgoing) -> Result<WireMessage, TextError> {
         key if key.len() > MAX_KEY_BYTES => (hash_key(&key), Some(key)),
         key => (key, None),
     };
-    let (attributes, data) = RULES.encode(&message, Vec::new(), original_key)?;
+    let (attributes, data) = RULES.encode(&message, attributes, original_key)?;
     let wire = WireMessage { data, attributes, key };
     let max = if has_metadata { MAX_REQUEST_BYTES - REQUEST_OVERHEAD } else { MAX_REQUEST_BYTES };
     if wire.size() > max {

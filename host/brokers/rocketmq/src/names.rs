@@ -10,6 +10,14 @@ pub(crate) const GROUP: &str = "__SHARDINGKEY";
 pub(crate) const DELAY_MILLIS: &str = "TIMER_DELAY_MS";
 /// The id from the sender's client. It stays the same for all deliveries.
 pub(crate) const ID: &str = "UNIQ_KEY";
+/// The `traceparent` of RocketMQ's own clients.
+pub(crate) const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
+/// Our header for a message's flag, unless that is 0. Only applications interpret this number.
+pub(crate) const FLAG: &str = "rocketmq-flag";
+
+/// The reserved properties that a sender sets for its receiver. A redrive restores them.
+pub(crate) const FROM_SENDER: [&str; 5] =
+    ["BUYER_ID", "CORRELATION_ID", "REPLY_TO_CLIENT", "TTL", TRACE_CONTEXT];
 
 /// Properties with which RocketMQ and its clients route, delay, count and trace a message. They
 /// aren't headers of a received message. If an original from another broker has a header with
@@ -91,7 +99,7 @@ const RESERVED: [&str; 15] = [
     "ORIGIN_MESSAGE_ID",
     "REPLY_TO_CLIENT",
     "RETRY_TOPIC",
-    "TRACE_CONTEXT",
+    TRACE_CONTEXT,
     "TTL",
     "_SYS_MSG_PRIORITY_",
     "__LITE_TOPIC",

@@ -90,7 +90,7 @@ impl TopicSink {
 
     fn build_request(&self, wire: WireMessage, queue: &Queue) -> RemotingCommand {
         // The protocol uses single letters: a producer group, b topic, e queue, f flags, g time,
-        // i properties, n broker.
+        // h the sender's flag, i properties, n broker.
         let header = SendMessageRequestHeaderV2 {
             a: PRODUCER_GROUP.into(),
             b: self.topic.clone(),
@@ -101,7 +101,7 @@ impl TopicSink {
             e: queue.number,
             f: wire.sys_flag,
             g: i64::try_from(self.rocketmq.clock.wall().0).unwrap_or(i64::MAX),
-            h: 0,
+            h: wire.flag,
             i: Some(wire.properties_text().into()),
             j: Some(0),
             k: Some(false),

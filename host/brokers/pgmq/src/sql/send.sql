@@ -3,7 +3,7 @@ WITH inserted AS (
     INSERT INTO pgmq."q_{queue}" (vt, message, headers)
     SELECT clock_timestamp() + make_interval(secs => delay), message,
         -- jsonb changes the spaces, the numbers and the order of keys. A header keeps the original.
-        CASE WHEN message::text = body THEN headers ELSE headers || jsonb_build_object(
+        CASE WHEN body IS NULL OR message::text = body THEN headers ELSE headers || jsonb_build_object(
             'pumphouse-body',
             jsonb_build_object('text', body, 'sha256', encode(sha256(textsend(message::text)), 'hex'))
         ) END

@@ -39,7 +39,7 @@ pub(super) fn decode(json: &str, encoding: Option<&str>) -> Result<Vec<u8>, Text
 
 /// Whether the text is JSON that `jsonb` accepts, and prints at about the same size. It prints
 /// numbers without exponents, so a handler could fill the server's memory with `[1e99999, …]`.
-fn is_safe_json(text: &str) -> bool {
+pub(super) fn is_safe_json(text: &str) -> bool {
     if serde_json::from_str::<&RawValue>(text).is_err() {
         return false;
     }

@@ -1,7 +1,7 @@
 //! Headers are the fields of a JSON object. Those that `jsonb` would change or refuse are packed
 //! into one field.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{
@@ -13,11 +13,17 @@ use pumphouse_contract::{HeaderValue, Message, Outgoing};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::NULL_BODY;
+use super::body::is_safe_json;
+
 /// pgmq's name for the ordering key.
 const GROUP: &str = "x-pgmq-group";
 /// The names with a meaning in a row. A header with one of them is packed. The statements write and
 /// read `pumphouse-body`.
 const OWN_NAMES: [&str; 4] = [GROUP, ENCODING, PACKED, "pumphouse-body"];
+/// A message's header that lists, as a JSON array, the fields whose JSON it shows as text. A row
+/// doesn't have this header, and a handler can't publish it (P-6).
+const JSON_FIELDS: &str = "pumphouse-json-headers";
 
 const MAX_METADATA_BYTES: usize = 64 << 10;
 const MAX_NUMBER_LEN: usize = 100;
@@ -26,6 +32,13 @@ const MAX_NUMBER_LEN: usize = 100;
 pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
     let mut fields = BTreeMap::new();
     let mut packed = Packed::default();
+
+    let listed = message.headers.text(JSON_FIELDS).and_then(|it| serde_json::from_str(it).ok());
+    let listed: BTreeSet<String> = listed.unwrap_or_default();
+    // A sender on another broker can forge the list.
+    let restore = |name: &str, text: &str| {
+        (listed.contains(name) && is_safe_json(text)).then(|| text.to_owned())
+    };
 
     for (name, value) in metadata_to_send(message).iter().flat_map(|metadata| metadata.pairs()) {
         fields.insert(name, quote(&shorten(&clean(&value), MAX_METADATA_BYTES)));
@@ -37,14 +50,18 @@ pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
             fields.insert(GROUP, quote(&hash_key(key)));
             packed.ordering_key = Some(key.to_owned());
         }
-        key => fields.extend(key.map(|key| (GROUP, quote(key)))),
+        Some(key) => drop(fields.insert(GROUP, restore(GROUP, key).unwrap_or_else(|| quote(key)))),
+        None => {}
     }
 
     let content_type = message.content_type.as_deref().map(HeaderValue::from);
     let content_type = content_type.iter().map(|value| (CONTENT_TYPE, value));
     for (name, value) in content_type.chain(message.headers.iter()) {
+        if name == JSON_FIELDS || name == NULL_BODY {
+            continue;
+        }
         let is_free = !OWN_NAMES.contains(&name) && !fields.contains_key(name);
-        match to_json(value) {
+        match value.as_str().and_then(|text| restore(name, text)).or_else(|| to_json(value)) {
             Some(json) if is_free && !name.contains('\0') => drop(fields.insert(name, json)),
             _ => packed.headers.push((name.to_owned(), value.clone())),
         }
@@ -69,12 +86,19 @@ pub(super) fn decode(json: &str) -> (Message, Option<String>) {
     }
     let packed = packed.unwrap_or_default();
 
+    fields.retain(|name, _| name != JSON_FIELDS && name != NULL_BODY);
+    let listed = fields.iter().filter(|(name, json)| loses_its_type(name, json));
+    let listed = Vec::from_iter(listed.map(|(name, _)| name.clone()));
+
     let mut take = |name| fields.remove(name).filter(|it| it.get() != "null").map(to_text);
     let (encoding, group) = (take(ENCODING), take(GROUP));
 
     let headers = fields.into_iter().map(|(name, json)| (name, to_header(json)));
     let mut headers = Vec::from_iter(headers.chain(packed.headers));
     headers.retain(|(name, _)| !names::COUNTERS.contains(&name.as_str()));
+    if !listed.is_empty() {
+        headers.push((JSON_FIELDS.to_owned(), Value::from(listed).to_string().into()));
+    }
 
     let message = Message {
         content_type: take_content_type(&mut headers),
@@ -83,6 +107,15 @@ pub(super) fn decode(json: &str) -> (Message, Option<String>) {
         ..Message::default()
     };
     (message, encoding)
+}
+
+/// Whether a copy would change the field's type, unless [`JSON_FIELDS`] lists it.
+fn loses_its_type(name: &str, json: &RawValue) -> bool {
+    match json.get() {
+        json if json.starts_with('"') => false,
+        json if name == GROUP => json != "null",
+        json => !is_plain_number(json),
+    }
 }
 
 /// `None` if `jsonb` wouldn't keep the value as it is.

@@ -16,8 +16,12 @@ pub(crate) const MAX_HEADER_BYTES: usize = 1 << 20;
 /// The same as on the embedded broker.
 pub(crate) const MAX_DELAY: Duration = Duration::from_hours(7 * 24);
 
+/// A message with this header and an empty body is a row whose `message` is SQL's NULL.
+const NULL_BODY: &str = "pumphouse-null-body";
+
 /// A message to insert.
 pub(crate) struct NewRow {
+    /// Empty for SQL's NULL.
     pub(crate) body: String,
     pub(crate) headers: String,
     pub(crate) delay: Duration,
@@ -25,7 +29,9 @@ pub(crate) struct NewRow {
 
 /// Fails if the message exceeds a limit.
 pub(crate) fn encode(message: &Outgoing) -> Result<NewRow, TextError> {
-    let (body, encoding) = body::encode(&message.body);
+    let is_null = message.body.is_empty() && message.headers.get(NULL_BODY).is_some();
+    let (body, encoding) =
+        if is_null { (String::new(), None) } else { body::encode(&message.body) };
     let headers = headers::encode(message, encoding);
     for (part, bytes, max) in
         [("body", body.len(), MAX_BODY_BYTES), ("headers", headers.len(), MAX_HEADER_BYTES)]
@@ -45,6 +51,9 @@ pub(crate) fn encode(message: &Outgoing) -> Result<NewRow, TextError> {
 /// Returns the message without its id and time. If it's undecodable, also returns why.
 pub(crate) fn decode(body: &str, headers: &str) -> (Message, Option<String>) {
     let (mut message, encoding) = headers::decode(headers);
+    if body.is_empty() {
+        message.headers.set(NULL_BODY, "true");
+    }
     let decoded = body::decode(body, encoding.as_deref());
 
     let error = decoded.as_ref().err().map(ToString::to_string);

@@ -103,6 +103,17 @@ async fn c_11_a_rejection_whose_text_contains_nul_arrives() {
 }
 
 #[tokio::test]
+async fn a_forged_list_of_json_headers_adds_no_field_and_no_huge_number() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    let headers = [("a", r#"1, "c": 2"#), ("b", "1e99999")];
+    let mut message = sample_message(Headers::from_iter(headers));
+    message.headers.set("pumphouse-json-headers", r#"["a", "b"]"#);
+
+    fixture.sink.publish(message).await.unwrap();
+    assert_eq!(fixture.receive_one().await.message.headers, Headers::from_iter(headers));
+}
+
+#[tokio::test]
 async fn unusual_rows_do_not_stop_the_queue() {
     let fixture = Fixture::new(Order::ByKey).await;
     fixture

@@ -28,7 +28,12 @@ client.send("orders", {"late": True}, delay=3600)"#;
     assert_eq!(message.id.split_once('-').unwrap().0, msg_id.trim());
     assert_eq!(message.ordering_key.as_deref(), Some("a"));
     let price = HeaderValue::Number("1.5".into());
-    let headers = [("price", price), ("tags", r#"["x", true]"#.into()), ("type", "order".into())];
+    let headers = [
+        ("price", price),
+        ("tags", r#"["x", true]"#.into()),
+        ("type", "order".into()),
+        ("pumphouse-json-headers", r#"["tags"]"#.into()),
+    ];
     assert_eq!(message.headers, Headers::from_iter(headers));
 
     fixture.sink.publish(reject(&delivery, "no stock")).await.unwrap();
@@ -46,6 +51,7 @@ print(json.dumps(copy.headers))"#;
         ("originalMessageId", json!(message.id)),
         ("x-pgmq-group", json!("a")),
         ("price", json!(1.5)),
+        ("tags", json!(["x", true])),
     ] {
         assert_eq!(headers[name], value, "{headers}");
     }

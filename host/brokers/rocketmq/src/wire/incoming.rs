@@ -11,12 +11,12 @@ use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Receipt, Timesta
 use rocketmq_model::common::sys_flag::message_sys_flag::MessageSysFlag;
 use rocketmq_protocol::protocol::body::message_codec::DecodedMessageFrame as Frame;
 
+use crate::names::TRACE_CONTEXT;
 use crate::wire::decompress::decompress;
 use crate::wire::outgoing::RULES;
 use crate::{Kind, names};
 
 const FIRST_POP_TIME: &str = "1ST_POP_TIME";
-const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
 
 /// The flags of a message that contains several messages. Only batch topics have them.
 const BATCH_FLAGS: i32 = MessageSysFlag::INNER_BATCH_FLAG | MessageSysFlag::NEED_UNWRAP_FLAG;
@@ -87,7 +87,7 @@ fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
 /// value is the reason.
 fn decode(frame: Frame) -> (Message, Option<String>) {
     let id = message_id(&frame);
-    let Frame { mut properties, body: received, sys_flag, born_timestamp, .. } = frame;
+    let Frame { mut properties, body: received, flag, sys_flag, born_timestamp, .. } = frame;
     let decompressed = match sys_flag & BATCH_FLAGS {
         0 => decompress(received.clone(), sys_flag),
         _ => Err("batch messages are not supported".into()),
@@ -98,7 +98,10 @@ fn decode(frame: Frame) -> (Message, Option<String>) {
     };
     let group = properties.remove(names::GROUP).unwrap_or_default().to_string();
     properties.retain(|name, _| !names::is_system(name));
-    rename_trace_context(&mut properties);
+    copy_trace_context(&mut properties);
+    if flag != 0 {
+        properties.insert(names::FLAG.into(), flag.to_string().into());
+    }
     let properties = properties.iter().map(|(name, value)| (name.to_string(), value.to_string()));
     let message = RULES.decode(properties.collect(), group, body, undecodable.is_none());
     let published_at =
@@ -126,15 +129,15 @@ fn offset_id(host: SocketAddr, offset: i64) -> String {
     }
 }
 
-/// Renames the trace context of RocketMQ's own clients to `traceparent`, if the message has none.
-fn rename_trace_context(properties: &mut HashMap<CheetahString, CheetahString>) {
+/// Copies the trace context of RocketMQ's own clients to `traceparent`, if the message has none.
+fn copy_trace_context(properties: &mut HashMap<CheetahString, CheetahString>) {
     let context = properties.get(TRACE_CONTEXT).and_then(|text| TraceContext::parse(text));
     if context.is_none()
         || properties.keys().any(|name| name.as_str().eq_ignore_ascii_case(TRACEPARENT))
     {
         return;
     }
-    if let Some(text) = properties.remove(TRACE_CONTEXT) {
+    if let Some(text) = properties.get(TRACE_CONTEXT).cloned() {
         properties.insert(CheetahString::from_static_str(TRACEPARENT), text);
     }
 }

@@ -127,7 +127,8 @@ fn rocketmq_trace_context_becomes_traceparent() {
             .map(|(name, it)| format!("{name}={}", it.as_str().unwrap_or("")))
             .collect::<Vec<_>>()
     };
-    assert_eq!(headers(&[("TRACE_CONTEXT", CONTEXT)]), [format!("traceparent={CONTEXT}")]);
+    let copied = ["TRACE_CONTEXT", "traceparent"].map(|name| format!("{name}={CONTEXT}"));
+    assert_eq!(headers(&[("TRACE_CONTEXT", CONTEXT)]), copied);
     assert_eq!(headers(&[("TRACE_CONTEXT", "x")]), ["TRACE_CONTEXT=x"]);
     let both = headers(&[("TRACE_CONTEXT", CONTEXT), ("traceparent", "mine")]);
     assert_eq!(both, [format!("TRACE_CONTEXT={CONTEXT}"), "traceparent=mine".to_owned()]);

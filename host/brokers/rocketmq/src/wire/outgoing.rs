@@ -29,8 +29,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{
-    Attribute, AttributeRules, TotalLimit, hash_key, metadata_to_send,
+    Attribute, AttributeRules, TotalLimit, hash_key, is_redriven, metadata_to_send,
 };
+use pumphouse_contract::trace::TRACEPARENT;
 use pumphouse_contract::{Outgoing, TextError, text_error};
 
 use crate::Kind;
@@ -78,6 +79,8 @@ pub(crate) struct WireMessage {
     pub(crate) group: Option<String>,
     /// Says how the body is compressed.
     pub(crate) sys_flag: i32,
+    /// See [`names::FLAG`].
+    pub(crate) flag: i32,
 }
 
 impl WireMessage {
@@ -88,7 +91,11 @@ impl WireMessage {
 }
 
 /// Converts a message that is sent with this id. The error says why RocketMQ would refuse it.
-pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMessage, TextError> {
+pub(crate) fn encode(
+    mut message: Outgoing,
+    kind: Kind,
+    id: &str,
+) -> Result<WireMessage, TextError> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
     // Every message on a FIFO topic needs a group. Only copies can store their key if it has to be
     // replaced. Two handlers' dead letters of one message have different deduplication ids, so
@@ -106,9 +113,27 @@ pub(crate) fn encode(message: Outgoing, kind: Kind, id: &str) -> Result<WireMess
         properties.push(to_delay_property(delay, kind)?);
     }
 
+    if is_redriven(&message) {
+        properties.extend(names::FROM_SENDER.iter().filter_map(|name| take(&mut message, name)));
+    } else if metadata_to_send(&message).is_none() && message.headers.get(TRACEPARENT).is_some() {
+        // A handler that passes on all headers must not fail because of this reserved name.
+        message.headers.remove(names::TRACE_CONTEXT);
+    }
+    let flag = message.headers.text(names::FLAG).and_then(|text| text.parse().ok()).unwrap_or(0);
+    if flag != 0 {
+        message.headers.remove(names::FLAG);
+    }
+
     let (properties, body) = RULES.encode(&message, properties, original_key)?;
     check_body(&body, MAX_BODY_BYTES)?;
-    Ok(WireMessage { body, properties, group, sys_flag: 0 })
+    Ok(WireMessage { body, properties, group, sys_flag: 0, flag })
+}
+
+/// Removes a header and returns it, if its value can be that of a property.
+fn take(message: &mut Outgoing, name: &str) -> Option<Attribute> {
+    let text = message.headers.text(name).filter(|text| !text.contains(SEPARATORS))?.to_owned();
+    message.headers.remove(name);
+    Some((name.to_owned(), text))
 }
 
 /// Checks a handler's message. Its body must fit the broker's default limit, because a refusal

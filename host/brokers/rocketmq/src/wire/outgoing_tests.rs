@@ -333,3 +333,19 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_redrive_restores_a_senders_reserved_properties() {
+    let sent = |headers: [(&str, &str); 2]| {
+        let message = Outgoing { headers: headers.into_iter().collect(), ..Outgoing::default() };
+        let wire = encode(message, Kind::Normal, "id").ok()?;
+        Some(wire.properties.iter().any(|(name, _)| name == headers[0].0))
+    };
+    let redriven = ("redrivenFrom", "m-1");
+
+    assert_eq!(sent([("TTL", "3"), redriven]), Some(true));
+    assert_eq!(sent([("TTL", "3"), ("a", "b")]), None);
+    assert_eq!(sent([("TTL", "3\u{2}DELAY\u{1}9"), redriven]), None);
+    assert_eq!(sent([("DELAY", "9"), redriven]), None);
+    assert_eq!(sent([("TRACE_CONTEXT", "a"), ("traceparent", "a")]), Some(false));
+}

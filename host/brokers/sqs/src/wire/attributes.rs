@@ -122,7 +122,7 @@ pub(crate) fn base_type(data_type: &str) -> &str {
 fn is_valid_type(custom_type: &str, value: &HeaderValue) -> bool {
     base_type(custom_type) == data_type(value)
         && custom_type.len() <= MAX_NAME_LENGTH
-        && custom_type.bytes().all(|byte| byte.is_ascii_graphic())
+        && has_valid_chars(custom_type)
 }
 
 /// Whether SQS accepts every character.

@@ -294,3 +294,27 @@ fn c_11_a_copy_keeps_an_x_ray_header_as_a_system_attribute_if_it_is_valid() {
         }
     }
 }
+
+#[test]
+fn a_redriven_message_keeps_its_group_and_attributes_or_is_refused() {
+    let trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1";
+    for count in 1..=10 {
+        let mut headers = pumphouse_test_support::numbered_headers(count - 1);
+        headers.set("tracestate", "a=b");
+        headers.set(AWS_TRACE_HEADER, trace);
+        headers.set(TRACEPARENT, xray::to_traceparent(trace).expect("a trace"));
+        for name in packed::REDRIVE_HEADERS {
+            headers.set(name, "1");
+        }
+        let sent = Outgoing { headers, ..pumphouse_test_support::keyed("body", "tenant") };
+
+        if count == 10 {
+            assert!(encode(sent, QueueLimits { is_fifo: false, max_message_bytes: None }).is_err());
+        } else {
+            let back = read(round_trip(sent.clone(), false), RAW);
+            assert_eq!(back.ordering_key, sent.ordering_key);
+            assert_eq!(back.headers.len(), sent.headers.len());
+            assert!(sent.headers.iter().all(|(name, it)| back.headers.get(name) == Some(it)));
+        }
+    }
+}

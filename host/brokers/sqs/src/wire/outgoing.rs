@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use pumphouse_broker_common::attributes::{CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key};
+use pumphouse_broker_common::attributes::{
+    CONTENT_TYPE, ENCODING, PACK_LAST, PACKED, hash_key, is_redriven,
+};
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::lambda::sns_headers;
@@ -11,7 +13,7 @@ use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
 use pumphouse_contract::{HeaderValue, Outgoing, TextError, text_error};
 
 use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
-use crate::wire::packed::{Packed, entry_length};
+use crate::wire::packed::{Packed, REDRIVE_HEADERS, entry_length};
 use crate::wire::{body, xray};
 
 /// FIFO queues require a group. A message without an ordering key gets a separate one that starts
@@ -64,7 +66,7 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         Some(key) => to_fifo_id(key),
         None => format!("{UNORDERED_GROUP}{}", hash_key(id)),
     });
-    let is_bare_copy = message.is_bare_copy();
+    let (is_bare_copy, is_redriven) = (message.is_bare_copy(), is_redriven(&message));
     let mut headers = from_headers(&message.headers);
     if let Some(content_type) = message.content_type {
         headers.insert(0, Attribute::new(CONTENT_TYPE, HeaderValue::from(content_type)));
@@ -82,11 +84,13 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         delay_seconds,
         trace_header,
     };
-    if is_bare_copy {
+    if is_bare_copy || is_redriven {
         // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't
         // count towards the size.
         wire.group_id = wire.group_id.or(message.ordering_key.as_deref().map(to_fifo_id));
-        return encode_bare_copy(wire, headers, limits);
+        pack_redrive_headers(&mut wire, &mut headers);
+        let encode = if is_redriven { encode_redriven } else { encode_bare_copy };
+        return encode(wire, headers, limits);
     }
     let Some(rejection) = message.rejection else {
         make_room(&mut wire, &mut headers, limits);
@@ -138,6 +142,35 @@ fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, TextErr
     Ok(saturating_i32(ceil_seconds(delay)))
 }
 
+/// Packs a redrive's headers into one attribute, if the sender's leave no room for all of them.
+fn pack_redrive_headers(wire: &mut WireMessage, headers: &mut Vec<Attribute>) {
+    if wire.attributes.len() + headers.len() <= MAX_ATTRIBUTES {
+        return;
+    }
+    let added = headers.extract_if(.., |header| REDRIVE_HEADERS.contains(&header.name.as_str()));
+    let packed = Packed { headers: added.collect(), ..Packed::default() };
+    if !packed.headers.is_empty() {
+        wire.attributes.push(Attribute::new(PACKED, packed.to_json().into()));
+    }
+}
+
+/// Keeps all of the sender's attributes, or fails.
+fn encode_redriven(
+    mut wire: WireMessage,
+    mut headers: Vec<Attribute>,
+    limits: QueueLimits,
+) -> Result<WireMessage, TextError> {
+    if wire.attributes.len() + headers.len() > MAX_ATTRIBUTES
+        && let Some(derived) = wire.trace_header.as_deref().and_then(xray::to_traceparent)
+    {
+        // The source has added this one, and will add it again.
+        headers.retain(|it| it.name != TRACEPARENT || it.value.as_str() != Some(&derived));
+    }
+    // Our check of numbers is stricter than SQS, which has accepted these before.
+    wire.attributes.extend(headers.extract_if(.., |it| matches!(it.value, HeaderValue::Number(_))));
+    encode_plain(wire, headers, limits, false)
+}
+
 /// Encodes a copy that has no space for new metadata. Keeps the original's attributes, even one
 /// named `pumphouse`.
 fn encode_bare_copy(
@@ -156,7 +189,7 @@ fn encode_bare_copy(
     })
 }
 
-/// Adds the headers without packing any, because receivers unpack only copies with metadata.
+/// Adds the headers without packing any, because other programs may not unpack them.
 fn encode_plain(
     mut wire: WireMessage,
     headers: Vec<Attribute>,

@@ -1,5 +1,6 @@
 //! The attribute [`PACKED`](crate::PACKED). Its JSON contains a dead letter's metadata, and
-//! everything that doesn't fit into SQS's ten attributes.
+//! everything that doesn't fit into SQS's ten attributes. In a redriven message, it has only the
+//! redrive's headers.
 
 use pumphouse_broker_common::packed::{parse_value, value_to_text};
 use pumphouse_contract::RejectionMetadata;
@@ -13,6 +14,15 @@ use crate::wire::attributes::{Attribute, base_type};
 const ORDERING_KEY: &str = "orderingKey";
 /// An extra field next to the metadata: the packed attributes, each as name, data type and value.
 const HEADERS: &str = "headers";
+
+/// The headers that a redrive adds.
+pub(crate) const REDRIVE_HEADERS: [&str; 5] = [
+    names::REDRIVEN_FROM,
+    names::FIRST_MESSAGE_ID,
+    names::FIRST_PUBLISHED_AT,
+    names::REDRIVE_COUNT,
+    names::FIRST_REJECTION,
+];
 
 /// The attribute's content.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -59,21 +69,24 @@ fn to_entry(attribute: &Attribute) -> Value {
     json!([attribute.name, attribute.data_type, value_to_text(&attribute.value)])
 }
 
-/// `None` if the text isn't the metadata of a dead letter.
+/// `None` if the text isn't the metadata of a dead letter or of a redrive.
 pub(crate) fn unpack(text: &str) -> Option<Packed> {
     let Value::Object(fields) = serde_json::from_str(text).ok()? else { return None };
     let metadata: Vec<_> = names::RESERVED
         .into_iter()
         .filter_map(|name| Some((name, fields.get(name)?.as_str()?.to_owned())))
         .collect();
-    if !metadata.iter().any(|(name, _)| *name == names::REJECTION_REASON) {
-        return None;
-    }
     let headers = fields.get(HEADERS).and_then(Value::as_array);
+    let headers = Vec::from_iter(headers.into_iter().flatten().filter_map(parse_entry));
+    if !metadata.iter().any(|(name, _)| *name == names::REJECTION_REASON) {
+        let is_redrive = !headers.is_empty()
+            && headers.iter().all(|header| REDRIVE_HEADERS.contains(&header.name.as_str()));
+        return is_redrive.then(|| Packed { headers, ..Packed::default() });
+    }
     Some(Packed {
         metadata,
         ordering_key: fields.get(ORDERING_KEY).and_then(Value::as_str).map(str::to_owned),
-        headers: headers.into_iter().flatten().filter_map(parse_entry).collect(),
+        headers,
     })
 }
 
