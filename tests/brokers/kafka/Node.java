@@ -74,6 +74,8 @@ public class Node {
             }
             case "send" -> send(topic, request);
             case "read" -> read(topic, group);
+            case "send-bytes" -> sendBytes(topic, request.get("records"));
+            case "read-bytes" -> readBytes(topic);
             case "lag" -> lag(topic, group);
             case "members" -> admin.describeConsumerGroups(List.of(group)).all().get().get(group).members().stream()
                 .map(member -> member.consumerId()).toList();
@@ -171,6 +173,44 @@ public class Node {
             ids.add(topic + ":" + stored.partition() + ":" + stored.offset() + ":" + stored.timestamp());
         }
         return ids;
+    }
+
+    /** A record is [key, value, [[name, value], …]]. Each character of a key or a value is one byte. */
+    static Object sendBytes(String topic, JsonNode records) throws Exception {
+        Map<String, Object> settings = Map.of("bootstrap.servers", servers);
+        try (var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer())) {
+            for (JsonNode json : records) {
+                var record = new ProducerRecord<>(topic, toBytes(json.get(0)), toBytes(json.get(1)));
+                json.get(2).forEach(header -> record.headers().add(header.get(0).asText(), toBytes(header.get(1))));
+                producer.send(record).get();
+            }
+        }
+        return null;
+    }
+
+    /** Returns all records, in the format of sendBytes. */
+    static Object readBytes(String topic) throws Exception {
+        var ends = ends(topic);
+        var records = JSON.createArrayNode();
+        Map<String, Object> settings = Map.of("bootstrap.servers", servers, "auto.offset.reset", "earliest");
+        try (var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
+            consumer.assign(ends.keySet());
+            while (ends.entrySet().stream().anyMatch(end -> consumer.position(end.getKey()) < end.getValue())) {
+                for (var record : consumer.poll(Duration.ofMillis(100))) {
+                    var headers = records.addArray().add(toText(record.key())).add(toText(record.value())).addArray();
+                    record.headers().forEach(header -> headers.addArray().add(header.key()).add(toText(header.value())));
+                }
+            }
+        }
+        return records;
+    }
+
+    static byte[] toBytes(JsonNode text) {
+        return text.isNull() ? null : text.asText().getBytes(StandardCharsets.ISO_8859_1);
+    }
+
+    static String toText(byte[] bytes) {
+        return bytes == null ? null : new String(bytes, StandardCharsets.ISO_8859_1);
     }
 
     /** Whether a host's list of removed dead letters has an offset. */

@@ -37,7 +37,7 @@ import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
  */
 public class Client {
     private static final int REQUEST_TIMEOUT_MS = 20_000;
-    private static final int SEND_TIMEOUT_MS = 10_000;
+    private static final int SEND_TIMEOUT_MS = 60_000;
     private static final int HEARTBEAT_MS = 1_000;
     private static final int COMMIT_TIMEOUT_MS = 30_000;
     private static final int COMMIT_POLL_MS = 20;
@@ -106,6 +106,7 @@ public class Client {
     private Message message(JSONObject given) {
         byte[] body = HexFormat.of().parseHex(given.getString("body"));
         Message message = new Message(input.getString("topic"), body);
+        message.setFlag(given.getIntValue("flag"));
         if (given.containsKey("tag")) {
             message.setTags(given.getString("tag"));
         }
@@ -119,7 +120,8 @@ public class Client {
         if (given.containsKey("delayMs")) {
             message.setDelayTimeMs(given.getLongValue("delayMs"));
         }
-        given.getJSONObject("properties").forEach((name, value) -> message.putUserProperty(name, (String) value));
+        given.getJSONObject("properties")
+            .forEach((name, value) -> MessageAccessor.putProperty(message, name, (String) value));
         return message;
     }
 
@@ -212,6 +214,7 @@ public class Client {
         Map<String, Object> line = new HashMap<>();
         line.put("body", HexFormat.of().formatHex(message.getBody()));
         line.put("id", message.getMsgId());
+        line.put("flag", message.getFlag());
         line.put("topic", message.getTopic());
         line.put("tag", message.getTags());
         line.put("keys", message.getKeys());

@@ -116,6 +116,18 @@ pub trait Backend: Send + Sync {
         Ok(None)
     }
 
+    /// Sends messages to the source with a client that others wrote, and returns them. Together,
+    /// they have everything that the protocol can carry. Returns none if there is no such client.
+    async fn send_samples(&self, _names: &QueueNames) -> Result<Vec<Sample>> {
+        Ok(Vec::new())
+    }
+
+    /// Reads the source with that client, after the `count` samples were redriven to it. Omits the
+    /// originals, if the broker keeps those.
+    async fn read_samples(&self, _names: &QueueNames, _count: usize) -> Result<Vec<Sample>> {
+        Ok(Vec::new())
+    }
+
     /// Counts the [allocations](crate::count_allocations) when a source reads a delivery count
     /// from a response. `None` if it has no responses to read.
     ///
@@ -230,6 +242,10 @@ pub struct Operations {
     /// Publishes a message.
     pub publish: &'static str,
 }
+
+/// A message as another client sees it: the names and values of its headers and its other parts,
+/// such as `(body)`. A value's text must also show its type.
+pub type Sample = Vec<(String, String)>;
 
 /// A dead letter as another program sees it.
 #[derive(Debug)]

@@ -314,8 +314,12 @@ impl Recording {
         let deadline = self.options.lease().deadline / self.options.bindings.len().max(1) as u32;
         for binding in &mut subscription.bindings {
             let (inner, calls) = (binding.handler.clone(), self.options.calls.clone());
-            binding.handler =
-                Arc::new(RecordingHandler { inner, calls, workers: self.workers.clone() });
+            binding.handler = Arc::new(RecordingHandler {
+                inner,
+                calls,
+                script: self.options.script,
+                workers: self.workers.clone(),
+            });
             binding.observer = self.events.clone();
             binding.deadline = deadline;
         }

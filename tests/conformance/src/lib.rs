@@ -49,7 +49,7 @@ mod wrappers;
 pub use allocations::count as count_allocations;
 pub use async_trait::async_trait;
 pub use backend::{
-    Backend, Fault, Operations, QueueNames, QueueOptions, QueueSettings, RawMessage, Role,
+    Backend, Fault, Operations, QueueNames, QueueOptions, QueueSettings, RawMessage, Role, Sample,
 };
 pub use configuration::{Configuration, DeliveryLimit, Dispatch};
 pub use results::{Mark, Results, Row};

@@ -18,7 +18,8 @@ use crate::host::{Host, HostOptions};
 pub(crate) struct Operator {
     pub(crate) queues: Queues,
     pub(crate) host: Arc<Host>,
-    options: HostOptions,
+    /// The settings of the next host.
+    pub(crate) options: HostOptions,
 }
 
 impl Operator {

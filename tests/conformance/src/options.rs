@@ -10,7 +10,7 @@ use pumphouse_pump::SharedLimit;
 
 use crate::backend::Role;
 use crate::fixture::Queues;
-use crate::recorder::Calls;
+use crate::recorder::{Calls, Script};
 use crate::shared::Guest;
 
 const fn ms(millis: u64) -> Duration {
@@ -89,7 +89,10 @@ pub(crate) struct HostOptions {
     pub(crate) neighbour: Option<Role>,
     /// Limits shared with other hosts.
     pub(crate) limits: Vec<Arc<SharedLimit>>,
+    pub(crate) is_paused: bool,
     pub(crate) guest: Guest,
+    /// Gives the guest its commands, instead of the messages' bodies.
+    pub(crate) script: Option<Script>,
     /// Records the calls. Several hosts can share one recorder.
     pub(crate) calls: Arc<Calls>,
 }
@@ -115,7 +118,9 @@ impl Default for HostOptions {
             binding_states: None,
             neighbour: None,
             limits: Vec::new(),
+            is_paused: false,
             guest: Guest::Scripted,
+            script: None,
             calls: Arc::default(),
         }
     }
@@ -149,6 +154,7 @@ impl HostOptions {
             backend.source_keys(&queues.names, self.reads),
             self.handler_key(&name),
             format!("concurrency = {}", queues.fixture.dispatch().concurrency()),
+            format!("paused = {}", self.is_paused),
             format!("reads_dead_letters = {}", self.reads != Role::Source),
         ];
         lines.extend(self.unmatched.map(|action| format!("unmatched = '{action}'")));

@@ -9,6 +9,9 @@ use pumphouse_contract::{CallReport, Fault, Message};
 
 use crate::workers::Workers;
 
+/// Chooses the guest's command from the number of earlier calls for a message.
+pub(crate) type Script = fn(usize) -> serde_json::Value;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The name that the sender gave the message.
@@ -77,6 +80,12 @@ impl Calls {
         calls.len() - 1
     }
 
+    /// Replaces the body that the guest gets. The call must have begun.
+    fn apply(&self, script: Script, message: &mut Arc<Message>) {
+        let calls = self.calls().iter().filter(|call| call.message.id == message.id).count();
+        Arc::make_mut(message).body = script(calls - 1).to_string().into();
+    }
+
     fn end(&self, index: usize, ended: &CallReport) {
         if let Some(call) = self.calls().get_mut(index) {
             call.ended = Some((Instant::now(), format!("{:?}", ended.result)));
@@ -94,6 +103,7 @@ pub(crate) fn tag(body: &[u8]) -> String {
 pub(crate) struct RecordingHandler {
     pub(crate) inner: Arc<dyn Handler>,
     pub(crate) calls: Arc<Calls>,
+    pub(crate) script: Option<Script>,
     pub(crate) workers: Arc<Workers>,
 }
 
@@ -102,6 +112,7 @@ impl Handler for RecordingHandler {
         Arc::new(RecordingVersion {
             inner: self.inner.version(),
             calls: self.calls.clone(),
+            script: self.script,
             workers: self.workers.clone(),
         })
     }
@@ -114,6 +125,7 @@ impl Handler for RecordingHandler {
 struct RecordingVersion {
     inner: Arc<dyn Version>,
     calls: Arc<Calls>,
+    script: Option<Script>,
     workers: Arc<Workers>,
 }
 
@@ -128,11 +140,14 @@ impl Version for RecordingVersion {
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
         let (calls, name) = (self.calls.clone(), self.name().to_owned());
-        let workers = self.workers.clone();
+        let (script, workers) = (self.script, self.workers.clone());
         Box::pin(async move {
             let inner = self.inner.ready().await?;
-            let call = move |invocation: Invocation| async move {
+            let call = move |mut invocation: Invocation| async move {
                 let index = calls.begin(name, &invocation);
+                if let Some(script) = script {
+                    calls.apply(script, &mut invocation.message);
+                }
                 let ended = inner.run(invocation).await;
                 workers.inspect();
                 calls.end(index, &ended);

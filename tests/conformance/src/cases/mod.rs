@@ -14,6 +14,7 @@ mod failing;
 mod findings;
 mod jobs;
 mod ordering;
+mod other_programs;
 mod publishing;
 mod redriving;
 mod rejecting;
@@ -105,6 +106,7 @@ pub(crate) fn all() -> Vec<Case> {
         crashes::CASES,
         jobs::CASES,
         ordering::CASES,
+        other_programs::CASES,
         publishing::CASES,
         redriving::CASES,
         rejecting::CASES,

@@ -3,6 +3,8 @@
 //! A subscription's group has the name of its topic. The case itself reads the source in that
 //! group, and a destination as a job would.
 
+mod samples;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +14,7 @@ use anyhow::{Context, Result, anyhow};
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Broker, Brokers, ConnectContext, Connection, SourceConfig};
 use pumphouse_conformance::{
-    Backend, Configuration, QueueNames, QueueOptions, RawMessage, Role, Suite, async_trait,
+    Backend, Configuration, QueueNames, QueueOptions, RawMessage, Role, Sample, Suite, async_trait,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_kafka::KafkaBroker;
@@ -162,6 +164,14 @@ impl Backend for Topics {
             depth = depth.min(count(&*sink).await?);
         }
         Ok(depth)
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        samples::send(self.server, &names.of(Role::Source)).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        samples::read(self.server, &names.of(Role::Source), count).await
     }
 
     async fn read_raw(&self, queue: &str) -> Result<Option<RawMessage>> {

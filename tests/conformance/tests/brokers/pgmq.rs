@@ -9,13 +9,14 @@ use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Broker, Provision, Timeouts};
 use pumphouse_conformance::{
-    Backend, Configuration, QueueNames, RawMessage, Role, Suite, async_trait, count_allocations,
+    Backend, Configuration, QueueNames, RawMessage, Role, Sample, Suite, async_trait,
+    count_allocations,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{BrokerCount, Outgoing};
 use pumphouse_pgmq::{Order, Pgmq, PgmqBroker};
 use pumphouse_pump::SystemClock;
-use pumphouse_test_brokers::Postgres;
+use pumphouse_test_brokers::{Postgres, run_pgmq_client};
 use tempfile::NamedTempFile;
 use tokio::sync::OnceCell;
 use tokio_postgres::Client;
@@ -78,6 +79,14 @@ struct Queues {
     order: Order,
 }
 
+impl Queues {
+    /// Calls a function of `samples.py`.
+    async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("pgmq/samples.py"));
+        Ok(serde_json::from_str(&run_pgmq_client(&self.database.url, &code).await?)?)
+    }
+}
+
 #[async_trait]
 impl Backend for Queues {
     fn broker(&self) -> Arc<dyn Broker> {
@@ -122,6 +131,14 @@ impl Backend for Queues {
 
     async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         Ok(self.database.pgmq.sink(queue, Provision::Assume).await?)
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        self.run_client(&format!("send({:?})", names.of(Role::Source))).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        self.run_client(&format!("read({:?}, {count})", names.of(Role::Source))).await
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {

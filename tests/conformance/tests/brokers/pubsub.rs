@@ -8,6 +8,7 @@
 //! one by default. Its limit is higher than any case needs, unless the case sets another.
 
 mod rest;
+mod samples;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
-    QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
+    QueueSettings, RawMessage, Role, Sample, Suite, async_trait, count_allocations,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{BrokerCount, Outgoing};
@@ -278,6 +279,14 @@ impl Backend for Pubsub {
     async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         let spec = SinkSpec::new(queue, Provision::Assume);
         Ok(self.client.sink(spec).await?)
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        samples::send(&self.endpoint, &names.of(Role::Source)).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        samples::read(&self.endpoint, &names.of(Role::Source), count).await
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {

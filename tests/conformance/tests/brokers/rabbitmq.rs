@@ -14,7 +14,7 @@ use pumphouse_broker_common::{
 };
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, QueueNames, QueueOptions, QueueSettings, RawMessage,
-    Role, Suite, async_trait,
+    Role, Sample, Suite, async_trait,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_pump::SystemClock;
@@ -99,6 +99,12 @@ impl Rabbitmq {
         Ok((&**self.direct.get_or_try_init(connect).await?, source))
     }
 
+    /// Calls a function of `samples.py`.
+    async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("rabbitmq/samples.py"));
+        Ok(serde_json::from_str(&self.server.pika(&code).await?)?)
+    }
+
     async fn open(&self, queue: &str) -> Result<OpenSource> {
         let (connection, source) = self.direct(queue).await?;
         Ok(connection.open_source(&source).await?)
@@ -164,6 +170,14 @@ impl Backend for Rabbitmq {
         let (connection, source) = self.direct(queue).await?;
         let sink = connection.open_sink(&source.publisher.context("no publisher")?).await?;
         Ok(self.sinks.lock().entry(queue.to_owned()).or_insert(sink).clone())
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        self.run_client(&format!("send({:?})", names.of(Role::Source))).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        self.run_client(&format!("read({:?}, {count})", names.of(Role::Source))).await
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {

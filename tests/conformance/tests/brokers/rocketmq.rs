@@ -9,6 +9,7 @@
 //! queues, `a`, `b` and `c` are on 1, 2 and 3, and eight names that end in consecutive digits are
 //! on eight different queues.
 
+mod samples;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -19,7 +20,7 @@ use parking_lot::Mutex as Lock;
 use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
-    QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
+    QueueSettings, RawMessage, Role, Sample, Suite, async_trait, count_allocations,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{BrokerCount, HeaderValue, Outgoing};
@@ -289,6 +290,14 @@ impl Backend for Rocketmq {
             }
         }
         anyhow::bail!("the topic is empty")
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        samples::send(&self.service.server, &names.of(Role::Source), self.is_fifo).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        samples::read(&self.service.server, &names.of(Role::Source), count).await
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {

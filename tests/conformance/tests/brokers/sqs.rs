@@ -16,7 +16,7 @@ use base64::engine::general_purpose::STANDARD;
 use pumphouse_broker_common::Broker;
 use pumphouse_conformance::{
     Backend, Configuration, DeliveryLimit, Fault, Operations, QueueNames, QueueOptions,
-    QueueSettings, RawMessage, Role, Suite, async_trait, count_allocations,
+    QueueSettings, RawMessage, Role, Sample, Suite, async_trait, count_allocations,
 };
 use pumphouse_contract::ports::{Sink, Source};
 use pumphouse_contract::{BrokerCount, HeaderValue, Outgoing};
@@ -24,8 +24,9 @@ use pumphouse_pump::SystemClock;
 use pumphouse_sqs::{Envelope, NativeRedrive, Provision, SinkSpec, SourceSpec, SqsSettings};
 use pumphouse_test_brokers::proxy::RuleBuilder;
 use pumphouse_test_brokers::sqs::{SqsHttp, SqsProxy};
-use pumphouse_test_brokers::{ElasticMq, Fauxqs, raw};
+use pumphouse_test_brokers::{ElasticMq, Fauxqs, Moto, raw};
 use serde_json::{Map, Value, json};
+use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use crate::{decrement, topics};
@@ -145,6 +146,17 @@ impl Sqs {
         self.proxy.on(operation).when(move |request| names_queue(request, &queue))
     }
 
+    /// Calls a function of `samples.py`.
+    async fn run_client(&self, call: &str) -> Result<Vec<Sample>> {
+        let code = format!("{}\nprint(json.dumps({call}))", include_str!("sqs/samples.py"));
+        // boto3 is installed with moto.
+        let mut python = Command::new(Moto::install().await?.join("venv/bin/python"));
+        python.args(["-c", &code, &self.endpoint]).env_clear().kill_on_drop(true);
+        let output = python.output().await?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(serde_json::from_slice(&output.stdout)?)
+    }
+
     async fn call(&self, operation: &str, input: Value) -> Result<Value> {
         let answer = raw::sqs(&self.endpoint, operation, &input).await?;
         ensure!(answer.status == 200, "{operation} failed with {}: {}", answer.status, answer.body);
@@ -219,6 +231,17 @@ impl Backend for Sqs {
     async fn source(&self, names: &QueueNames) -> Result<Arc<dyn Source>> {
         let spec = self.spec(names, QueueOptions::default(), Provision::Assume);
         Ok(self.client.source(spec).await?)
+    }
+
+    async fn send_samples(&self, names: &QueueNames) -> Result<Vec<Sample>> {
+        if has_topic(self.configuration) {
+            return self.run_client(&format!("publish({:?})", names.named("topic"))).await;
+        }
+        self.run_client(&format!("send({:?})", names.of(Role::Source))).await
+    }
+
+    async fn read_samples(&self, names: &QueueNames, count: usize) -> Result<Vec<Sample>> {
+        self.run_client(&format!("read({:?}, {count})", names.of(Role::Source))).await
     }
 
     async fn depth(&self, queue: &str) -> Result<u64> {

@@ -16,7 +16,7 @@ pub use message::{JavaMessage, Received, Sent};
 
 /// The limit of a run, in addition to the time that it waits for messages. Java starts slowly on a
 /// busy machine.
-const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+const RUN_TIMEOUT: Duration = Duration::from_secs(120);
 
 const ERROR_TAIL: usize = 2_000;
 

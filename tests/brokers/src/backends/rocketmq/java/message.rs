@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 #[derive(Debug, Clone, Default)]
 pub struct JavaMessage {
     body: Bytes,
+    flag: i32,
     tag: Option<String>,
     keys: Vec<String>,
     group: Option<String>,
@@ -20,6 +21,13 @@ impl JavaMessage {
     #[must_use]
     pub fn new(body: impl Into<Bytes>) -> Self {
         Self { body: body.into(), ..Self::default() }
+    }
+
+    /// Sets the flag, a number that only applications interpret.
+    #[must_use]
+    pub fn flag(mut self, flag: i32) -> Self {
+        self.flag = flag;
+        self
     }
 
     /// Sets the tag.
@@ -50,7 +58,7 @@ impl JavaMessage {
         self
     }
 
-    /// Adds a user property.
+    /// Adds a property, which may have a reserved name.
     #[must_use]
     pub fn property(mut self, name: &str, value: &str) -> Self {
         self.properties.insert(name.to_owned(), value.to_owned());
@@ -60,6 +68,7 @@ impl JavaMessage {
     pub(super) fn to_json(&self) -> Value {
         let mut json = json!({
             "body": to_hex(&self.body), "keys": self.keys, "properties": self.properties,
+            "flag": self.flag,
         });
         let delay = self.delay.map(|delay| json!(u64::try_from(delay.as_millis()).ok()));
         let optional = [
@@ -107,6 +116,8 @@ pub struct Received {
     pub id: String,
     /// The body.
     pub body: Bytes,
+    /// The flag.
+    pub flag: i32,
     /// The topic.
     pub topic: String,
     /// The tag.
@@ -140,6 +151,7 @@ impl Received {
         Some(Self {
             id: text(line, "id")?,
             body: from_hex(line.get("body")?.as_str()?)?.into(),
+            flag: number("flag")?.try_into().ok()?,
             topic: text(line, "topic")?,
             tag: text(line, "tag"),
             keys: text(line, "keys"),

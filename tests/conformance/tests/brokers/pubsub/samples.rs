@@ -1,0 +1,70 @@
+//! Sends and reads with Google's client, which the host doesn't use.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use google_cloud_auth::credentials::anonymous;
+use google_cloud_pubsub::client::{Publisher, Subscriber};
+use google_cloud_pubsub::model::Message;
+use pumphouse_conformance::Sample;
+use tokio::time::timeout;
+
+use super::rest::full_name;
+
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+fn messages() -> [Message; 3] {
+    let long = "é".repeat(512);
+    let attributes = [
+        ("text", " blå\n"),
+        ("Text", "another"),
+        ("größe in m", "1.50"),
+        ("empty", ""),
+        ("long", &long),
+        ("content-type", "a/b"),
+        ("googclient_traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"),
+        ("googclient_tracestate", "a=b"),
+    ];
+    // A redrive needs the other five.
+    let many = (0..95).map(|number| (format!("a{number}"), "v"));
+    [
+        Message::new()
+            .set_data(Vec::from_iter(0..=u8::MAX))
+            .set_attributes(attributes)
+            .set_ordering_key("a kéy"),
+        Message::new().set_attributes(many),
+        Message::new().set_data("only a body"),
+    ]
+}
+
+fn describe(message: Message) -> Sample {
+    let parts =
+        [("(body)".into(), format!("{:?}", message.data)), ("(key)".into(), message.ordering_key)];
+    parts.into_iter().chain(message.attributes).collect()
+}
+
+pub(super) async fn send(endpoint: &str, queue: &str) -> Result<Vec<Sample>> {
+    let builder = Publisher::builder(full_name(&format!("topics/{queue}"))).with_endpoint(endpoint);
+    let publisher = builder.with_credentials(anonymous::Builder::new().build()).build().await?;
+    for message in messages() {
+        timeout(TIMEOUT, publisher.publish(message)).await??;
+    }
+    Ok(messages().map(describe).into())
+}
+
+pub(super) async fn read(endpoint: &str, queue: &str, count: usize) -> Result<Vec<Sample>> {
+    let builder = Subscriber::builder().with_endpoint(endpoint);
+    let subscriber = builder.with_credentials(anonymous::Builder::new().build()).build().await?;
+    let mut stream = subscriber.subscribe(full_name(&format!("subscriptions/{queue}"))).build();
+
+    let mut samples = Vec::new();
+    for _ in 0..count {
+        let (mut message, handler) =
+            timeout(TIMEOUT, stream.next()).await?.context("the stream ended")??;
+        handler.ack();
+        // The host adds the standard names of Google's trace context.
+        message.attributes.retain(|name, _| name != "traceparent" && name != "tracestate");
+        samples.push(describe(message));
+    }
+    Ok(samples)
+}
