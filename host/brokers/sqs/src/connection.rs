@@ -8,8 +8,8 @@ use pumphouse_broker_common::{
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
-use crate::name::short_name;
-use crate::provision::Admin;
+use crate::name::{is_fifo, short_name};
+use crate::provision::{Admin, CheckedQueue, warnings};
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
 use crate::{QueueProperties, SinkSpec, SourceSpec, Sqs, config, provision};
@@ -21,19 +21,17 @@ impl Sqs {
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if SQS
     /// or SNS is unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
-        self.source_with_properties(spec).await.map(|(source, _)| source)
+        self.open(&spec).await.map(|(source, _)| source)
     }
 
-    /// Like [`source`](Self::source), but also returns the queue's
-    /// [`properties`](Self::properties), without another request. They are empty with
-    /// `Provision::Assume`, which doesn't read the queue's attributes.
-    async fn source_with_properties(
+    /// Like [`source`](Self::source), but also returns what the checks found.
+    async fn open(
         &self,
-        spec: SourceSpec,
-    ) -> Result<(Arc<dyn Source>, QueueProperties), ProvisionError> {
+        spec: &SourceSpec,
+    ) -> Result<(Arc<dyn Source>, CheckedQueue), ProvisionError> {
         let sqs = self.for_resource(&spec.queue);
-        let (url, properties) = provision::source(&sqs, &spec).await?;
-        Ok((Arc::new(SqsSource::new(&sqs, &spec, url, &properties)), properties))
+        let queue = provision::source(&sqs, spec).await?;
+        Ok((Arc::new(SqsSource::new(&sqs, spec, queue.url.clone(), &queue.properties)), queue))
     }
 
     /// Creates or checks a queue as its specification says, and opens it for publishing. Under
@@ -72,22 +70,9 @@ impl Connection for Sqs {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
-            let connection = &source.endpoint.connection;
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let (source, properties) = self.source_with_properties(spec.clone()).await?;
-
-            let configured = spec.native.as_ref().map(|native| &native.dead_letter);
-            let native_queue = properties.native_dead_letter.as_ref().or(configured);
-            let info = SourceInfo {
-                native_limit: properties.native_limit,
-                advisory_limit: None,
-                retention: properties.retention,
-                native_queue: native_queue
-                    .map(|queue| config::to_endpoint(connection, queue, Provision::Assume)),
-                max_message_bytes: properties.max_message_bytes,
-                ..SourceInfo::default()
-            };
-            Ok(OpenSource { source, info })
+            let spec = source.endpoint.settings()?;
+            let (opened, queue) = self.open(spec).await?;
+            Ok(OpenSource { source: opened, info: to_info(source, spec, queue) })
         })
     }
 
@@ -102,22 +87,30 @@ impl Connection for Sqs {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = Box::pin(async {
+        Box::pin(async {
             let spec = source.endpoint.settings::<SourceSpec>()?.clone();
-            self.source(SourceSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        });
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+            let spec = SourceSpec { provision: Provision::Validate, ..spec };
+            let queue = provision::source(&self.for_resource(&spec.queue), &spec).await?;
+            Ok(to_info(source, &spec, queue))
+        })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(async {
-            // Also updates the size limit of the sinks that are open.
-            self.sink(SinkSpec::new(&sink.name, Provision::Validate)).await.map(drop)
-        });
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+        Box::pin(async {
+            let sqs = self.for_resource(&sink.name);
+            let admin = Admin::new(&sqs, &sink.name, Provision::Validate);
+            let queue = admin.find_queue(&sink.name).await?.ok_or_else(|| admin.missing_error())?;
+
+            let max_message_bytes = queue.properties().max_message_bytes;
+            if let Some(max_bytes) = max_message_bytes {
+                // The sinks that are open share this limit.
+                sqs.size_limits.update(&queue.url, max_bytes);
+            }
+            Ok(SinkInfo { max_message_bytes, warnings: warnings::of_queue(&queue) })
+        })
     }
 
     fn moves_messages<'a>(
@@ -135,5 +128,23 @@ impl Connection for Sqs {
             let target = self.properties(spec).await.ok().and_then(|it| it.native_dead_letter);
             target.is_some_and(|arn| short_name(&arn) == short_name(&destination.name))
         })
+    }
+}
+
+fn to_info(source: &SourceConfig, spec: &SourceSpec, queue: CheckedQueue) -> SourceInfo {
+    let CheckedQueue { properties, warnings, .. } = queue;
+    let configured = spec.native.as_ref().map(|native| &native.dead_letter);
+    let native_queue = properties.native_dead_letter.as_ref().or(configured);
+    let description = if is_fifo(&spec.queue) { "FIFO queue" } else { "standard queue" };
+    SourceInfo {
+        native_limit: properties.native_limit,
+        retention: properties.retention,
+        native_queue: native_queue.map(|queue| {
+            config::to_endpoint(&source.endpoint.connection, queue, Provision::Assume)
+        }),
+        max_message_bytes: properties.max_message_bytes,
+        description: Some(description.to_owned()),
+        warnings,
+        ..SourceInfo::default()
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use aws_sdk_sqs::config::http::HttpResponse;
 use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::none_if_missing;
+use pumphouse_broker_common::{Difference, none_if_missing};
 use serde_json::{Value, json};
 
 use crate::calls::{CallError, call_aws};
@@ -123,8 +123,17 @@ impl<'a> Admin<'a> {
     }
 
     pub(crate) fn missing_error(&self) -> ProvisionError {
-        ProvisionError::missing("queue", self.resource)
+        let differences = vec![missing("queue", self.resource)];
+        ProvisionError::Differs { resource: self.resource.to_owned(), differences }
     }
+}
+
+/// The host can create only what is configured by name, and not by URL or ARN.
+pub(super) fn missing(kind: &str, name: &str) -> Difference {
+    if name == short_name(name) {
+        return Difference::missing(kind, name);
+    }
+    Difference::Other(format!("{kind} {name} does not exist: create it"))
 }
 
 fn already_exists(code: &str) -> bool {
@@ -168,6 +177,10 @@ impl Queue {
         self.attribute(name)?.parse().ok()
     }
 
+    pub(super) fn name(&self) -> &str {
+        short_name(&self.url)
+    }
+
     pub(super) fn arn(&self) -> &str {
         self.attribute(&QueueAttributeName::QueueArn).unwrap_or_default()
     }
@@ -184,11 +197,11 @@ impl Queue {
     }
 
     /// Describes the difference, if there is one.
-    pub(super) fn compare_redrive_policy(&self, expected: &RedrivePolicy) -> Option<String> {
+    pub(super) fn compare_redrive_policy(&self, expected: &RedrivePolicy) -> Option<Difference> {
         let Some(RedrivePolicy { max_receive_count: count, target_arn: arn }) =
             self.redrive_policy()
         else {
-            return Some("RedrivePolicy is not set, but the configuration has one".to_owned());
+            return Some(Difference::missing("the RedrivePolicy of queue", self.name()));
         };
         let mut parts = Vec::new();
         if count != expected.max_receive_count {
@@ -200,7 +213,8 @@ impl Queue {
         if arn != expected.target_arn {
             parts.push(format!("deadLetterTargetArn is {arn}, expected {}", expected.target_arn));
         }
-        (!parts.is_empty()).then(|| format!("RedrivePolicy: {}", parts.join("; ")))
+        (!parts.is_empty())
+            .then(|| Difference::Other(format!("RedrivePolicy: {}", parts.join("; "))))
     }
 
     fn redrive_policy(&self) -> Option<RedrivePolicy> {

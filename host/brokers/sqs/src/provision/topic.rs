@@ -1,10 +1,13 @@
 //! Creates and checks topics and their subscriptions.
 
+use std::collections::HashMap;
+
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::{Difference, none_if_missing};
+use pumphouse_broker_common::{Difference, Warning, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
-use super::queue::{Admin, Queue};
+use super::queue::{Admin, Queue, missing};
+use super::warnings::of_subscription;
 use crate::name::{Arn, is_fifo, topic_arn};
 use crate::{Envelope, ProvisionError};
 
@@ -13,12 +16,13 @@ const RAW_DELIVERY: &str = "RawMessageDelivery";
 const MAX_PAGES: usize = 1_000;
 
 impl Admin<'_> {
-    /// Returns the problems that keep the topic from sending to the queue.
+    /// Returns the problems that keep the topic from sending to the queue, and adds to `warnings`.
     pub(super) async fn ensure_topic(
         &self,
         topic: &str,
         queue: &Queue,
         envelope: Envelope,
+        warnings: &mut Vec<Warning>,
     ) -> Result<Vec<Difference>, ProvisionError> {
         let arn = match Arn::parse(topic) {
             Some(_) => topic.to_owned(),
@@ -28,11 +32,11 @@ impl Admin<'_> {
         let response =
             self.call(self.sns(&arn).get_topic_attributes().topic_arn(&arn).send()).await;
         if none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?.is_none() {
-            return Ok(vec![Difference::missing("topic", &arn)]);
+            return Ok(vec![missing("topic", topic)]);
         }
         let access = self.ensure_access_policy(&arn, queue).await?;
-        let subscription = self.ensure_subscription(&arn, queue.arn(), envelope).await?;
-        Ok(access.into_iter().chain(subscription).map(Difference::Other).collect())
+        let subscription = self.ensure_subscription(&arn, queue, envelope, warnings).await?;
+        Ok(access.into_iter().chain(subscription).collect())
     }
 
     /// A topic can be in another region than its queue.
@@ -55,46 +59,53 @@ impl Admin<'_> {
         &self,
         topic: &str,
         queue: &Queue,
-    ) -> Result<Option<String>, ProvisionError> {
+    ) -> Result<Option<Difference>, ProvisionError> {
         let required = policy_for(topic, queue.arn());
-        match queue.attribute(&QueueAttributeName::Policy) {
-            Some(policy) if denies(policy, topic) => Ok(Some(format!(
+        Ok(match queue.attribute(&QueueAttributeName::Policy) {
+            Some(policy) if denies(policy, topic) => Some(Difference::Other(format!(
                 "a Deny statement in the queue's Policy keeps topic {topic} from sending: exempt the topic from it"
             ))),
-            Some(policy) if allows(policy, topic) => Ok(None),
-            None if self.may_create => {
-                self.set_attribute(queue, QueueAttributeName::Policy, required).await.map(|()| None)
-            }
-            _ => Ok(Some(format!(
+            Some(policy) if allows(policy, topic) => None,
+            Some(_) => Some(Difference::Other(format!(
                 "the queue's Policy does not let topic {topic} send: add the statement in {required}"
             ))),
-        }
+            None if self.may_create => {
+                self.set_attribute(queue, QueueAttributeName::Policy, required).await?;
+                None
+            }
+            None => Some(Difference::missing("the queue's Policy", &required)),
+        })
     }
 
     /// Returns the problem, if there is one.
     async fn ensure_subscription(
         &self,
         topic: &str,
-        queue: &str,
+        queue: &Queue,
         envelope: Envelope,
-    ) -> Result<Option<String>, ProvisionError> {
+        warnings: &mut Vec<Warning>,
+    ) -> Result<Option<Difference>, ProvisionError> {
         let expects_raw = envelope == Envelope::Raw;
-        Ok(match self.find_subscription(topic, queue).await? {
+        let name = format!("the subscription of queue {} to topic {topic}", queue.name());
+        let mut attributes = HashMap::new();
+        let problem = match self.find_subscription(topic, queue.arn()).await? {
             None if self.may_create => {
-                self.subscribe(topic, queue, expects_raw).await?;
+                self.subscribe(topic, queue.arn(), expects_raw).await?;
                 None
             }
-            None => Some(format!("topic {topic} has no subscription for queue {queue}")),
+            None => return Ok(Some(Difference::Missing(name))),
             // SNS returns `PendingConfirmation` until the queue's owner confirms.
-            Some(arn) if !arn.starts_with("arn:") => {
-                Some(format!("the subscription of queue {queue} is not yet confirmed"))
-            }
+            Some(arn) if !arn.starts_with("arn:") => Some(format!("{name} is not yet confirmed")),
             Some(arn) => {
-                let is_raw = self.has_raw_delivery(&arn).await?;
+                attributes = self.subscription_attributes(&arn).await?;
+                let is_raw =
+                    attributes.get(RAW_DELIVERY).is_some_and(|it| it.eq_ignore_ascii_case("true"));
                 (is_raw != expects_raw)
                     .then(|| format!("{RAW_DELIVERY} of {arn} is {is_raw}, expected {expects_raw}"))
             }
-        })
+        };
+        warnings.extend(of_subscription(topic, queue, &attributes));
+        Ok(problem.map(Difference::Other))
     }
 
     /// Returns the subscription's ARN.
@@ -131,12 +142,14 @@ impl Admin<'_> {
         Ok(())
     }
 
-    async fn has_raw_delivery(&self, subscription: &str) -> Result<bool, ProvisionError> {
+    async fn subscription_attributes(
+        &self,
+        subscription: &str,
+    ) -> Result<HashMap<String, String>, ProvisionError> {
         let request =
             self.sns(subscription).get_subscription_attributes().subscription_arn(subscription);
         let response =
             self.call(request.send()).await.map_err(self.error_of("GetSubscriptionAttributes"))?;
-        let attributes = response.attributes.unwrap_or_default();
-        Ok(attributes.get(RAW_DELIVERY).is_some_and(|value| value.eq_ignore_ascii_case("true")))
+        Ok(response.attributes.unwrap_or_default())
     }
 }

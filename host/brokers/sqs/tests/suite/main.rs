@@ -10,6 +10,8 @@
 
 #[macro_use]
 mod common;
+#[path = "../../../common/tests/decisions/mod.rs"]
+mod decisions;
 mod delivering;
 mod environment;
 mod faults;
@@ -17,4 +19,5 @@ mod handlers;
 mod provisioning;
 mod publishing;
 mod roles;
+mod settings;
 mod topics;

@@ -129,7 +129,7 @@ async fn every_difference_of_topic_and_subscription_is_named() {
     let found = differences(&sqs, validate.clone()).await;
     assert!(
         matches!(found.as_slice(), [policy, subscription]
-        if policy.contains("Policy") && subscription.contains("no subscription")),
+        if policy.contains("Policy") && subscription.contains("the subscription of queue")),
         "{found:?}"
     );
     // If only the subscription's form differs, it is reported and not changed, even with `Create`.

@@ -1,0 +1,93 @@
+//! Attributes that can lose messages, but don't keep a queue from being used.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use aws_sdk_sqs::types::QueueAttributeName::KmsMasterKeyId;
+use pumphouse_broker_common::Warning::{self, Setting, Unverified};
+
+use super::queue::{Admin, Queue};
+use crate::ProvisionError;
+use crate::name::is_fifo;
+
+/// A shorter retention doesn't outlast an outage overnight.
+const MIN_RETENTION: Duration = Duration::from_hours(24);
+/// Everybody in the account may use this key through SQS, but other services may not.
+const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
+/// The size of the largest message that a topic takes by default.
+const SNS_MAX_MESSAGE_BYTES: usize = 256 * 1024;
+
+/// For sources and destinations.
+pub(crate) fn of_queue(queue: &Queue) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(of_retention(queue));
+    if queue.attribute(&KmsMasterKeyId).is_some_and(|key| !key.ends_with(AWS_MANAGED_KEY)) {
+        warnings.push(Unverified(format!(
+            "queue {} has a KmsMasterKeyId, and SQS doesn't show who may use that key: allow kms:Decrypt and kms:GenerateDataKey for the host, and for SNS if a topic sends to it",
+            queue.name()
+        )));
+    }
+    warnings
+}
+
+fn of_retention(queue: &Queue) -> Option<Warning> {
+    let seconds = queue.properties().retention.filter(|it| *it < MIN_RETENTION)?.as_secs();
+    Some(Setting(format!(
+        "queue {} has a MessageRetentionPeriod of {seconds} s, so SQS deletes messages that wait longer: raise it to at least a day",
+        queue.name()
+    )))
+}
+
+/// For a policy that the configuration doesn't describe. The host needs no access to its target.
+pub(super) async fn of_redrive_policy(
+    admin: &Admin<'_>,
+    queue: &Queue,
+) -> Result<Option<Warning>, ProvisionError> {
+    let Some(arn) = queue.properties().native_dead_letter else { return Ok(None) };
+    let policy = format!("the RedrivePolicy of queue {} moves messages to {arn}", queue.name());
+    match admin.find_queue(&arn).await {
+        Ok(Some(target)) => Ok(of_redrive_target(queue, &target)),
+        Err(error) if error.is_retryable() => Err(error),
+        // `GetQueueUrl` can also report a queue as missing if the caller may not see it.
+        Ok(None) | Err(_) => Ok(Some(Unverified(format!(
+            "{policy}, and their number is unknown, because that queue is missing or the host may not read it: allow sqs:GetQueueUrl and sqs:GetQueueAttributes on it, or see ApproximateNumberOfMessagesVisible in CloudWatch"
+        )))),
+    }
+}
+
+/// A message keeps its age when SQS moves it, except between FIFO queues.
+pub(super) fn of_redrive_target(queue: &Queue, target: &Queue) -> Option<Warning> {
+    let (needed, actual) = (queue.properties().retention?, target.properties().retention?);
+    if actual >= needed || is_fifo(queue.name()) {
+        return of_retention(target);
+    }
+    Some(Setting(format!(
+        "dead-letter queue {} has a shorter MessageRetentionPeriod than queue {}, so SQS deletes old messages when it moves them: raise it to 14 days",
+        target.name(),
+        queue.name()
+    )))
+}
+
+/// `attributes` are those of the queue's subscription to the topic.
+pub(super) fn of_subscription(
+    topic: &str,
+    queue: &Queue,
+    attributes: &HashMap<String, String>,
+) -> Vec<Warning> {
+    let (name, mut warnings) = (queue.name(), Vec::new());
+    if queue.attribute(&KmsMasterKeyId).is_some_and(|key| key.ends_with(AWS_MANAGED_KEY)) {
+        warnings.push(Setting(format!(
+            "queue {name} has the KmsMasterKeyId {AWS_MANAGED_KEY}, which SNS can't use, so nothing arrives from topic {topic}: use your own key, or SqsManagedSseEnabled"
+        )));
+    }
+    if let Some(bytes @ ..SNS_MAX_MESSAGE_BYTES) = queue.properties().max_message_bytes {
+        warnings.push(Setting(format!(
+            "queue {name} has a MaximumMessageSize of {bytes}, so larger messages of topic {topic} never arrive: raise it to at least {SNS_MAX_MESSAGE_BYTES}"
+        )));
+    }
+    if attributes.get("RedrivePolicy").is_some_and(|it| it.contains("deadLetterTargetArn")) {
+        warnings.push(Unverified(format!(
+            "the subscription of queue {name} to topic {topic} has a RedrivePolicy, and the number of its dead letters is unknown, because the host doesn't read that queue: see NumberOfNotificationsRedrivenToDlq in CloudWatch"
+        )));
+    }
+    warnings
+}

@@ -1,0 +1,139 @@
+//! What the host makes of each attribute that somebody else can set, against fauxqs.
+
+use pumphouse_sqs::SqsBroker;
+use pumphouse_test_brokers::raw;
+use pumphouse_test_brokers::sqs::SqsProxy;
+use serde_json::json;
+
+use self::Place::{Destination, FifoSource, RedriveTarget, Source, SubscribedSource, Subscription};
+use crate::common::{call_raw, connect, fauxqs, unique, url};
+use crate::decisions::Decision::{self, Missing, Refuses, Unverified, Warns};
+use crate::decisions::{Subject, WORKS};
+
+/// What has the attribute.
+#[derive(Debug, Clone, Copy)]
+enum Place {
+    Source,
+    FifoSource,
+    SubscribedSource,
+    Subscription,
+    RedriveTarget,
+    Destination,
+}
+
+const REDRIVE: &str = r#"{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:NAME-native","maxReceiveCount":9}"#;
+const DENY: &str = r#"{"Statement":[{"Effect":"Deny","Principal":"*","Action":"sqs:*"}]}"#;
+
+const TABLE: &[(Place, &str, &str, &[Decision])] = &[
+    (Source, "DelaySeconds", "900", WORKS),
+    (Source, "VisibilityTimeout", "0", WORKS),
+    (Source, "ReceiveMessageWaitTimeSeconds", "20", WORKS),
+    (Source, "MaximumMessageSize", "1024", WORKS),
+    (Source, "MessageRetentionPeriod", "86400", WORKS),
+    (Source, "MessageRetentionPeriod", "60", &[Warns("MessageRetentionPeriod of 60 s")]),
+    (Source, "RedrivePolicy", REDRIVE, WORKS),
+    (Source, "SqsManagedSseEnabled", "true", WORKS),
+    (Source, "KmsMasterKeyId", "alias/aws/sqs", WORKS),
+    (Source, "KmsMasterKeyId", "alias/own", &[Unverified("kms:Decrypt")]),
+    (FifoSource, "ContentBasedDeduplication", "true", WORKS),
+    (SubscribedSource, "KmsMasterKeyId", "alias/aws/sqs", &[Warns("SNS can't use")]),
+    (SubscribedSource, "MaximumMessageSize", "1024", &[Warns("never arrive")]),
+    (SubscribedSource, "Policy", DENY, &[Refuses("Deny")]),
+    (SubscribedSource, "Policy", "{}", &[Refuses("add the statement")]),
+    (SubscribedSource, "Policy", "", &[Missing("Policy")]),
+    (Subscription, "FilterPolicy", r#"{"kind":["order"]}"#, WORKS),
+    (Subscription, "FilterPolicyScope", "MessageBody", WORKS),
+    (Subscription, "RawMessageDelivery", "false", &[Refuses("RawMessageDelivery")]),
+    (Subscription, "RedrivePolicy", REDRIVE, &[Unverified("unknown")]),
+    (RedriveTarget, "MessageRetentionPeriod", "345600", WORKS),
+    (RedriveTarget, "MessageRetentionPeriod", "86400", &[Warns("when it moves them")]),
+    (Destination, "DelaySeconds", "900", WORKS),
+    (Destination, "MaximumMessageSize", "1024", WORKS),
+    (Destination, "MessageRetentionPeriod", "3600", &[Warns("3600 s")]),
+    (Destination, "KmsMasterKeyId", "alias/own", &[Unverified("kms:GenerateDataKey")]),
+    (Destination, "RedrivePolicy", REDRIVE, WORKS),
+    (Destination, "RedriveAllowPolicy", r#"{"redrivePermission":"denyAll"}"#, WORKS),
+];
+
+async fn subject(endpoint: &str, provision: &str, keys: &str) -> Subject {
+    let section = format!("[sqs]\nprovision = '{provision}'");
+    Subject::new(SqsBroker::default(), connect(endpoint).await, &section, keys)
+}
+
+/// Lets the host create everything. Returns the subscription's keys, without `native`.
+async fn create(endpoint: &str, name: &str, place: Place) -> String {
+    let suffix = if matches!(place, FifoSource) { ".fifo" } else { "" };
+    let mut keys = format!(
+        "source.sqs.queue = '{name}{suffix}'\ndead_letter.sqs.queue = '{name}-dead{suffix}'\n"
+    );
+    if matches!(place, SubscribedSource | Subscription) {
+        keys += &format!("source.sqs.topic = '{name}'\n");
+    }
+    let native = format!(
+        "native = {{ max_receive_count = 5, dead_letter.queue = '{name}-native{suffix}' }}"
+    );
+    let created = subject(endpoint, "create", &format!("{keys}{native}")).await;
+    created.open().await.expect("created");
+    created.assert_decides("what the host creates", WORKS).await;
+    keys
+}
+
+async fn set(endpoint: &str, name: &str, place: Place, attribute: &str, value: &str) {
+    let suffix = match place {
+        Source | SubscribedSource => "",
+        FifoSource => ".fifo",
+        RedriveTarget => "-native",
+        Destination => "-dead",
+        Subscription => return set_on_subscription(endpoint, name, attribute, value).await,
+    };
+    let url = url(endpoint, &format!("{name}{suffix}")).await;
+    let input = json!({ "QueueUrl": url, "Attributes": { attribute: value } });
+    call_raw(endpoint, "SetQueueAttributes", input).await;
+}
+
+async fn set_on_subscription(endpoint: &str, topic: &str, attribute: &str, value: &str) {
+    let topic = format!("arn:aws:sns:us-east-1:000000000000:{topic}");
+    let list =
+        raw::sns(endpoint, "ListSubscriptionsByTopic", &[("TopicArn", &topic)]).await.unwrap();
+    let arn = list.body.split("SubscriptionArn>").nth(1).unwrap().trim_end_matches("</");
+    let input = [("SubscriptionArn", arn), ("AttributeName", attribute), ("AttributeValue", value)];
+    let answer = raw::sns(endpoint, "SetSubscriptionAttributes", &input).await.unwrap();
+    assert_eq!(answer.status, 200, "{}", answer.body);
+}
+
+#[tokio::test]
+async fn each_attribute_works_or_causes_a_warning_or_is_refused() {
+    let endpoint = fauxqs().await;
+    for &(place, attribute, value, expected) in TABLE {
+        let name = unique("theirs");
+        let keys = create(&endpoint, &name, place).await;
+        set(&endpoint, &name, place, attribute, &value.replace("NAME", &name)).await;
+        let row = format!("{place:?}: {attribute} = {value}");
+        subject(&endpoint, "validate", &keys).await.assert_decides(&row, expected).await;
+    }
+}
+
+#[tokio::test]
+async fn s_7_the_depth_of_a_redrive_target_that_cannot_be_read_is_unknown() {
+    let (endpoint, name) = (fauxqs().await, unique("hidden"));
+    let keys = create(&endpoint, &name, Source).await;
+    let proxy = SqsProxy::start(&endpoint).await.expect("a proxy");
+    for (operation, code) in
+        [("GetQueueAttributes", "AccessDenied"), ("GetQueueUrl", "QueueDoesNotExist")]
+    {
+        let rule = proxy.on(operation).when(|request| format!("{request:?}").contains("-native"));
+        rule.error(400, code, "no");
+        let subject = subject(&proxy.endpoint(), "validate", &keys).await;
+        subject.assert_decides(code, &[Unverified("their number is unknown")]).await;
+    }
+}
+
+#[tokio::test]
+async fn only_what_the_host_can_create_is_reported_as_missing() {
+    let (endpoint, name) = (fauxqs().await, unique("absent"));
+    let arn = format!("arn:aws:sqs:us-east-1:000000000000:{name}");
+    for (queue, expected) in [(name, Missing("queue")), (arn, Refuses("does not exist"))] {
+        let keys = format!("source.sqs.queue = '{queue}'\ndead_letter.sqs.queue = 'dead'");
+        subject(&endpoint, "validate", &keys).await.assert_decides(&queue, &[expected]).await;
+    }
+}
