@@ -13,6 +13,7 @@ use rocketmq_client_rust::{
 };
 use rocketmq_runtime::{RuntimeConfig, RuntimeOwner, ShutdownDeadline};
 
+use crate::group_list::GroupListCache;
 use crate::settings::full_name;
 use crate::signer::Signer;
 use crate::{Access, RocketmqSettings, Timeouts, Tls};
@@ -46,6 +47,7 @@ pub struct Rocketmq {
     namespace: Option<Arc<str>>,
     pub(crate) timeouts: Timeouts,
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) group_lists: Arc<GroupListCache>,
 }
 
 /// The client's runtime and the idle handles.
@@ -83,7 +85,13 @@ impl Rocketmq {
         first.start().await.map_err(|error| RocketmqError(with_causes(&error)))?;
         client.return_handle(first);
         let RocketmqSettings { namespace, timeouts, .. } = settings;
-        Ok(Self { client: Arc::new(client), namespace: namespace.map(Into::into), timeouts, clock })
+        Ok(Self {
+            client: Arc::new(client),
+            namespace: namespace.map(Into::into),
+            timeouts,
+            clock,
+            group_lists: Arc::default(),
+        })
     }
 
     /// Stops the client, its connections and its threads within 3 seconds. Later calls fail.

@@ -8,7 +8,6 @@ use pumphouse_broker_common::{
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
-use crate::provision::Warnings;
 use crate::sink::TopicSink;
 use crate::source::PopSource;
 use crate::{Kind, Rocketmq, SinkSpec, SourceSpec, provision};
@@ -42,8 +41,7 @@ impl Rocketmq {
     /// # Errors
     /// The same as [`source`](Self::source).
     pub async fn validate(&self, spec: &SourceSpec) -> Result<Option<u32>, ProvisionError> {
-        let spec = SourceSpec { provision: Provision::Validate, ..spec.clone() };
-        provision::ensure_source(self, &spec, Warnings::Skip).await
+        Ok(provision::validate_source(self, spec).await?.advisory_limit)
     }
 }
 
@@ -54,9 +52,7 @@ impl Connection for Rocketmq {
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let spec: &SourceSpec = source.endpoint.settings()?;
-            let advisory_limit = provision::source(self, spec).await?;
-
-            let info = SourceInfo { advisory_limit, ..SourceInfo::default() };
+            let info = provision::source(self, spec).await?;
             Ok(OpenSource { source: Arc::new(PopSource::new(self, spec)), info })
         })
     }
@@ -87,19 +83,17 @@ impl Connection for Rocketmq {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = Box::pin(async { self.validate(source.endpoint.settings()?).await.map(drop) });
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+        Box::pin(async { provision::validate_source(self, source.endpoint.settings()?).await })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(async {
+        Box::pin(async {
             let spec = sink.settings::<SinkSpec>()?.clone();
-            self.sink(SinkSpec { provision: Provision::Validate, ..spec }).await.map(drop)
-        });
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+            provision::sink(self, &SinkSpec { provision: Provision::Validate, ..spec }).await
+        })
     }
 
     fn other_reader<'a>(

@@ -38,6 +38,7 @@ mod config;
 mod connection;
 #[doc(hidden)]
 pub mod fuzzing;
+mod group_list;
 mod names;
 mod provision;
 mod routing;

@@ -289,9 +289,10 @@ fn a_push_consumers_group_is_taken_over() {
     }
 
     let unread_topics = |host: &Host| -> Vec<String> {
-        let lines = host.log.lines().into_iter();
-        let warnings = lines.filter(|line| line.text.contains("earlier consumers left messages"));
-        warnings.map(|line| line.field("topic").to_owned()).collect()
+        let log = host.log.text();
+        let is_named =
+            |topic: &&String| log.contains(&format!("{topic}: earlier consumers left messages"));
+        topics.iter().filter(is_named).cloned().collect()
     };
     let env = rocketmq.env();
     let host = env.start();

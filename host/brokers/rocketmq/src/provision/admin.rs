@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::topic;
 use crate::calls::{CallError, fetch_brokers, fetch_route};
 use crate::routing::MASTER_ID;
-use crate::{Kind, ProvisionError, Rocketmq, calls};
+use crate::{Kind, ProvisionError, Rocketmq, calls, group_list};
 
 /// How often to ask for a route that doesn't exist yet.
 const ROUTE_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -39,7 +39,7 @@ pub(super) struct BrokerNode {
 
 /// Makes the calls that provision one topic. Every error names that topic.
 pub(super) struct Admin<'a> {
-    rocketmq: &'a Rocketmq,
+    pub(super) rocketmq: &'a Rocketmq,
     resource: &'a str,
     timeout: Duration,
 }
@@ -170,24 +170,19 @@ impl<'a> Admin<'a> {
         self.read("GET_SUBSCRIPTIONGROUP_CONFIG", broker, request).await
     }
 
-    /// Whether a broker has the group. Searches the list of all groups, because asking for one
-    /// group can create it. Without permission for the list, asks for the one group anyway.
-    pub(super) async fn has_group(
+    /// Searches the list of all groups, which creates nothing. Returns the permissions that the
+    /// group is forbidden, by topic.
+    pub(super) async fn find_in_group_list(
         &self,
         broker: &BrokerNode,
         group: &str,
-    ) -> Result<bool, ProvisionError> {
-        let code = RequestCode::GetAllSubscriptionGroupConfig;
-        let request = RemotingCommand::create_remoting_command(code);
-        match self.read("GET_ALL_SUBSCRIPTIONGROUP_CONFIG", broker, request).await {
-            Ok(all) => Ok(all.is_some_and(|all| {
-                all.pointer(&format!("/subscriptionGroupTable/{group}")).is_some()
-            })),
-            Err(ProvisionError::Denied { .. }) => {
-                Ok(self.find_group(broker, group).await?.is_some())
-            }
-            Err(error) => Err(error),
-        }
+    ) -> Result<Option<Value>, ProvisionError> {
+        let request = request_with_fields(RequestCode::GetAllSubscriptionGroupConfig, &[]);
+        let response = self.read("GET_ALL_SUBSCRIPTIONGROUP_CONFIG", broker, request).await?;
+        let list = group_list::parse(&response.unwrap_or_default());
+        let entry = list.get(group).cloned();
+        self.rocketmq.group_lists.insert(broker.name.clone(), list);
+        Ok(entry)
     }
 
     pub(super) async fn create_group(

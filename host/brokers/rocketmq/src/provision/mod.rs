@@ -2,98 +2,101 @@
 //! changed.
 
 mod admin;
+mod broker_config;
 mod clients;
+mod findings;
+mod group;
 mod offsets;
 mod topic;
 
-use pumphouse_broker_common::Difference::{self, Other};
-use serde_json::Value;
+use pumphouse_broker_common::{SinkInfo, SourceInfo, Warning};
 
 use self::admin::{Admin, BrokerNode};
-pub(crate) use self::clients::Warnings;
+use self::broker_config::BrokerConfig;
+use self::findings::Findings;
+use self::group::Creator;
 use self::topic::Permission;
+use crate::settings::RETRY_PREFIX;
 use crate::{Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
-/// Provisions a topic and the group that reads it. Returns the group's [`retry_limit`], which is
-/// unknown under `Assume`.
+/// Provisions a topic and the group that reads it. Their settings are unknown under `Assume`.
 pub(crate) async fn source(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
-) -> Result<Option<u32>, ProvisionError> {
-    let mut limit = None;
+) -> Result<SourceInfo, ProvisionError> {
+    let mut info = SourceInfo::default();
     if spec.provision != Provision::Assume {
-        limit = ensure_source(rocketmq, spec, Warnings::Log).await?;
-        warn_about_unread_topics(rocketmq, spec).await;
+        info = ensure_source(rocketmq, spec, Creator::Broker).await?;
     }
     if spec.start == Start::Latest {
         let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
         offsets::start_at_latest(&Admin::new(rocketmq, &topic), &topic, &group).await?;
     }
-    Ok(limit)
+    Ok(info)
 }
 
-/// Returns the lowest [`retry_limit`] that the group has on any broker.
-pub(crate) async fn ensure_source(
+/// Makes the checks of [`source`], and changes nothing.
+pub(crate) async fn validate_source(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
-    warnings: Warnings,
-) -> Result<Option<u32>, ProvisionError> {
-    let (topic, group) = (&rocketmq.namespaced(&spec.topic), &rocketmq.namespaced(&spec.group));
-    let admin = &Admin::new(rocketmq, topic);
-    let SourceSpec { kind, queues, provision, .. } = *spec;
-    let tags = spec.tags.as_deref().unwrap_or("*");
-    let topic_spec = SinkSpec { topic: topic.to_owned(), kind, queues, provision };
-    let (brokers, mut differences) = ensure_topic(admin, &topic_spec, Permission::Read).await?;
+) -> Result<SourceInfo, ProvisionError> {
+    let spec = SourceSpec { provision: Provision::Validate, ..spec.clone() };
+    ensure_source(rocketmq, &spec, Creator::Nobody).await
+}
+
+async fn ensure_source(
+    rocketmq: &Rocketmq,
+    spec: &SourceSpec,
+    mut creator: Creator,
+) -> Result<SourceInfo, ProvisionError> {
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
+    let spec = SourceSpec { topic: topic.clone(), group, ..spec.clone() };
+    let admin = &Admin::new(rocketmq, &spec.topic);
+    let SourceSpec { kind, queues, provision, .. } = spec;
+    let topic_spec = SinkSpec { topic, kind, queues, provision };
+    let (brokers, mut findings) = ensure_topic(admin, &topic_spec, Permission::Read).await?;
 
     // Don't create groups for a topic that has to be fixed first.
-    let may_create = provision == Provision::Create && differences.is_empty();
-    let mut limits = Vec::new();
-    for broker in &brokers {
-        if may_create && !admin.has_group(broker, group).await? {
-            admin.create_group(broker, group, kind).await?;
-        }
-        let problem = match admin.find_group(broker, group).await? {
-            Some(settings) if settings.get("consumeEnable") == Some(&Value::Bool(true)) => {
-                limits.extend(retry_limit(&settings));
-                clients::check(admin, broker, topic, group, tags, warnings).await.map(Other)
-            }
-            Some(_) => {
-                Some(Other(format!("group {group}: consumeEnable is false: set it to true")))
-            }
-            None => Some(Difference::missing("group", group)),
-        };
-        differences.extend(problem.map(|it| it.with_prefix(&format!("broker {}: ", broker.name))));
+    if provision == Provision::Create && findings.differences.is_empty() {
+        creator = Creator::Host;
     }
-    ProvisionError::check_differences(topic, differences)?;
-    Ok(limits.into_iter().min())
+    for broker in &brokers {
+        group::ensure(admin, broker, &spec, creator, &mut findings).await?;
+    }
+    let mut info = findings.into_result(&spec.topic)?;
+    for topic in &spec.unread_topics {
+        info.warnings.extend(check_unread_topic(rocketmq, topic).await);
+    }
+    Ok(info)
 }
 
 /// POP doesn't deliver what the group's push consumers have left behind.
-async fn warn_about_unread_topics(rocketmq: &Rocketmq, spec: &SourceSpec) {
-    for topic in &spec.unread_topics {
-        match rocketmq.backlog(topic).await {
-            Ok(0) => {}
-            Ok(messages) => tracing::warn!(
-                topic,
-                messages,
-                "earlier consumers left messages that nothing reads: add a subscription with the same group for a %RETRY% topic, and name a %DLQ% topic in `dead_letter`"
-            ),
-            Err(error) => {
-                tracing::info!(topic, %error, "messages of earlier consumers not counted")
-            }
-        }
+async fn check_unread_topic(rocketmq: &Rocketmq, topic: &str) -> Option<Warning> {
+    let remedy = match topic.starts_with(RETRY_PREFIX) {
+        true => "add a subscription with the same group for it",
+        false => "name it in `dead_letter`",
+    };
+    match rocketmq.backlog(topic).await {
+        Ok(0) => None,
+        Ok(messages) => Some(Warning::Setting(format!(
+            "topic {topic}: earlier consumers left messages that nothing reads, {messages} in all: {remedy}"
+        ))),
+        Err(_) => Some(Warning::Unverified(format!(
+            "topic {topic}: the number of messages that earlier consumers left is unknown, because its offsets can't be read: allow GET on it, or see `mqadmin topicStatus`"
+        ))),
     }
 }
 
 /// Provisions a topic to publish to.
-pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<(), ProvisionError> {
+pub(crate) async fn sink(rocketmq: &Rocketmq, spec: &SinkSpec) -> Result<SinkInfo, ProvisionError> {
     if spec.provision == Provision::Assume {
-        return Ok(());
+        return Ok(SinkInfo::default());
     }
     let spec = SinkSpec { topic: rocketmq.namespaced(&spec.topic), ..*spec };
     let admin = Admin::new(rocketmq, &spec.topic);
-    let (_, differences) = ensure_topic(&admin, &spec, Permission::Write).await?;
-    ProvisionError::check_differences(&spec.topic, differences)
+    let (_, findings) = ensure_topic(&admin, &spec, Permission::Write).await?;
+    let SourceInfo { max_message_bytes, warnings, .. } = findings.into_result(&spec.topic)?;
+    Ok(SinkInfo { max_message_bytes, warnings })
 }
 
 pub(crate) async fn other_group(
@@ -118,24 +121,36 @@ async fn ensure_topic(
     admin: &Admin<'_>,
     spec: &SinkSpec,
     permission: Permission,
-) -> Result<(Vec<BrokerNode>, Vec<Difference>), ProvisionError> {
+) -> Result<(Vec<(BrokerNode, BrokerConfig)>, Findings), ProvisionError> {
     let brokers = match admin.find_route(&spec.topic).await? {
         Some(brokers) => brokers,
         None if spec.provision == Provision::Create => create_topic(admin, spec).await?,
         None => return Err(ProvisionError::missing("topic", &spec.topic)),
     };
-    let mut differences = Vec::new();
-    for broker in &brokers {
-        let problems = match admin.find_topic(broker, &spec.topic).await? {
+    let (mut masters, mut findings, mut queues) = (Vec::new(), Findings::default(), 0_u64);
+    for broker in brokers {
+        match admin.find_topic(&broker, &spec.topic).await? {
             Some(settings) => {
-                topic::compare(&settings, spec.kind, permission).into_iter().map(Other).collect()
+                queues = queues.saturating_add(topic::read_queues(&settings));
+                for text in topic::compare(&settings, spec.kind, permission) {
+                    findings.refuse(&broker, &text);
+                }
+                for text in topic::warnings(&settings, spec.kind, permission) {
+                    findings.warn(&broker, &format!("topic {}: {text}", spec.topic));
+                }
             }
-            None => vec![Difference::missing("topic", &spec.topic)],
-        };
-        let prefix = format!("broker {}: ", broker.name);
-        differences.extend(problems.into_iter().map(|problem| problem.with_prefix(&prefix)));
+            // The host creates only topics that have no route.
+            None => {
+                findings.refuse(&broker, &format!("topic {} does not exist: create it", spec.topic))
+            }
+        }
+        let config = BrokerConfig::read(admin, &broker).await;
+        config.check(&broker, permission, &mut findings);
+        masters.push((broker, config));
     }
-    Ok((brokers, differences))
+    let noun = if queues == 1 { "queue" } else { "queues" };
+    findings.info.description = Some(format!("topic with {queues} {noun}"));
+    Ok((masters, findings))
 }
 
 /// Creates the topic on every master, and waits until the name server knows all of them.
@@ -152,24 +167,4 @@ async fn create_topic(
         }
     }
     admin.wait_for_route(&spec.topic, &brokers).await
-}
-
-/// The maximum number of deliveries for clients that apply the group's `retryMaxTimes`. The broker
-/// doesn't apply it to POP.
-fn retry_limit(group: &Value) -> Option<u32> {
-    u32::try_from(group.get("retryMaxTimes")?.as_u64()?.checked_add(1)?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn the_retry_limit_includes_the_first_delivery() {
-        let parse = |retries: Value| retry_limit(&json!({ "retryMaxTimes": retries }));
-        assert_eq!((parse(json!(16)), parse(json!(0))), (Some(17), Some(1)));
-        assert_eq!([parse(json!(-1)), parse(json!("x")), retry_limit(&json!({}))], [None; 3]);
-    }
 }

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::Kind;
 
-const READABLE: u64 = 4;
-const WRITABLE: u64 = 2;
+pub(super) const READABLE: u64 = 4;
+pub(super) const WRITABLE: u64 = 2;
 
 /// The permissions of a new topic.
 pub(super) const READ_WRITE: i32 = 6;
@@ -52,8 +52,26 @@ pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> V
     differences.into_iter().flatten().collect()
 }
 
+/// Describes settings that can lose messages or their order, although the topic can be used.
+pub(super) fn warnings(settings: &Value, kind: Kind, permission: Permission) -> Vec<String> {
+    let mut texts = Vec::new();
+    if attribute(settings, "cleanup.policy") == Some("COMPACTION") {
+        texts.push("its cleanup.policy is COMPACTION, so it refuses messages without KEYS, and keeps only the last one of each: use another topic".to_owned());
+    }
+    if kind == Kind::Normal && settings.get("order") == Some(&Value::Bool(true)) {
+        texts.push("its order is true, but the host keeps no order in a normal topic: set it to false, or use a FIFO topic and kind = \"fifo\"".to_owned());
+    }
+    if permission == Permission::Write {
+        texts.extend(check_permission(settings, Permission::Read));
+        texts.extend(check_unread_queues(settings));
+    } else if attribute(settings, "queue.type") == Some("BatchCQ") {
+        texts.push("its queue.type is BatchCQ, and the host rejects each batch as undecodable: send single messages, or use another topic".to_owned());
+    }
+    texts
+}
+
 fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<String> {
-    let (actual, expected) = (message_type(settings).unwrap_or(NORMAL), type_name(kind));
+    let (actual, expected) = (attribute(settings, MESSAGE_TYPE).unwrap_or(NORMAL), type_name(kind));
     let used_as = match actual {
         UNSPECIFIED | DELAY => NORMAL,
         MIXED => expected,
@@ -100,8 +118,8 @@ pub(super) fn read_queues(settings: &Value) -> u64 {
     number(settings, "readQueueNums").unwrap_or_default()
 }
 
-fn message_type(settings: &Value) -> Option<&str> {
-    settings.get("attributes")?.get(MESSAGE_TYPE)?.as_str()
+fn attribute<'a>(settings: &'a Value, name: &str) -> Option<&'a str> {
+    settings.get("attributes")?.get(name)?.as_str()
 }
 
 fn number(settings: &Value, field: &str) -> Option<u64> {

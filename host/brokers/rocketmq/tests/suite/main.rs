@@ -7,7 +7,10 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "../../../common/tests/decisions/mod.rs"]
+mod decisions;
 mod provisioning;
 mod receiving;
 mod sending;
+mod settings;
 mod shared;

@@ -1,7 +1,7 @@
 //! Creates and checks topics and groups on real brokers.
 
 mod access;
-mod common;
+pub(crate) mod common;
 mod creating;
 mod differences;
 mod tls;
