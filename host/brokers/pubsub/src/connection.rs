@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use pumphouse_broker_common::{
     Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo,
+    SourceInfo, Warning,
 };
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Sink, Source};
 
-use crate::provision::destination::warn_if_expiring;
 use crate::pull::PullSource;
 use crate::settings::MAX_MESSAGE_BYTES;
 use crate::settle::Settler;
@@ -26,29 +25,28 @@ impl Pubsub {
     /// Pub/Sub is unavailable.
     pub async fn source(&self, spec: SourceSpec) -> Result<Arc<dyn Source>, ProvisionError> {
         let pubsub = self.with_project(&spec.subscription)?;
-        let properties = provision::source(&pubsub, &spec).await?;
+        let (properties, _) = provision::source(&pubsub, &spec).await?;
+        Ok(pubsub.into_source(&spec, properties))
+    }
+
+    fn into_source(self, spec: &SourceSpec, properties: SubscriptionProperties) -> Arc<dyn Source> {
         // Pub/Sub counts deliveries only if the subscription has a dead-letter policy (C-8).
         let count_advances = properties.native_limit.is_some();
         let capabilities = Capabilities { count_advances, ..capabilities(spec.mode, spec.ordered) };
-        if let Some(native) = &spec.native
-            && spec.provision != Provision::Assume
-        {
-            warn_if_expiring(&pubsub, &native.dead_letter, None).await;
-        }
 
-        let reported_topic = properties.topic.map(|topic| pubsub.short_topic_name(&topic));
+        let reported_topic = properties.topic.map(|topic| self.short_topic_name(&topic));
         let topic = spec.topic.clone().or(reported_topic);
         let settler =
-            Settler { subscription: pubsub.subscription_name(&spec.subscription), pubsub };
-        Ok(match spec.mode {
+            Settler { subscription: self.subscription_name(&spec.subscription), pubsub: self };
+        match spec.mode {
             Mode::Pull => Arc::new(PullSource {
                 settler,
                 lease: properties.ack_deadline,
                 capabilities,
                 topic,
             }),
-            Mode::Stream => Arc::new(StreamSource::new(settler, &spec, capabilities, topic)),
-        })
+            Mode::Stream => Arc::new(StreamSource::new(settler, spec, capabilities, topic)),
+        }
     }
 
     /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing. If the topic
@@ -70,9 +68,6 @@ impl Pubsub {
     pub async fn sink(&self, spec: SinkSpec) -> Result<Arc<dyn Sink>, ProvisionError> {
         let pubsub = self.with_project(&spec.topic)?;
         provision::sink(&pubsub, &spec).await?;
-        if spec.provision != Provision::Assume && !spec.is_for_handlers {
-            warn_if_expiring(&pubsub, &spec.topic, spec.subscription.as_deref()).await;
-        }
         Ok(Arc::new(PubsubSink::new(&pubsub, &spec)))
     }
 
@@ -92,19 +87,41 @@ impl Pubsub {
     }
 
     /// Boxed, because the client's futures are large and it's called in several places.
-    fn open<'a>(&'a self, spec: &'a SourceSpec) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
+    fn open<'a>(
+        &'a self,
+        config: &'a SourceConfig,
+        spec: &'a SourceSpec,
+    ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
-            let source = self.source(spec.clone()).await?;
-
-            let mut info =
-                SourceInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), ..SourceInfo::default() };
-            if spec.provision != Provision::Assume {
-                let properties = self.properties(spec).await?;
-                info.native_limit = properties.native_limit;
-                info.retention = properties.retention;
-            }
-            Ok(OpenSource { source, info })
+            let pubsub = self.with_project(&spec.subscription)?;
+            let (properties, warnings) = provision::source(&pubsub, spec).await?;
+            let info = self.source_info(config, spec, &properties, warnings);
+            Ok(OpenSource { source: pubsub.into_source(spec, properties), info })
         })
+    }
+
+    fn source_info(
+        &self,
+        source: &SourceConfig,
+        spec: &SourceSpec,
+        properties: &SubscriptionProperties,
+        warnings: Vec<Warning>,
+    ) -> SourceInfo {
+        // The host recognizes its own destinations by their names in the configuration.
+        let configured = spec.native.as_ref().map(|native| native.dead_letter.clone());
+        let reported = properties.native_dead_letter.as_ref().map(|it| self.short_topic_name(it));
+        let native_topic = configured.or(reported).map(|it| SinkSpec::new(it, Provision::Assume));
+        let kind = if spec.ordered { "ordered subscription" } else { "subscription" };
+        SourceInfo {
+            native_limit: properties.native_limit,
+            retention: properties.retention,
+            native_queue: native_topic.map(|it| config::to_topic(&source.endpoint.connection, &it)),
+            max_message_bytes: Some(MAX_MESSAGE_BYTES),
+            counts_deliveries: Some(properties.native_limit.is_some()),
+            description: properties.topic.as_ref().map(|topic| format!("{kind} of {topic}")),
+            warnings,
+            ..SourceInfo::default()
+        }
     }
 }
 
@@ -113,16 +130,7 @@ impl Connection for Pubsub {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
-        Box::pin(async {
-            let spec: &SourceSpec = source.endpoint.settings()?;
-            let mut opened = self.open(spec).await?;
-
-            opened.info.native_queue = spec.native.as_ref().map(|native| {
-                let topic = SinkSpec::new(&native.dead_letter, Provision::Assume);
-                config::to_topic(&source.endpoint.connection, &topic)
-            });
-            Ok(opened)
-        })
+        Box::pin(async { self.open(source, source.endpoint.settings()?).await })
     }
 
     fn open_sink<'a>(
@@ -150,10 +158,10 @@ impl Connection for Pubsub {
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
             let spec: &SourceSpec = reader.endpoint.settings()?;
-            match self.open(spec).await {
+            match self.open(reader, spec).await {
                 Err(error) if !error.is_retryable => {
                     let ordered = SourceSpec { ordered: true, ..spec.clone() };
-                    self.open(&ordered).await.or(Err(error))
+                    self.open(reader, &ordered).await.or(Err(error))
                 }
                 result => result,
             }
@@ -164,20 +172,26 @@ impl Connection for Pubsub {
         &'a self,
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<SourceInfo, ProvisionError>> {
-        let check = Box::pin(async {
+        Box::pin(async {
             let spec = source.endpoint.settings::<SourceSpec>()?.clone();
             let spec = SourceSpec { provision: Provision::Validate, ..spec };
-            provision::source(&self.with_project(&spec.subscription)?, &spec).await.map(drop)
-        });
-        Box::pin(async { check.await.map(|_| SourceInfo::default()) })
+            let pubsub = self.with_project(&spec.subscription)?;
+            let (properties, warnings) = provision::source(&pubsub, &spec).await?;
+            Ok(self.source_info(source, &spec, &properties, warnings))
+        })
     }
 
     fn validate_sink<'a>(
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
-        let check = Box::pin(async { self.validate_topic(sink.settings()?).await });
-        Box::pin(async { check.await.map(|_| SinkInfo::default()) })
+        Box::pin(async {
+            let spec: &SinkSpec = sink.settings()?;
+            self.validate_topic(spec).await?;
+            let warnings =
+                provision::warnings::of_sink(&self.with_project(&spec.topic)?, spec).await?;
+            Ok(SinkInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), warnings })
+        })
     }
 
     fn other_reader<'a>(

@@ -124,7 +124,9 @@ pub struct SubscriptionProperties {
     /// `max_delivery_attempts` of the dead-letter policy. Without a policy, Pub/Sub doesn't count
     /// deliveries (C-8).
     pub native_limit: Option<u32>,
-    /// How long the subscription keeps messages.
+    /// The dead-letter policy's topic, as a full name.
+    pub native_dead_letter: Option<String>,
+    /// How long the subscription or its topic keeps messages.
     pub retention: Option<Duration>,
     /// The acknowledgement deadline.
     pub ack_deadline: Duration,

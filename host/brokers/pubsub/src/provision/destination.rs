@@ -1,13 +1,13 @@
 //! Topics for rejected messages. Pub/Sub keeps a message only if its topic has a subscription or a
 //! retention.
 
+use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{Subscription, Topic};
 use pumphouse_broker_common::Difference;
 
 use super::Admin;
-use super::subscription::{expires_after, never_expiring, to_duration};
-use crate::{ProvisionError, Pubsub};
+use super::subscription::{never_expiring, to_duration};
+use crate::{ProvisionError, Pubsub, SinkSpec};
 
-const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 /// Pub/Sub's maximum retention, 31 days. Subscriptions for rejected messages get it.
 const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 
@@ -16,14 +16,13 @@ const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 pub(super) async fn ensure(
     pubsub: &Pubsub,
     admin: &Admin<'_>,
-    topic: &str,
-    subscription: Option<&str>,
+    spec: &SinkSpec,
     may_create: bool,
 ) -> Result<Option<Difference>, ProvisionError> {
+    let (topic, subscription) = (&pubsub.topic_name(&spec.topic), spec.subscription.as_deref());
+    let reader = reader_name(pubsub, topic, subscription);
     let has_retention = match admin.find_topic(topic).await? {
-        Some(actual) => {
-            to_duration(actual.message_retention_duration).is_some_and(|it| !it.is_zero())
-        }
+        Some(actual) => has_retention(&actual),
         None if may_create => {
             admin.create_topic(topic).await?;
             false
@@ -33,16 +32,20 @@ pub(super) async fn ensure(
     let keeps_messages = (has_retention && !may_create) || admin.has_subscription(topic).await?;
     if !keeps_messages && !may_create {
         pubsub.unsubscribed.lock().insert(topic.to_owned());
-        return Ok(Some(Difference::Other(format!(
-            "topic {topic} has no subscription and no retention, so messages would be lost: add one"
-        ))));
+        let problem = format!(
+            "topic {topic} has no subscription and no retention, so messages would be lost"
+        );
+        return Ok(Some(match spec.is_for_handlers {
+            true => Difference::Other(format!("{problem}: add one")),
+            false => Difference::Missing(format!("{problem}: subscription {reader}")),
+        }));
     }
 
     pubsub.unsubscribed.lock().remove(topic);
     if keeps_messages && subscription.is_none() {
         return Ok(None);
     }
-    ensure_reader(admin, topic, &reader_name(pubsub, topic, subscription), may_create).await
+    ensure_reader(admin, topic, &reader, may_create).await
 }
 
 async fn ensure_reader(
@@ -80,29 +83,23 @@ fn reader_name(pubsub: &Pubsub, topic: &str, subscription: Option<&str>) -> Stri
     pubsub.subscription_name(subscription.or(topic.rsplit('/').next()).unwrap_or(topic))
 }
 
-/// Warns if the subscription that keeps a topic's messages expires. Weeks can pass without anybody
-/// reading it.
-pub(crate) async fn warn_if_expiring(pubsub: &Pubsub, topic: &str, subscription: Option<&str>) {
-    let topic = pubsub.topic_name(topic);
-    let find = async {
-        let admin = Admin::new(pubsub, &topic);
-        let reader = admin.find_subscription(&reader_name(pubsub, &topic, subscription)).await;
-        match reader {
-            Ok(Some(reader)) if reader.topic == topic => Some(reader),
-            _ => {
-                let any = admin.search_subscriptions(&topic, |_| true).await.ok()??;
-                admin.find_subscription(&any).await.ok()?
-            }
-        }
-    };
-    let Some(actual) = find.await else { return };
+pub(super) fn has_retention(topic: &Topic) -> bool {
+    to_duration(topic.message_retention_duration).is_some_and(|it| !it.is_zero())
+}
 
-    if let Some(time) = expires_after(&actual) {
-        tracing::warn!(
-            topic,
-            pubsub_subscription = actual.name,
-            idle_days = time.as_secs() / SECONDS_PER_DAY,
-            "the subscription of a dead-letter topic expires, and Pub/Sub then drops dead letters: set its expiration period to never"
-        );
+/// The subscription from which a topic's dead letters are read, or else its first one.
+pub(super) async fn find_reader(
+    pubsub: &Pubsub,
+    topic: &str,
+    subscription: Option<&str>,
+) -> Result<Option<Subscription>, ProvisionError> {
+    let admin = Admin::new(pubsub, topic);
+    match admin.find_subscription(&reader_name(pubsub, topic, subscription)).await {
+        Ok(Some(reader)) if reader.topic == topic => Ok(Some(reader)),
+        Err(error) if error.is_retryable() || subscription.is_some() => Err(error),
+        _ => match admin.search_subscriptions(topic, |_| true).await? {
+            Some(first) => admin.find_subscription(&first).await,
+            None => Ok(None),
+        },
     }
 }

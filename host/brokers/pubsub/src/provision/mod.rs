@@ -2,21 +2,22 @@
 //! changed.
 
 mod admin;
-pub(crate) mod destination;
+mod destination;
 mod iam;
 pub(crate) mod subscription;
+pub(crate) mod warnings;
 
-use pumphouse_broker_common::Difference;
+use pumphouse_broker_common::{Difference, Warning};
 
 pub(crate) use self::admin::Admin;
 use self::subscription::{compare, from_spec};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
 
-/// Returns the subscription's facts. Under `Assume`, they come from the specification.
+/// Returns the subscription's facts and warnings. Under `Assume`, they come from the specification.
 pub(crate) async fn source(
     pubsub: &Pubsub,
     spec: &SourceSpec,
-) -> Result<SubscriptionProperties, ProvisionError> {
+) -> Result<(SubscriptionProperties, Vec<Warning>), ProvisionError> {
     let spec = with_full_names(pubsub, spec.clone());
     let name = &spec.subscription;
     let dead_letter_topic = spec.native.as_ref().map(|native| &native.dead_letter);
@@ -25,13 +26,15 @@ pub(crate) async fn source(
         return Err(ProvisionError::invalid(name, problem.to_owned()));
     }
     if spec.provision == Provision::Assume {
-        let native_limit = spec.native.map(|native| native.max_delivery_attempts);
-        return Ok(SubscriptionProperties {
-            native_limit,
+        let warning = dead_letter_topic.map(|topic| warnings::unknown_depth(name, topic));
+        let properties = SubscriptionProperties {
+            native_limit: spec.native.as_ref().map(|native| native.max_delivery_attempts),
+            native_dead_letter: dead_letter_topic.cloned(),
             retention: None,
             ack_deadline: spec.lease,
             topic: spec.topic,
-        });
+        };
+        return Ok((properties, Vec::from_iter(warning)));
     }
 
     let admin = Admin::new(pubsub, name);
@@ -51,7 +54,9 @@ pub(crate) async fn source(
         }
     }
     if let Some(topic) = dead_letter_topic {
-        let problem = destination::ensure(pubsub, &admin, topic, None, may_create).await?;
+        let problem =
+            destination::ensure(pubsub, &admin, &SinkSpec::new(topic, spec.provision), may_create)
+                .await?;
         differences.extend(problem.map(|problem| problem.with_prefix("dead-letter ")));
     }
     if may_create
@@ -70,7 +75,7 @@ pub(crate) async fn source(
     if may_create && let Some(native) = &spec.native {
         iam::grant_roles(pubsub, name, native).await?;
     }
-    Ok(subscription::properties(&actual))
+    Ok((subscription::properties(&actual), warnings::of_source(pubsub, &actual).await?))
 }
 
 pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), ProvisionError> {
@@ -85,9 +90,7 @@ pub(crate) async fn sink(pubsub: &Pubsub, spec: &SinkSpec) -> Result<(), Provisi
     }
 
     let may_create = is_create && !spec.is_for_handlers;
-    let problem =
-        destination::ensure(pubsub, &admin, &topic, spec.subscription.as_deref(), may_create)
-            .await?;
+    let problem = destination::ensure(pubsub, &admin, spec, may_create).await?;
     ProvisionError::check_differences(&topic, problem.into_iter().collect())
 }
 

@@ -44,9 +44,6 @@ pub(crate) fn compare(actual: &Subscription, spec: &SourceSpec) -> Vec<String> {
         compare_deadline(actual, spec),
         spec.native.as_ref().and_then(|policy| compare_policy(actual, policy)),
         check_pullable(actual),
-        actual
-            .detached
-            .then(|| "it is detached from its topic: delete it and create it again".to_owned()),
     ]
     .into_iter()
     .flatten()
@@ -113,7 +110,10 @@ fn compare_policy(actual: &Subscription, expected: &NativeDeadLetter) -> Option<
 
 /// Subscriptions that send messages elsewhere can't be pulled. The endpoint may contain a secret,
 /// so the text omits it.
-fn check_pullable(actual: &Subscription) -> Option<String> {
+pub(super) fn check_pullable(actual: &Subscription) -> Option<String> {
+    if actual.detached {
+        return Some("it is detached from its topic: delete it and create it again".to_owned());
+    }
     let push = actual.push_config.as_ref().is_some_and(|push| !push.push_endpoint.is_empty());
     let action = match () {
         () if push => "pushes to an endpoint",
@@ -131,7 +131,9 @@ pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
     let policy = actual.dead_letter_policy.as_ref();
     SubscriptionProperties {
         native_limit: policy.map(max_attempts),
-        retention: to_duration(actual.message_retention_duration),
+        native_dead_letter: policy.map(|policy| policy.dead_letter_topic.clone()),
+        retention: to_duration(actual.message_retention_duration)
+            .max(to_duration(actual.topic_message_retention_duration)),
         ack_deadline: Duration::from_secs(deadline_seconds(actual)),
         topic: Some(actual.topic.clone())
             .filter(|topic| !topic.is_empty() && topic != DELETED_TOPIC),
@@ -178,33 +180,6 @@ pub(crate) fn to_duration(duration: Option<prost_types::Duration>) -> Option<Dur
 mod tests {
     use super::*;
     use crate::Provision;
-
-    fn spec() -> SourceSpec {
-        SourceSpec { lease: Duration::ZERO, ..SourceSpec::new("s", Provision::Validate) }
-    }
-
-    /// Emulators can't create such subscriptions.
-    #[test]
-    fn subscriptions_that_cannot_be_pulled_are_reported() {
-        let actual = || never_expiring("projects/p/subscriptions/s", "projects/p/topics/t");
-        let cases = [
-            (Subscription { bigquery_config: Some(Default::default()), ..actual() }, "BigQuery"),
-            (
-                Subscription { cloud_storage_config: Some(Default::default()), ..actual() },
-                "Cloud Storage",
-            ),
-            (Subscription { bigtable_config: Some(Default::default()), ..actual() }, "Bigtable"),
-            (Subscription { detached: true, ..actual() }, "detached"),
-        ];
-        for (actual, text) in cases {
-            let differences = compare(&actual, &spec());
-            assert!(
-                matches!(differences.as_slice(), [one] if one.contains(text)),
-                "{differences:?}"
-            );
-        }
-        assert_eq!(compare(&actual(), &spec()), Vec::<String>::new());
-    }
 
     #[test]
     fn missing_settings_have_their_defaults() {

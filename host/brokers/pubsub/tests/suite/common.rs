@@ -111,7 +111,7 @@ pub(crate) fn subscription(id: &str) -> String {
 /// Calls Pub/Sub without this crate, as another program would.
 pub(crate) struct RawClient {
     pub(crate) publisher: PublisherClient<Channel>,
-    subscriber: SubscriberClient<Channel>,
+    pub(crate) subscriber: SubscriberClient<Channel>,
 }
 
 impl RawClient {

@@ -10,12 +10,15 @@
 )]
 
 mod common;
+#[path = "../../../common/tests/decisions/mod.rs"]
+mod decisions;
 mod environment;
 mod handlers;
 mod logs;
 mod provisioning;
 mod publishing;
 mod pulling;
+mod settings;
 mod settling;
 mod stream;
 mod unary;

@@ -1,12 +1,11 @@
 //! Topics to publish to. Without a subscription, published messages are lost.
 
-use google_cloud_pubsub::model::{ExpirationPolicy, Subscription};
+use google_cloud_pubsub::model::Subscription;
 use pumphouse_contract::ports::PublishError;
 use pumphouse_pubsub::{Provision, ProvisionError, SinkSpec, SourceSpec};
 
 use super::{clients, seconds, subscription, topic, unique};
 use crate::common::outgoing;
-use crate::logs;
 
 fn assert_differs(response: Result<(), ProvisionError>, text: &str) {
     let error = response.expect_err("it differs");
@@ -109,26 +108,6 @@ async fn a_sink_refuses_messages_while_its_subscription_is_known_to_be_gone() {
     raw.create_subscription(Subscription::new().set_name(subscription(&id)).set_topic(topic(&id)))
         .await;
     sink.publish(outgoing("kept")).await.expect("published");
-}
-
-#[tokio::test]
-async fn a_subscription_that_expires_causes_a_warning_at_the_start() {
-    let (pubsub, raw) = clients().await;
-    pubsub.sink(SinkSpec::new(unique("ours"), Provision::Create)).await.expect("a sink");
-    assert_eq!(logs::take(), vec![]);
-
-    let (id, name) = (unique("rejected"), subscription(&unique("theirs")));
-    raw.create_topic(&id).await;
-    let month = ExpirationPolicy::new().set_ttl(google_cloud_wkt::Duration::clamp(31 * 86_400, 0));
-    let expiring = Subscription::new().set_name(&name).set_topic(topic(&id));
-    raw.create_subscription(expiring.set_expiration_policy(month)).await;
-    let spec = SinkSpec::new(&id, Provision::Validate);
-    pubsub.sink(spec.clone()).await.expect("a sink");
-    pubsub.validate_topic(&spec).await.expect("valid");
-
-    let warnings = logs::take();
-    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
-    assert_eq!((&warning["pubsub_subscription"], warning["idle_days"].as_str()), (&name, "31"));
 }
 
 #[tokio::test]
