@@ -16,7 +16,7 @@ mod traffic;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::time::timeout;
 
@@ -70,6 +70,12 @@ impl<P: Protocol> Proxy<P> {
     #[must_use]
     pub fn in_flight(&self, operation: impl Into<P::Operation>) -> u64 {
         self.traffic.in_flight.lock().get(&operation.into()).copied().unwrap_or_default()
+    }
+
+    /// When the last 4,096 requests or streams of one operation ended.
+    #[must_use]
+    pub fn end_times(&self, operation: impl Into<P::Operation>) -> Vec<SystemTime> {
+        self.traffic.end_times.lock().get(&operation.into()).cloned().unwrap_or_default().into()
     }
 
     /// The last 4,096 requests, oldest first.

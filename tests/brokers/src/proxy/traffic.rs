@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -16,6 +17,7 @@ pub(crate) struct Traffic<P: Protocol> {
     pub(super) rules: Rules<P>,
     pub(super) counts: watch::Sender<BTreeMap<P::Operation, u64>>,
     pub(super) in_flight: Mutex<BTreeMap<P::Operation, u64>>,
+    pub(super) end_times: Mutex<BTreeMap<P::Operation, VecDeque<SystemTime>>>,
     pub(super) requests: Mutex<VecDeque<<P::Request as ToOwned>::Owned>>,
 }
 
@@ -25,6 +27,7 @@ impl<P: Protocol> Traffic<P> {
             rules: Rules::new(),
             counts: watch::Sender::default(),
             in_flight: Mutex::default(),
+            end_times: Mutex::default(),
             requests: Mutex::default(),
         })
     }
@@ -61,5 +64,12 @@ impl<P: Protocol> Drop for InFlight<P> {
         if let Some(count) = self.traffic.in_flight.lock().get_mut(&self.operation) {
             *count = count.saturating_sub(1);
         }
+
+        let mut end_times = self.traffic.end_times.lock();
+        let times = end_times.entry(self.operation.clone()).or_default();
+        if times.len() >= MAX_REQUESTS {
+            times.pop_front();
+        }
+        times.push_back(SystemTime::now());
     }
 }

@@ -20,6 +20,7 @@ pub(crate) struct Evidence {
     pub(crate) messages: Vec<Message>,
     /// By the number of the original message, and by handler.
     pub(crate) histories: BTreeMap<(usize, String), History>,
+    pub(crate) stream_ends: Vec<Timestamp>,
     /// The accounts whose balance differs from the sum of their entries.
     pub(crate) wrong_accounts: Vec<String>,
     pub(crate) worker_failures: Vec<Line>,
@@ -88,6 +89,7 @@ impl Run<'_> {
         let mut evidence = Evidence {
             messages: std::mem::take(&mut self.sender.lock().messages),
             histories: BTreeMap::new(),
+            stream_ends: self.broker.stream_ends(),
             wrong_accounts: Vec::new(),
             worker_failures: Vec::new(),
             starved_calls: Vec::new(),

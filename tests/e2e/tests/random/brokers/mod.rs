@@ -10,6 +10,7 @@ mod sqs;
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use pumphouse_e2e::TestEnv;
 use pumphouse_test_brokers::Network;
 use serde_json::Value;
@@ -127,6 +128,11 @@ pub(crate) trait Broker: Sync {
     /// The connections through which the hosts reach a queue.
     fn network(&self, _: Queue) -> &Network {
         unreachable!("this broker has no network")
+    }
+
+    /// When the hosts' streams from Pub/Sub ended.
+    fn stream_ends(&self) -> Vec<Timestamp> {
+        Vec::new()
     }
 
     /// Lets the broker do its next few requests, but loses the answers.

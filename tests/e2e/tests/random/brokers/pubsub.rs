@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
 use pumphouse_e2e::TestEnv;
 use pumphouse_test_brokers::backlog::pubsub::Backlog;
 use pumphouse_test_brokers::grpc::GrpcProxy;
@@ -135,6 +136,10 @@ impl Broker for Pubsub {
 
     fn network(&self, queue: Queue) -> &Network {
         if queue == Queue::Events { self.events_proxy.network() } else { self.proxy.network() }
+    }
+
+    fn stream_ends(&self) -> Vec<Timestamp> {
+        self.proxy.end_times("StreamingPull").into_iter().map(|it| it.try_into().unwrap()).collect()
     }
 
     fn lose_answers(&self) {

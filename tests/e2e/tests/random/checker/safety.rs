@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::Checker;
+use super::{Checker, NOTICE_SECONDS};
 use crate::evidence::History;
 use crate::journal::Effect;
 use crate::protocol::{Call, Failure};
@@ -119,13 +119,16 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
 }
 
 /// When a stream ends, Pub/Sub's emulator pushes a key's later messages to another stream, although
-/// an earlier one is still leased or delayed. A step after the later call is no excuse.
+/// an earlier one is still leased or delayed. `stream/overtaking.rs` in that broker's tests shows it
+/// with a raw client. So a step must have ended a stream while the earlier message was waiting.
 fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
     let wait = checker.period_since_sent(earlier.number, later.time());
-    let may_have_lost_stream = checker.features.uses_stream
-        && (checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait));
+    let has_step = checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait);
+    // The proxy and the emulator don't notice the end at the same moment.
+    let around = wait.widen(NOTICE_SECONDS, NOTICE_SECONDS);
+    let has_lost_stream = checker.evidence.stream_ends.iter().any(|end| around.contains(*end));
 
-    if may_have_lost_stream {
+    if has_step && has_lost_stream {
         checker.figures.add("overtaken after a stream ended", 1);
     } else {
         let what = "a later message overtook an earlier one with its key";

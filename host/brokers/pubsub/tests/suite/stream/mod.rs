@@ -1,6 +1,7 @@
 //! Drives a stream's source as a pump does.
 
 mod emulator;
+mod overtaking;
 mod scripted;
 mod server;
 
