@@ -279,9 +279,6 @@ pub struct SourceConfig {
     pub native: Option<NativePolicy>,
     /// Other places where the broker or its clients leave the source's failed messages.
     pub failed_messages: Vec<Endpoint>,
-    /// What the host can't verify about it, and the remedy. The status shows that, and so does a
-    /// command before it reads dead letters.
-    pub warning: Option<&'static str>,
 }
 
 impl SourceConfig {
@@ -296,7 +293,6 @@ impl SourceConfig {
             group: None,
             native: None,
             failed_messages: Vec::new(),
-            warning: None,
         }
     }
 

@@ -185,6 +185,10 @@ pub enum Warning {
     /// The broker may have one, but doesn't show it to the host.
     #[error("{0}")]
     Unverified(String),
+    /// The host may not receive or publish. It starts and waits for the permission, but
+    /// `check --connect` fails.
+    #[error("{0}")]
+    Denied(String),
 }
 
 /// Why a connection, a source or a destination couldn't be opened.

@@ -65,11 +65,6 @@ impl<T> DelayQueue<T> {
         self.state.lock().bytes + bytes < MAX_BYTES
     }
 
-    /// The lowest value that `key` returns for a message.
-    pub fn min_of<K: Ord>(&self, key: impl Fn(&T) -> K) -> Option<K> {
-        self.state.lock().messages.values().map(|(message, _)| key(message)).min()
-    }
-
     /// Waits until messages are due, and removes them. Only one task may wait. Cancel-safe.
     pub async fn take_due(&self) -> Vec<T> {
         loop {

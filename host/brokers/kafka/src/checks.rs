@@ -199,7 +199,7 @@ impl Findings {
         };
         self.info.warnings.push(match is_allowed {
             Some(true) => return,
-            Some(false) => Warning::Setting(format!("topic {topic} denies {permission} to the host, so messages wait; allow it")),
+            Some(false) => Warning::Denied(format!("topic {topic} denies {permission} to the host, so messages wait; allow it")),
             None => Warning::Unverified(format!("topic {topic} wasn't checked for the permission {permission}; check it with Kafka's tools")),
         });
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pumphouse_broker_common::{
     Connection, Endpoint, ErrorKind, OpenError, OpenSource, Provision, ProvisionError, SinkInfo,
-    SourceConfig, SourceInfo,
+    SourceConfig, SourceInfo, Warning,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
@@ -158,8 +158,9 @@ impl Connection for Rabbitmq {
             if let Some(queue) = queue
                 && let Some(denial) = self.find_denial(&queue, spec).await
             {
-                let text = format!("the host can't receive from it: {denial}");
-                info.warnings.push(inspect::setting(&spec.queue, &text));
+                let text =
+                    format!("queue {}: the host can't receive from it: {denial}", spec.queue);
+                info.warnings.push(Warning::Denied(text));
             }
             Ok(info)
         })

@@ -87,14 +87,14 @@ impl Connections {
             Box::pin(async move { connection.validate_source(config).await })
         });
         let (mut notes, source) = match answer.await {
-            Ok(info) => (Note::from_warnings(&info.warnings, &config.endpoint), Some(info)),
+            Ok(info) => (Note::from_warnings(&info.warnings, &config.endpoint, phase), Some(info)),
             Err(notes) => (notes, None),
         };
 
         for sink in subscription.outputs() {
             match self.inspect_sink(sink, phase, max_age).await {
                 Ok(info) => {
-                    notes.extend(Note::from_warnings(&info.warnings, sink));
+                    notes.extend(Note::from_warnings(&info.warnings, sink, phase));
                     if subscription.sinks().any(|(_, it)| it.endpoint == *sink) {
                         notes.extend(compare_sizes(source.as_ref(), sink, &info));
                     }

@@ -57,10 +57,15 @@ impl NoteKind {
 }
 
 impl Note {
-    pub(crate) fn from_warnings(warnings: &[Warning], endpoint: &Endpoint) -> Vec<Self> {
+    pub(crate) fn from_warnings(
+        warnings: &[Warning],
+        endpoint: &Endpoint,
+        phase: Phase,
+    ) -> Vec<Self> {
         let to_note = |warning: &Warning| {
             let kind = match warning {
-                Warning::Setting(_) => NoteKind::Warning,
+                Warning::Denied(_) if phase == Phase::Rehearsal => NoteKind::Error,
+                Warning::Setting(_) | Warning::Denied(_) => NoteKind::Warning,
                 Warning::Unverified(_) => NoteKind::Unverified,
             };
             kind.with(endpoint.connection.prefix_problem(warning.to_string()))

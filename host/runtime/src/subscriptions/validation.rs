@@ -81,7 +81,11 @@ impl Validator {
     /// Shows these notes and the last known ones about the source. Logs those that are new.
     fn show_warnings(&self, mut notes: Vec<Note>) {
         let Self { state, facts, source } = self;
-        notes.extend(Note::from_warnings(&source.warnings, &state.config.source.endpoint));
+        notes.extend(Note::from_warnings(
+            &source.warnings,
+            &state.config.source.endpoint,
+            Phase::Running,
+        ));
         notes.sort();
         notes.dedup();
 

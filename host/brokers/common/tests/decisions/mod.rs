@@ -83,7 +83,7 @@ impl Subject {
 
 fn from_warning(warning: Warning) -> Decision<String> {
     match warning {
-        Warning::Setting(text) => Warns(text),
+        Warning::Setting(text) | Warning::Denied(text) => Warns(text),
         Warning::Unverified(text) => Unverified(text),
     }
 }

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    Settlement, Source, Unfinished,
+    Settlement, Source,
 };
 use pumphouse_contract::{BrokerCount, Delivery, Lease, Mono, Receipt};
 use tokio::sync::watch;
@@ -339,15 +339,6 @@ impl Source for GroupSource {
 
     fn lost(&self) -> u64 {
         self.with_state(|state| state.lost_records).unwrap_or(0)
-    }
-
-    fn oldest_unfinished(&self) -> Option<Unfinished> {
-        self.with_state(|state| {
-            let heads = state.partitions.values().filter_map(|it| it.window.oldest_head());
-            let (since, record) = heads.min_by_key(|(since, _)| *since)?;
-            let key = record.message.ordering_key.clone();
-            Some(Unfinished { age: self.client.clock.mono().since(since), key })
-        })?
     }
 
     fn problem(&self) -> Option<String> {

@@ -76,8 +76,6 @@ struct Head {
     /// How many of them don't count, and the number of the last such one.
     uncounted: u32,
     last_uncounted: u32,
-    /// When this host restored it, or first delivered it.
-    held_since: Option<Mono>,
     /// When its lease or its delay ends.
     available_at: Mono,
     /// Whether `available_at` is the end of a lease.
@@ -199,7 +197,6 @@ impl Window {
                 let elapsed = now.wall.since(written_at).saturating_sub(TIMESTAMP_PRECISION);
                 let delay = saved.delay.saturating_sub(elapsed);
                 (head.deliveries, head.available_at) = (saved.deliveries, now.mono.plus(delay));
-                head.held_since = Some(now.mono);
             }
         }
         self.position = restoring.next_needed_offset(self.position);
@@ -246,7 +243,6 @@ impl Window {
             deliveries: 0,
             uncounted: 0,
             last_uncounted: 0,
-            held_since: None,
             available_at,
             is_leased: false,
         })
@@ -261,7 +257,6 @@ impl Window {
         let lease = |head: &mut Head| {
             head.deliveries = head.deliveries.saturating_add(1);
             (head.available_at, head.is_leased) = (until, true);
-            head.held_since.get_or_insert(now);
             (
                 DeliveryId { offset: head.record.offset, number: head.deliveries },
                 head.record.clone(),
@@ -346,12 +341,6 @@ impl Window {
     /// When the next lease or delay ends.
     pub(super) fn next_available(&self) -> Option<Mono> {
         self.heads.values().map(|head| head.available_at).min().filter(|_| self.restoring.is_none())
-    }
-
-    /// The head that this host has held longest, and since when.
-    pub(super) fn oldest_head(&self) -> Option<(Mono, &Record)> {
-        let held = self.heads.values().filter_map(|head| Some((head.held_since?, &head.record)));
-        held.min_by_key(|(since, _)| *since)
     }
 
     pub(super) fn has_leases(&self, now: Mono) -> bool {

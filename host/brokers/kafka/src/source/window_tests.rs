@@ -120,20 +120,6 @@ fn a_count_is_undone_once_and_the_old_receipt_settles_nothing() {
 }
 
 #[test]
-fn a_head_keeps_its_age_until_it_is_removed() {
-    let mut window = window_with([1, 2]);
-    let oldest = |window: &Window| window.oldest_head().map(|(since, it)| (since, it.offset));
-    assert_eq!(oldest(&window), None);
-
-    take(&mut window, 1, 5);
-    window.release(id(0, 1), at(6).mono);
-    take(&mut window, 2, 9);
-    assert_eq!(oldest(&window), Some((at(5).mono, 0)));
-    window.remove(id(0, 2));
-    assert_eq!(oldest(&window), Some((at(9).mono, 1)));
-}
-
-#[test]
 fn too_many_deferred_keys_block_the_window_until_one_is_removed() {
     let mut window = window_with(0..=MAX_HEADS as u32);
     let taken = take(&mut window, 999, 0);

@@ -46,7 +46,6 @@ async fn a_long_delay_and_its_count_survive_restarts_and_reloads() {
             setup.send(&[("", step)]).await;
             let delivery = next(&*source).await;
             assert_eq!(body(&delivery), step);
-            assert_eq!(source.oldest_unfinished().unwrap().key.unwrap(), "k");
             ack(&*source, &delivery).await;
         }
     }

@@ -22,11 +22,9 @@ use pumphouse_broker_common::with_timeout;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt, Timestamp};
 use tokio::sync::{OwnedMutexGuard, watch};
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::{TaskTracker, TaskTrackerToken};
 
-use super::arrivals::Arrivals;
 use super::held::{Held, ReleaseMethod};
 use super::monitor::{Constraints, MAX_DELAY, Monitor};
 use crate::amqp::{DeliveryState, Error, Links, Session, Transfer, queue_address};
@@ -46,7 +44,6 @@ const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
-    pub(super) arrivals: Arrivals,
     pub(super) monitor: Monitor,
     /// A consumer locks it until its session ends, so that the next one knows of a crash.
     pub(super) repair: Arc<tokio::sync::Mutex<Repair>>,
@@ -132,13 +129,6 @@ impl Consumer {
         self.deferred.is_full()
     }
 
-    /// When the host got the oldest message that it holds.
-    pub(super) fn first_arrival(&self) -> Option<Instant> {
-        let in_progress = self.unsettled.lock().values().map(|it| it.held.arrival.at).min();
-        let waiting = [&self.deferred, &self.early].map(|queue| queue.min_of(|it| it.arrival.at));
-        waiting.into_iter().flatten().chain(in_progress).min()
-    }
-
     /// `None` if the receipt is from another connection.
     pub(super) fn delivery_id(&self, receipt: &Receipt) -> Option<u32> {
         receipt.as_text().strip_prefix(&self.prefix)?.parse().ok()
@@ -184,8 +174,6 @@ impl Consumer {
 
         let count = counters.before_republish.saturating_add(counters.failed_deliveries);
         let deliveries = counters.all_returns.saturating_add(1);
-        let arrival =
-            self.shared.arrivals.on_delivery(&message.id, count > 0 || counters.is_redelivered);
         let republish = |count| ReleaseMethod::Republish {
             payload: payload.clone(),
             id: message.id.clone(),
@@ -195,7 +183,7 @@ impl Consumer {
             !are_known || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
         let hold = |method, count, due| {
             let fallback = needs_fallback.then(|| republish(count));
-            Held { id, method, fallback, deliveries, due, arrival }
+            Held { id, method, fallback, deliveries, due }
         };
 
         if limit.is_near(deliveries) && !is_local {
@@ -449,8 +437,7 @@ impl Consumer {
         limit: Limit,
     ) -> Option<(u32, DeliveryState)> {
         message.adapt_to(limit);
-        let Held { id, method, due, arrival, .. } = message;
-        self.shared.arrivals.on_return(arrival);
+        let Held { id, method, due, .. } = message;
         let due = self.remaining_delay(due).and(due);
 
         let copy = match method {

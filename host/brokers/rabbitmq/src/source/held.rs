@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use pumphouse_contract::Timestamp;
 
-use super::arrivals::Arrival;
 use crate::limit::Limit;
 
 pub(super) struct Held {
@@ -16,7 +15,6 @@ pub(super) struct Held {
     pub(super) deliveries: u32,
     /// When a handler may get the message again, if it has a delay.
     pub(super) due: Option<Timestamp>,
-    pub(super) arrival: Arrival,
 }
 
 impl Held {

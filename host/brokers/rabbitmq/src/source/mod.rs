@@ -3,7 +3,6 @@
 //! A delivery belongs to the [`Consumer`] that received it, and its lease lasts as long as that
 //! consumer's connection. The next receive replaces a consumer whose connection has ended.
 
-mod arrivals;
 mod consumer;
 mod held;
 mod monitor;
@@ -15,14 +14,13 @@ use pumphouse_broker_common::delay_queue::{MAX_BYTES, MAX_MESSAGES};
 use pumphouse_broker_common::{ErrorKind, Provision, with_timeout};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
-    SettleFailure, Settlement, Source, Unfinished,
+    SettleFailure, Settlement, Source,
 };
 use pumphouse_contract::{Delivery, Receipt};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use self::arrivals::Arrivals;
 use self::consumer::{Consumer, Shared};
 use self::monitor::{Constraints, Monitor};
 use crate::amqp::{Error, INTERNAL_ERROR, queue_address};
@@ -83,7 +81,6 @@ impl QueueSource {
                 monitor: Monitor::new(queue, &spec, provision),
                 client,
                 spec,
-                arrivals: Arrivals::default(),
                 repair: Arc::default(),
                 is_paused: watch::Sender::new(false),
                 closing,
@@ -224,10 +221,6 @@ impl Source for QueueSource {
 
     fn buffered(&self) -> usize {
         self.consumer.current().map_or(0, |consumer| consumer.session.buffered())
-    }
-
-    fn oldest_unfinished(&self) -> Option<Unfinished> {
-        Some(Unfinished { age: self.consumer.current()?.first_arrival()?.elapsed(), key: None })
     }
 
     fn problem(&self) -> Option<String> {

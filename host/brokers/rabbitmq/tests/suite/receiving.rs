@@ -303,21 +303,3 @@ async fn a_paused_single_active_consumer_finishes_its_calls_and_gives_the_queue_
         assert_eq!(body(&next(&*first).await), "c");
     }
 }
-
-#[tokio::test]
-async fn the_oldest_unfinished_message_keeps_its_age_through_retries() {
-    let server = server().await;
-    for keys in ["", CLASSIC] {
-        let host = Setup::new(&server, keys).connect().await;
-        let source = host.source().await;
-        host.send(&["done", "stuck"]).await;
-        ack(&*source, &next(&*source).await).await;
-        assert_eq!(source.oldest_unfinished(), None);
-
-        let (first, received_at) = (next(&*source).await, Instant::now());
-        assert!(source.oldest_unfinished().is_some());
-        release(&*source, &first, Duration::from_millis(100)).await;
-        release(&*source, &next(&*source).await, LONG_WAIT).await;
-        assert!(received_at.elapsed() <= source.oldest_unfinished().unwrap().age);
-    }
-}

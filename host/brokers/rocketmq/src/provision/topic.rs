@@ -79,6 +79,8 @@ fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<
         _ => actual,
     };
     let advice = match used_as {
+        // Dead letters have their source's kind, so changing that would give up its order.
+        NORMAL if permission == Permission::Write => format!("set its {MESSAGE_TYPE}"),
         NORMAL | FIFO => format!("set kind = \"{}\"", used_as.to_lowercase()),
         _ => format!("set its {MESSAGE_TYPE}"),
     };
