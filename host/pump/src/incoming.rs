@@ -133,6 +133,15 @@ impl<'a> Incoming<'a> {
         log::span(&self.subscription.name, self.message, self.broker_count(), trace)
     }
 
+    /// The time since the first delivery if the broker reports it, or else since this delivery.
+    pub(crate) fn min_age(&self) -> Duration {
+        let Some(delivery) = self.delivery() else { return Duration::ZERO };
+        match delivery.first_received_at {
+            Some(first) => self.subscription.clock.wall().since(first),
+            None => self.subscription.clock.mono().since(delivery.lease.received),
+        }
+    }
+
     /// The time since the message's first delivery, as far as the broker reveals it (S-3).
     fn age(&self, delivery: &Delivery, count_advances: bool) -> Duration {
         let Subscription { clock, settings, .. } = self.subscription;

@@ -110,7 +110,8 @@ fn compare_database(row: &Row) -> Result<Vec<Difference>, CallError> {
     if let Some(owner) = column::<Option<&str>>(row, "untrusted_owner")? {
         differences.push(Difference::Other(format!(
             "the schema pgmq belongs to {owner}, which could run code with the host's role: \
-             if you trust it, run `GRANT {owner} TO {role}`"
+             make a superuser its owner, or if you trust it, run `GRANT {owner} TO {role}`, which \
+             gives the host all its rights"
         )));
     }
     Ok(differences)

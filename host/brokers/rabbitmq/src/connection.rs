@@ -39,22 +39,13 @@ impl Rabbitmq {
         })
     }
 
-    /// The queue is `None` if it's only assumed to exist, or if an alarm hides it.
+    /// The queue is `None` if it's only assumed to exist.
     async fn check_source(
         &self,
         source: &SourceConfig,
         provision: Provision,
     ) -> Result<(Option<Queue>, SourceInfo), ProvisionError> {
         let spec: &SourceSpec = source.endpoint.settings()?;
-        if spec.purpose != Purpose::DeadLetters && self.has_alarm(Some(&spec.queue)).await? {
-            let info = SourceInfo {
-                native_queue: source.native_dead_letter().map(|sink| sink.endpoint.clone()),
-                warnings: vec![inspect::alarm(&spec.queue)],
-                ..SourceInfo::default()
-            };
-            return Ok((None, info));
-        }
-
         let Some(queue) = provision::source(&self.client, spec, provision).await? else {
             return Ok((None, SourceInfo::default()));
         };
@@ -65,8 +56,9 @@ impl Rabbitmq {
     /// Returns a permission that receiving needs, and the user lacks. Only a link shows that. It
     /// gets no credit, and so no message.
     async fn find_denial(&self, queue: &Queue, spec: &SourceSpec) -> Option<String> {
-        // Closing a receiver would delete such a queue.
-        if queue.lifetime == Lifetime::AutoDelete || self.tested_queues.lock().contains(&spec.queue)
+        // Closing a receiver would delete such a queue, or renew it.
+        if matches!(queue.lifetime, Lifetime::AutoDelete | Lifetime::Expiring)
+            || self.tested_queues.lock().contains(&spec.queue)
         {
             return None;
         }
@@ -91,11 +83,6 @@ impl Rabbitmq {
 
     async fn check_sink(&self, spec: &SinkSpec) -> Result<SinkInfo, ProvisionError> {
         let mut info = SinkInfo::default();
-        if self.has_alarm(spec.queue()).await? {
-            info.warnings.push(inspect::alarm(&spec.name()));
-            return Ok(info);
-        }
-
         let publisher = Publisher::new(self.client.clone(), spec.address());
         let queue = provision::sink(&publisher, spec, Provision::Validate).await?;
         info.max_message_bytes = publisher.max_message_bytes();
@@ -125,7 +112,16 @@ impl Connection for Rabbitmq {
         Box::pin(async {
             let (spec, provision) =
                 (source.endpoint.settings::<SourceSpec>()?, source.endpoint.provision);
-            let (queue, info) = self.check_source(source, provision).await?;
+            let (queue, info) = if spec.purpose != Purpose::DeadLetters
+                && self.has_alarm(Some(&spec.queue)).await?
+            {
+                // The first receive checks whether it may start.
+                let native_queue = source.native_dead_letter().map(|sink| sink.endpoint.clone());
+                let warnings = vec![inspect::alarm(&spec.queue)];
+                (None, SourceInfo { native_queue, warnings, ..SourceInfo::default() })
+            } else {
+                self.check_source(source, provision).await?
+            };
             if spec.purpose != Purpose::DeadLetters {
                 self.tested_queues.lock().insert(spec.queue.clone());
             }

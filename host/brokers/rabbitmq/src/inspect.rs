@@ -127,7 +127,7 @@ pub(crate) fn any_queue(
 fn receiving(queue: &Queue, spec: &SourceSpec) -> Vec<String> {
     let mut texts = Vec::new();
     if queue.has_single_consumer {
-        texts.push("it has `x-single-active-consumer`, but the host doesn't keep the order of messages; with `concurrency = 1`, only retries change it".to_owned());
+        texts.push("it has `x-single-active-consumer`, but the host doesn't keep the order of messages; concurrent calls and retries change it".to_owned());
     }
     if let Some(timeout) = queue.consumer_timeout.filter(|it| *it < DEFAULT_CONSUMER_TIMEOUT) {
         texts.push(format!(

@@ -77,6 +77,24 @@ pub(crate) async fn get_queue_with(
     request(client, "GET", &queue_address(name), Null, |queue| to_queue(queue, policy)).await?
 }
 
+/// Reads a queue's type, arguments and policy from the management plugin, which also answers during
+/// an alarm. Doesn't read its `lifetime`.
+pub(crate) async fn get_queue_over_http(client: &Client, name: &str) -> Result<Queue, Error> {
+    let policy = policy::read(client, name).await?;
+    let path = format!("{}?disable_stats=true", policy::queue_path(client, name));
+    let queue = policy::request(client, &path).await?;
+
+    let kind = queue.get("type").and_then(|kind| kind.as_str()).unwrap_or_default();
+    let arguments = queue.get("arguments").and_then(|it| it.as_object()).into_iter().flatten();
+    let arguments = Vec::from_iter(arguments.filter_map(|(key, value)| {
+        Some((Text(key), value.as_i64().map(Long).or(value.as_str().map(Text))?))
+    }));
+
+    let mut encoded = Vec::new();
+    Map(&[(Text("type"), Text(kind)), (Text("arguments"), Map(&arguments))]).write(&mut encoded);
+    to_queue(Value::take(&mut encoded.as_slice()).unwrap_or_default(), &policy)
+}
+
 fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
     let kind = match queue.get("type").text().unwrap_or_default() {
         "quorum" => Kind::Quorum,

@@ -41,7 +41,7 @@ pub(crate) async fn read(client: &Client, queue: &str) -> Result<Policy, Error> 
         let is_missing = error.kind == ErrorKind::Missing;
         Error::new(if is_missing { ErrorKind::Unavailable } else { error.kind }, text)
     };
-    let path = format!("/api/queues/{}/{}", escape(client.virtual_host()), escape(queue));
+    let path = queue_path(client, queue);
 
     // The statistics have the policy too, but they lag by seconds. So they are the second choice.
     for query in ["disable_stats=true", "columns=effective_policy_definition"] {
@@ -51,6 +51,10 @@ pub(crate) async fn read(client: &Client, queue: &str) -> Result<Policy, Error> 
         }
     }
     Err(failed(Error::unavailable("the response has no policy")))
+}
+
+pub(crate) fn queue_path(client: &Client, queue: &str) -> String {
+    format!("/api/queues/{}/{}", escape(client.virtual_host()), escape(queue))
 }
 
 /// Asks each node in turn, until one answers.

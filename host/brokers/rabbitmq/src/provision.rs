@@ -43,6 +43,27 @@ pub(crate) async fn source(
     Ok(queue)
 }
 
+/// Fails unless the source can start during an alarm. The host can't republish then, so each restart
+/// brings its messages closer to the queue's limit.
+pub(crate) async fn check_during_alarm(client: &Client, spec: &SourceSpec) -> Result<(), Error> {
+    let wait = |why: &str| {
+        Error::unavailable(format!(
+            "the server has a memory or disk alarm, and {why}; receiving starts when the alarm ends"
+        ))
+    };
+    if client.settings.management_port.is_none() {
+        return Err(wait("shows the queue's limits only through `management_port`"));
+    }
+
+    let queue = Box::pin(management::get_queue_over_http(client, &spec.queue)).await?;
+    let moves_safely = queue.confirms_moves && queue.dead_letter_route.is_some();
+    if queue.drops_oldest || !(Limit::of(&queue, spec) == Limit::None || moves_safely) {
+        return Err(wait("the queue's delivery limit or length limit could drop messages"));
+    }
+    limit::check_queue(&queue, spec)
+        .map_err(|problem| Error::new(ErrorKind::Refused, problem.to_string()))
+}
+
 /// Checks that a message over the delivery limit has somewhere to go. Otherwise, RabbitMQ drops it.
 async fn check_move(
     client: &Client,

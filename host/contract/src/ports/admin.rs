@@ -17,7 +17,7 @@ use crate::{Message, Outgoing};
 // The age comes first, so that an older message is greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct UnfinishedMessage {
-    /// The time since its first delivery. An estimate if the broker doesn't report that.
+    /// The time since its first delivery. On most brokers, only deliveries to one host count.
     pub age_seconds: u64,
     /// Its id. A long one is shortened.
     pub id: String,

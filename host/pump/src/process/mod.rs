@@ -204,7 +204,7 @@ impl Processor<'_> {
             None => {}
         }
 
-        // After a count of 0, nobody would look in the store for the bindings that are done.
+        // A first delivery doesn't load the finished bindings, so this one must count.
         let needs_count = self.context.bindings.len() > 1 && self.incoming.is_first_delivery();
         if attempt.record.unfinished_call_since.is_none() && !needs_count {
             self.undo_count();

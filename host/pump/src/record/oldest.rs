@@ -1,6 +1,8 @@
 //! Remembers the oldest message that is being retried. It can block its ordering key for hours
 //! while other messages are handled, so the subscription doesn't count as stalled.
 
+use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -14,29 +16,33 @@ use super::stall::FORGET_AFTER;
 /// Senders choose ids and keys, and each heartbeat has these two.
 const MAX_NAME_BYTES: usize = 100;
 
-/// Keeps only one message. After its removal, the next oldest shows when it is released again.
+/// Further messages are ignored. They are younger, unless another host has had them.
+const MAX_MESSAGES: usize = 256;
+
 #[derive(Default)]
 pub(crate) struct OldestUnfinished {
-    oldest: Mutex<Option<Released>>,
+    /// By the hash of their id.
+    messages: Mutex<HashMap<u64, Released>>,
+    hasher: RandomState,
     /// If false, a removal needs no lock.
-    is_set: AtomicBool,
+    has_messages: AtomicBool,
 }
 
 struct Released {
-    id: String,
-    key: Option<String>,
-    at: Mono,
-    age_at_release: Duration,
+    /// With its age at `first_at`.
+    message: UnfinishedMessage,
+    first_at: Mono,
     expires_at: Mono,
 }
 
 impl Released {
-    fn age(&self, now: Mono) -> Duration {
-        self.age_at_release.saturating_add(now.since(self.at))
+    fn age_seconds(&self, now: Mono) -> u64 {
+        self.message.age_seconds.saturating_add(now.since(self.first_at).as_secs())
     }
 }
 
 impl OldestUnfinished {
+    /// Only the first release of a message uses `age`.
     pub(crate) fn record_release(
         &self,
         message: &Message,
@@ -44,40 +50,37 @@ impl OldestUnfinished {
         delay: Duration,
         now: Mono,
     ) {
-        let mut oldest = self.oldest.lock();
-        let age_at_release = match &*oldest {
-            // `age` may be an estimate that is too low.
-            Some(same) if same.id == message.id => same.age(now).max(age),
-            Some(other) if now <= other.expires_at && other.age(now) >= age => return,
-            _ => age,
-        };
+        let hash = self.hasher.hash_one(&message.id);
+        let expires_at = now.plus(delay).plus(FORGET_AFTER);
 
-        *oldest = Some(Released {
-            id: message.id.clone(),
-            key: message.ordering_key.clone(),
-            at: now,
-            age_at_release,
-            expires_at: now.plus(delay).plus(FORGET_AFTER),
-        });
-        self.is_set.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn record_removal(&self, message_id: &str) {
-        if self.is_set.load(Ordering::Relaxed) {
-            let mut oldest = self.oldest.lock();
-            oldest.take_if(|oldest| oldest.id == message_id);
-            self.is_set.store(oldest.is_some(), Ordering::Relaxed);
+        let mut messages = self.messages.lock();
+        if let Some(known) = messages.get_mut(&hash) {
+            known.expires_at = expires_at;
+        } else if messages.len() < MAX_MESSAGES {
+            let message = UnfinishedMessage {
+                age_seconds: age.as_secs(),
+                id: shorten(&message.id, MAX_NAME_BYTES),
+                key: message.ordering_key.as_deref().map(|key| shorten(key, MAX_NAME_BYTES)),
+            };
+            messages.insert(hash, Released { message, first_at: now, expires_at });
+            self.has_messages.store(true, Ordering::Relaxed);
         }
     }
 
+    pub(crate) fn record_removal(&self, message_id: &str) {
+        if self.has_messages.load(Ordering::Relaxed) {
+            let mut messages = self.messages.lock();
+            messages.remove(&self.hasher.hash_one(message_id));
+            self.has_messages.store(!messages.is_empty(), Ordering::Relaxed);
+        }
+    }
+
+    /// Also forgets the messages that haven't come back in time.
     pub(crate) fn get(&self, now: Mono) -> Option<UnfinishedMessage> {
-        let oldest = self.oldest.lock();
-        let oldest = oldest.as_ref().filter(|oldest| now <= oldest.expires_at)?;
-        Some(UnfinishedMessage {
-            age_seconds: oldest.age(now).as_secs(),
-            id: shorten(&oldest.id, MAX_NAME_BYTES),
-            key: oldest.key.as_deref().map(|key| shorten(key, MAX_NAME_BYTES)),
-        })
+        let mut messages = self.messages.lock();
+        messages.retain(|_, released| now <= released.expires_at);
+        let oldest = messages.values().max_by_key(|released| released.age_seconds(now))?;
+        Some(UnfinishedMessage { age_seconds: oldest.age_seconds(now), ..oldest.message.clone() })
     }
 }
 
@@ -95,6 +98,8 @@ mod tests {
 
         let shown = |now| oldest.get(Mono(seconds(now))).map(|it| (it.id, it.age_seconds));
         assert_eq!(shown(70), Some(("old".to_owned(), 120)));
+        oldest.record_removal("old");
+        assert_eq!(shown(70), Some(("middle".to_owned(), 90)));
         assert_eq!(shown(71), None);
     }
 }

@@ -100,7 +100,7 @@ impl SubscriptionRecorder {
 
     /// Records that the broker will deliver a message again after this delay.
     pub(crate) fn left_unfinished(&self, incoming: &Incoming<'_>, delay: Duration) {
-        let (age, now) = (incoming.info().age.unwrap_or_default(), self.subscription.clock.mono());
+        let (age, now) = (incoming.min_age(), self.subscription.clock.mono());
         self.carryover.oldest_unfinished.record_release(incoming.message, age, delay, now);
     }
 

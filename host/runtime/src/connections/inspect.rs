@@ -36,7 +36,7 @@ type LastAnswer = tokio::sync::Mutex<Option<(Instant, Answer<SinkInfo>)>>;
 /// subscriptions.
 pub(super) type SinkAnswers = Mutex<HashMap<Endpoint, Arc<LastAnswer>>>;
 
-/// Finds out what a host with this configuration would meet. Receives nothing and changes nothing.
+/// Checks a configuration against its brokers. Receives nothing and changes nothing.
 /// Returns one result for each subscription, in their order.
 pub async fn rehearse(config: &Config) -> Vec<Inspection> {
     let (connections, facts) = (Connections::new(config), config.facts());

@@ -83,11 +83,8 @@ impl Note {
         let is_assumed = endpoint.provision == Provision::Assume;
 
         let kind = match error {
-            ProvisionError::Differs { differences, .. }
-                if endpoint.provision == Provision::Create =>
-            {
-                let notes =
-                    differences.into_iter().map(|it| classify_with_create(it, endpoint, phase));
+            ProvisionError::Differs { differences, .. } => {
+                let notes = differences.into_iter().map(|it| classify(it, endpoint, phase));
                 return notes.map(note).collect();
             }
             ProvisionError::Unavailable { .. } => NoteKind::Unreachable,
@@ -104,12 +101,11 @@ impl Note {
 }
 
 /// With `provision = "create"`, a missing resource is an error only after the start.
-fn classify_with_create(
-    difference: Difference,
-    endpoint: &Endpoint,
-    phase: Phase,
-) -> (NoteKind, String) {
+fn classify(difference: Difference, endpoint: &Endpoint, phase: Phase) -> (NoteKind, String) {
     match (difference, phase) {
+        (missing @ Difference::Missing(_), _) if endpoint.provision != Provision::Create => {
+            (NoteKind::Error, missing.to_string())
+        }
         (Difference::Missing(resource), Phase::Rehearsal) => (NoteKind::WillCreate, resource),
         (Difference::Missing(resource), Phase::Running) => {
             (NoteKind::Error, Difference::Deleted(resource).to_string())

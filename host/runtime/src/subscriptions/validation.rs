@@ -48,17 +48,20 @@ impl Validator {
 
             let inspection = connections.inspect(&self.state.config, Phase::Running, delay);
             let Inspection { source, notes } = Box::pin(inspection).await;
-            self.source = source.unwrap_or(self.source);
-
-            match notes.first().map(|worst| worst.kind) {
-                Some(NoteKind::Error) => self.show_errors(&notes),
+            let (failures, warnings): (Vec<_>, _) =
+                notes.into_iter().partition(|it| it.kind < NoteKind::Warning);
+            match failures.first().map(|worst| worst.kind) {
                 // The pump reports outages, and the last result stays.
-                Some(NoteKind::Unreachable) => {}
-                _ => {
-                    self.clear_errors();
-                    self.show_warnings(notes);
+                Some(NoteKind::Unreachable) => continue,
+                Some(_) => {
+                    self.show_errors(&failures);
+                    self.source.warnings.clear();
                 }
+                None => self.clear_errors(),
             }
+
+            self.source = source.unwrap_or(self.source);
+            self.show_warnings(warnings);
         }
     }
 

@@ -61,12 +61,10 @@ impl<'a> Inspector<'a> {
         Ok(self.describe_topic(topic)?.id)
     }
 
-    /// Includes the addresses, because clusters that were set up from one template share their id.
+    /// A hash of the cluster's id. Its addresses prove nothing, because hosts can have other lists.
     pub(crate) fn cluster_hash(&self) -> Option<u32> {
-        let mut parts = self.client.settings.bootstrap_servers.clone();
-        parts.sort();
-        parts.push(self.producer.inner.client().fetch_cluster_id(TIMEOUT)?);
-        Some(IdHash::of(&parts.join(",")).0 as u32)
+        let id = self.producer.inner.client().fetch_cluster_id(TIMEOUT)?;
+        Some(IdHash::of(&id).0 as u32)
     }
 
     pub(crate) fn describe_topic(&self, topic: &str) -> Result<ffi::TopicDescription, Error> {

@@ -33,7 +33,7 @@ pub(super) struct Checkpoint {
     /// A commit names only the topic, so it may reach a new topic with the same name. `None` if
     /// another program has made the commit.
     pub(super) topic_id: Option<TopicId>,
-    /// A hash of the cluster's id and addresses. `None` if the commit must not apply to a copy.
+    /// A hash of the cluster's id. `None` if the commit must not apply to a copy.
     pub(super) cluster: Option<u32>,
     /// Each record before this offset is settled, unless it's a head or a follower.
     pub(super) next: i64,

@@ -83,8 +83,9 @@ pub(super) fn partitions(
 
     let copies = copies::find(client, spec, last_records)?;
     let loaded = found.into_iter().map(|(number, saved, start, end)| {
-        let skips_nothing = may_be_copy(&saved) && saved.next <= start;
-        let is_replaced = is_of_other_topic(&saved) && !copies.contains(&number) && !skips_nothing;
+        let commit_is_at_start = may_be_copy(&saved) && saved.next <= start;
+        let is_replaced =
+            is_of_other_topic(&saved) && !copies.contains(&number) && !commit_is_at_start;
         if saved.next > end || is_replaced {
             return LoadedPartition::after_truncation(number, &saved, start);
         }

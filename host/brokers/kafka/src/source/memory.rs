@@ -9,7 +9,7 @@ use super::window::MAX_BYTES;
 /// restores still read.
 const MAX_HELD_BYTES: usize = 2 * MAX_BYTES;
 /// A window with a small share may instead use this part of the free memory.
-const PARTS_OF_FREE_MEMORY: usize = 16;
+const FREE_MEMORY_DIVISOR: usize = 16;
 
 impl State {
     pub(super) fn held_bytes(&self) -> usize {
@@ -22,7 +22,7 @@ impl State {
             return 0;
         }
         let share = MAX_BYTES / self.partitions.len().max(1);
-        share.max(MAX_BYTES.saturating_sub(held_bytes) / PARTS_OF_FREE_MEMORY)
+        share.max(MAX_BYTES.saturating_sub(held_bytes) / FREE_MEMORY_DIVISOR)
     }
 
     /// Returns the partitions that must not be fetched, now that one has grown.

@@ -83,10 +83,10 @@ async fn fill(setup: &Setup, partitions: i32, bodies: &[&str], time: Timestamp) 
     }
 }
 
-/// A new topic behind another address looks like one in another cluster.
+/// The proxy changes the cluster's id, so that a new topic looks like one in another cluster.
 #[tokio::test]
 async fn a_copied_commit_applies_only_if_the_last_record_matches() {
-    let test = async |has_new_address, bodies: [&str; 4], expected: &[(&str, Count)], lost| {
+    let test = async |is_other_cluster, bodies: [&str; 4], expected: &[(&str, Count)], lost| {
         let (setup, time) = (Setup::with_partitions(1).await, SystemClock::new().wall());
         fill(&setup, 1, &["a", "b", "c"], time).await;
         let source = setup.source().await;
@@ -108,8 +108,12 @@ async fn a_copied_commit_applies_only_if_the_last_record_matches() {
         fill(&setup, 1, &bodies, time).await;
         eventually_some("its commit", async || tool().commit(&commit, CommitMode::Sync).ok()).await;
 
-        let (moved, _proxy) = setup.with_proxy().await;
-        let source = if has_new_address { moved.source().await } else { setup.source().await };
+        let (moved, proxy) = setup.with_proxy().await;
+        if is_other_cluster {
+            let id = tool().client().fetch_cluster_id(60 * SECOND).unwrap();
+            proxy.replace_in_answers(id.clone().into_bytes(), id.to_lowercase().into_bytes());
+        }
+        let source = moved.source().await;
         let deliveries = take(&*source, expected.len()).await;
         assert_eq!(Vec::from_iter(deliveries.iter().map(|it| (body(it), count(it)))), expected);
         assert_eq!(source.lost(), lost);

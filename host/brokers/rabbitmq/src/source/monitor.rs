@@ -102,6 +102,9 @@ impl Monitor {
         // An alarm blocks the request, and may last until we empty the queue.
         let may_skip = old.are_known || spec.purpose != Purpose::DeadLetters;
         if may_skip && management::has_alarm(client).await? {
+            if !old.are_known {
+                provision::check_during_alarm(client, spec).await?;
+            }
             return Ok(());
         }
 

@@ -23,7 +23,8 @@ const RESERVED_PREFIXES: [&str; 6] =
 pub(super) fn describe(sections: &Sections<'_>) -> Option<String> {
     let headers = sections.application_properties.pairs().filter(|(_, it)| !it.is_plain());
     let annotations = sections.annotations.pairs();
-    let annotations = annotations.filter(|(name, _)| name.text().is_some_and(is_senders));
+    let annotations =
+        annotations.filter(|(name, _)| name.text().is_some_and(is_copyable_annotation));
     let [headers, annotations] =
         [Vec::from_iter(headers), Vec::from_iter(annotations)].map(|all| {
             let small = all.into_iter().filter(|(_, it)| it.encoded.len() <= MAX_JSON_BYTES);
@@ -47,7 +48,7 @@ pub(super) fn describe(sections: &Sections<'_>) -> Option<String> {
 }
 
 /// Whether a copy may have this annotation. `x-cc` would send it to other queues.
-fn is_senders(name: &str) -> bool {
+fn is_copyable_annotation(name: &str) -> bool {
     name.starts_with("x-")
         && name != "x-cc"
         && !DELIVERY_ANNOTATIONS.contains(&name)
@@ -105,7 +106,8 @@ impl Original {
 impl Typed {
     fn read(name: Value<'_>, value: Value<'_>, is_annotation: bool) -> Option<(String, Self)> {
         let name = name.text()?;
-        if value.encoded.len() > MAX_JSON_BYTES || (is_annotation && !is_senders(name)) {
+        if value.encoded.len() > MAX_JSON_BYTES || (is_annotation && !is_copyable_annotation(name))
+        {
             return None;
         }
         // Only an annotation may be a list or a map.

@@ -14,6 +14,7 @@ use tokio::net::TcpListener;
 use crate::common::{
     CLASSIC, LEASE, Setup, assert_says, next, poll, server, server_alone, wait_for_depth,
 };
+use crate::policies::read_policies;
 
 #[tokio::test]
 async fn a_receipt_of_a_replaced_connection_is_gone_and_settles_nothing() {
@@ -219,11 +220,38 @@ async fn a_source_connects_during_an_alarm() {
 }
 
 #[tokio::test]
+async fn a_host_that_starts_during_an_alarm_waits_if_a_limit_could_drop_messages() {
+    let server = server_alone().await;
+    let full = json!({ "x-delivery-limit": -1, "x-max-length": 10 });
+    for (arguments, has_port, expected) in [
+        (json!({}), false, "only through `management_port`"),
+        (json!({}), true, "could drop messages"),
+        (full, true, "could drop messages"),
+    ] {
+        let mut setup = Setup::existing(&server, arguments, "max_deliveries = 3").await;
+        let _password =
+            if has_port { Some(read_policies(&server, &mut setup).await) } else { None };
+        setup.connect().await.send(&["a"]).await;
+
+        let alarm = "{resource_limit, memory, node()}";
+        server.eval(&format!("rabbit_alarm:set_alarm({{{alarm}, []}})")).await.unwrap();
+        let source = setup.connect().await.source().await;
+        let received = poll(&*source, 1).await;
+        server.eval(&format!("rabbit_alarm:clear_alarm({alarm})")).await.unwrap();
+        assert_says(&received.unwrap_err(), expected);
+
+        let first =
+            eventually_some("a message", async || poll(&*source, 1).await.ok()?.pop()).await;
+        assert_eq!(count(&first), Count(0));
+    }
+}
+
+#[tokio::test]
 async fn a_host_that_starts_during_an_alarm_receives_and_provisions_afterwards() {
     let server = server_alone().await;
     let keys = "max_deliveries = 3\nsource.rabbitmq.exchange = 'QUEUE'\nsource.rabbitmq.routing_keys = ['k']";
-    let mut setup = Setup::with_default_limit(&server, keys).await;
-    setup.broker.check_interval = Duration::from_millis(200);
+    let mut setup = Setup::existing(&server, json!({ "x-delivery-limit": -1 }), keys).await;
+    let _password = read_policies(&server, &mut setup).await;
     let earlier = setup.connect().await;
     earlier.event_sink().await.unwrap();
     earlier.send(&["handled", "deferred"]).await;
@@ -235,7 +263,8 @@ async fn a_host_that_starts_during_an_alarm_receives_and_provisions_afterwards()
     let started = tokio::spawn(async move {
         let (source, sink) = (host.source().await, host.dead_letter_sink().await.unwrap());
         host.event_sink().await.unwrap();
-        assert_says(&host.source_warnings().await, "memory or disk alarm");
+        let rehearsal = host.connection.validate_source(&host.subscription.source).await;
+        assert_says(&rehearsal.unwrap_err(), "memory or disk alarm");
         let request = request(1, LEASE, LEASE);
         for action in [Action::Remove, Action::Release(Duration::ZERO)] {
             settle(&*source, &source.receive(request).await.unwrap()[0], action).await.unwrap();

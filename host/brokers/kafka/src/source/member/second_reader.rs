@@ -1,4 +1,4 @@
-//! Keeps the partitions that stay going, while those that move wait for their calls.
+//! Reads the partitions that this host keeps, while those that move wait for their calls.
 //!
 //! The member's client fetches nothing until we answer its rebalance. So a second client, which is
 //! no member, reads meanwhile. A window ignores the records that it gets twice.
