@@ -224,7 +224,7 @@ impl Host {
 
     /// Makes the next acknowledgement fail, and all its retries.
     pub(crate) fn fail_next_ack(&self) {
-        self.source.faults.keeps_failing_acks.store(true, Ordering::SeqCst);
+        self.source.faults.fails_repeated_acks.store(true, Ordering::SeqCst);
         inject(&self.queues, Fault::Ack, Role::Source, 1, &self.source.faults.fail_acks);
     }
 

@@ -17,6 +17,11 @@ pub(crate) struct Line {
 }
 
 impl Line {
+    /// Whether it reports a queue's settings. The host logs each such line once, after its start.
+    pub(crate) fn is_about_settings(&self) -> bool {
+        ["broker setting not verified", "risky broker setting"].contains(&&*self.message)
+    }
+
     /// The text of a field, or an empty string if the line has no such field.
     pub(crate) fn field(&self, name: &str) -> &str {
         self.fields.get(name).map_or("", String::as_str)

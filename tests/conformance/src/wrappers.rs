@@ -3,7 +3,7 @@
 //! They lose calls between the pump and the port. Backends with a server use a proxy for that
 //! instead.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -35,6 +35,8 @@ struct Records {
     batches: Vec<usize>,
     tags: HashMap<Receipt, String>,
     settled: Vec<Settled>,
+    /// Only filled for `fails_repeated_acks`. Unlike `settled`, it includes calls that timed out.
+    tried_acks: HashSet<Receipt>,
 }
 
 /// The failures to simulate. Each number counts down to zero.
@@ -44,8 +46,8 @@ pub(crate) struct SourceFaults {
     pub(crate) drop_settlements: AtomicUsize,
     /// Acknowledgements that fail without calling the source.
     pub(crate) fail_acks: AtomicUsize,
-    /// Whether a delivery's acknowledgement keeps failing once it has failed.
-    pub(crate) keeps_failing_acks: AtomicBool,
+    /// Whether each acknowledgement of a delivery fails, except the first.
+    pub(crate) fails_repeated_acks: AtomicBool,
     /// Acknowledgements that release the message instead, so it comes back immediately.
     pub(crate) release_acks: AtomicUsize,
     /// Releases that fail without calling the source.
@@ -172,7 +174,9 @@ impl RecordingSource {
             return Some(Ok(()));
         }
         let fails = match settlement.action {
-            Action::Remove => decrement(&self.faults.fail_acks) || self.keeps_failing(settlement),
+            Action::Remove => {
+                self.fails_as_repetition(settlement) || decrement(&self.faults.fail_acks)
+            }
             Action::Release(_) => decrement(&self.faults.fail_releases),
         };
         fails.then(|| {
@@ -184,10 +188,9 @@ impl RecordingSource {
         })
     }
 
-    fn keeps_failing(&self, settlement: &Settlement) -> bool {
-        let has_failed = |it: &Settled| it.receipt == settlement.receipt && it.failed.is_some();
-        self.faults.keeps_failing_acks.load(Ordering::SeqCst)
-            && self.records.lock().settled.iter().any(has_failed)
+    fn fails_as_repetition(&self, settlement: &Settlement) -> bool {
+        self.faults.fails_repeated_acks.load(Ordering::SeqCst)
+            && !self.records.lock().tried_acks.insert(settlement.receipt.clone())
     }
 
     fn record(&self, settlement: &Settlement, answer: &Result<(), SettleError>) {

@@ -270,7 +270,10 @@ async fn no_log_lines(fixture: Fixture) -> Result<Verdict> {
     }
     host.stop().await?;
     let lines = host.logs();
-    let visible: Vec<_> = lines.iter().filter(|line| line.level <= Level::INFO).collect();
+    let visible: Vec<_> = lines
+        .iter()
+        .filter(|line| line.level <= Level::INFO && !line.is_about_settings())
+        .collect();
     let about_count = visible.iter().find(|line| line.has("count") || line.has("delivery"));
     ensure!(about_count.is_none(), "a line mentions a delivery's count: {about_count:?}");
     ensure!(visible.len() <= 1, "expected one line at most, for the start, saw {visible:?}");

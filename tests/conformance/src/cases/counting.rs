@@ -263,7 +263,9 @@ async fn without_counter(fixture: &Fixture) -> Result<Verdict> {
     ensure_eq("the findings in the log", rules, vec!["F-3"])?;
     let mut lines = host.logs();
     lines.retain(|line| {
-        ![REJECTED, "finding"].contains(&&*line.message) && line.level <= Level::INFO
+        ![REJECTED, "finding"].contains(&&*line.message)
+            && line.level <= Level::INFO
+            && !line.is_about_settings()
     });
     ensure!(lines.len() <= 1, "expected one line at most, for the start, saw {lines:?}");
     check_limit_of_one(&queues).await?;
