@@ -76,7 +76,7 @@ impl TcpProxy {
 
     /// Replaces bytes in all answers by as many others, unless they arrive in two parts. That keeps
     /// a client at the proxy if the server tells it its own address.
-    pub(crate) fn replace_in_answers(&self, old: Vec<u8>, new: Vec<u8>) {
+    pub fn replace_in_answers(&self, old: Vec<u8>, new: Vec<u8>) {
         self.replacements.lock().push((old, new));
     }
 
