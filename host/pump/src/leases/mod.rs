@@ -215,6 +215,10 @@ impl LeasedDelivery {
         Ok(())
     }
 
+    pub(crate) fn stop_extending(&self) {
+        self.entry.stop_extending();
+    }
+
     pub(crate) fn is_extendable(&self) -> bool {
         self.queue_key.is_some()
     }

@@ -269,9 +269,11 @@ impl Processor<'_> {
                 recorder.explain_unsettled(message, action, &error, self.leased.time_left());
             });
 
+            let was_draining = signals.drain.is_cancelled();
             let can_retry = action == Action::Remove && error.failure == SettleFailure::Retry;
             if !(can_retry && Box::pin(self.retry_removal()).await) {
-                has_left_unsettled.fetch_or(signals.drain.is_cancelled(), Ordering::SeqCst);
+                has_left_unsettled
+                    .fetch_or(was_draining || signals.abort.is_cancelled(), Ordering::SeqCst);
                 return false;
             }
         }
@@ -287,6 +289,9 @@ impl Processor<'_> {
     /// the call. Returns whether the broker has removed the message.
     async fn retry_removal(&self) -> bool {
         let Context { recorder, signals, .. } = self.context;
+        // If the removal keeps failing, an extension would only delay the next delivery.
+        self.leased.stop_extending();
+
         let retries = async {
             loop {
                 sleep(REMOVAL_RETRY_DELAY).await;
