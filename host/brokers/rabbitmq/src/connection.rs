@@ -49,7 +49,16 @@ impl Rabbitmq {
         let Some(queue) = provision::source(&self.client, spec, provision).await? else {
             return Ok((None, SourceInfo::default()));
         };
-        let info = Box::pin(inspect::source(&self.client, source, spec, &queue)).await;
+        let mut info = Box::pin(inspect::source(&self.client, source, spec, &queue)).await;
+
+        // The host only reads this queue, so nothing checks it as a destination. The checks above
+        // report if it's missing.
+        if let Some(native) = source.native_dead_letter() {
+            let reader: &SourceSpec = native.reader.endpoint.settings()?;
+            if let Ok(moved) = management::get_queue(&self.client, &reader.queue).await {
+                info.warnings.extend(Box::pin(self.check_dead_letters(&moved, reader)).await);
+            }
+        }
         Ok((Some(queue), info))
     }
 
@@ -90,17 +99,24 @@ impl Rabbitmq {
             return Ok(info);
         };
 
-        info.warnings = inspect::any_queue(&self.client, name, &queue, reader.is_some());
-        let Some(reader) = reader else { return Ok(info) };
-        let problem = match limit::check_queue(&queue, reader) {
-            Ok(()) => self.find_denial(&queue, reader).await,
+        info.warnings = match reader {
+            Some(reader) => self.check_dead_letters(&queue, reader).await,
+            None => inspect::any_queue(&self.client, name, &queue, false),
+        };
+        Ok(info)
+    }
+
+    async fn check_dead_letters(&self, queue: &Queue, reader: &SourceSpec) -> Vec<Warning> {
+        let mut warnings = inspect::any_queue(&self.client, &reader.queue, queue, true);
+        let problem = match limit::check_queue(queue, reader) {
+            Ok(()) => self.find_denial(queue, reader).await,
             Err(problem) => Some(problem.to_string()),
         };
         if let Some(problem) = problem {
             let text = format!("dead letters can't be listed or redriven: {problem}");
-            info.warnings.push(inspect::setting(name, &text));
+            warnings.push(inspect::setting(&reader.queue, &text));
         }
-        Ok(info)
+        warnings
     }
 }
 

@@ -51,7 +51,11 @@ pub(crate) async fn source(
     info.warnings.extend(receiving(queue, spec).iter().map(|text| setting(&spec.queue, text)));
     let Some(route) = &queue.dead_letter_route else { return info };
 
-    info.routes_rejections_to = Some(describe(route));
+    let to = describe(route);
+    if queue.has_ttl {
+        info.description = Some(format!("{description}; moves expired messages to {to}"));
+    }
+    info.routes_rejections_to = Some(to);
     let (moves_to, warning) = find_dead_letters(client, spec, queue, route).await;
     info.warnings.extend(warning);
     info.native_queue = moves_to.map(|name| match config.native_dead_letter() {
@@ -104,6 +108,9 @@ pub(crate) fn any_queue(
     }
     if queue.has_single_consumer && has_dead_letters {
         texts.push("with `x-single-active-consumer`, another consumer hides all dead letters from a scan; use a queue without it");
+    }
+    if queue.is_federated {
+        texts.push("it is federated, so messages can wait on other servers, where `status` and scans don't see them; monitor those too");
     }
     if queue.delays_returns && has_dead_letters {
         texts.push("`delayed-retry-type` hides dead letters for a while after each scan; remove that setting");

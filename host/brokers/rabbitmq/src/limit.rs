@@ -26,11 +26,14 @@ pub(crate) enum Limit {
 
 impl Limit {
     pub(crate) fn of(queue: &Queue, spec: &SourceSpec) -> Self {
-        let limit = queue.delivery_limit.unwrap_or(DEFAULT_LIMIT);
+        if queue.kind != Kind::Quorum {
+            return Self::None;
+        }
 
+        let limit = queue.delivery_limit.unwrap_or(DEFAULT_LIMIT);
         // RabbitMQ's number counts the returns, and the first delivery comes before those.
         let deliveries = u32::try_from(limit).ok().map(|limit| limit.saturating_add(1));
-        match deliveries.filter(|_| queue.kind == Kind::Quorum) {
+        match deliveries {
             None => Self::None,
             Some(max) if is_move_wanted(queue, spec) => Self::Moves(max),
             Some(max) => Self::Drops(max),
@@ -40,6 +43,11 @@ impl Limit {
     /// Whether a message that has been delivered this often must be republished now.
     pub(crate) fn is_near(self, deliveries: u32) -> bool {
         matches!(self, Self::Drops(max) if deliveries > max.saturating_sub(RESERVE))
+    }
+
+    /// Whether RabbitMQ drops a message that returns after this many deliveries.
+    pub(crate) fn is_reached(self, deliveries: u32) -> bool {
+        matches!(self, Self::Drops(max) if deliveries >= max)
     }
 
     /// Fails if receiving for this purpose would run into the limit.
@@ -71,7 +79,11 @@ pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a
     let configured = spec.native.as_ref().and_then(|native| native.dead_letter.as_deref());
     match &queue.dead_letter_route {
         Some(Route { exchange, routing_key }) if exchange.is_empty() => {
-            Some(routing_key.as_str()).filter(|name| !name.is_empty())
+            if routing_key.is_empty() {
+                None
+            } else {
+                Some(routing_key.as_str())
+            }
         }
         Some(_) => configured,
         None => None,

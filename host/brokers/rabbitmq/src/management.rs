@@ -35,6 +35,8 @@ pub(crate) struct Queue {
     pub(crate) has_single_consumer: bool,
     /// Whether it delays returned messages itself. RabbitMQ 4.3 has added that.
     pub(crate) delays_returns: bool,
+    /// Whether it fetches messages from a queue on another server.
+    pub(crate) is_federated: bool,
     /// The other fields already include it.
     pub(crate) policy: Policy,
 }
@@ -150,6 +152,8 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
             && text("dead-letter-strategy") == Some("at-least-once"),
         has_single_consumer: argument("single-active-consumer").is_true(),
         delays_returns: text("delayed-retry-type").is_some_and(|it| it != "disabled"),
+        is_federated: policy.text("federation-upstream").is_some()
+            || policy.text("federation-upstream-set").is_some(),
         policy: policy.clone(),
     })
 }

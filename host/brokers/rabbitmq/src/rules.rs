@@ -55,9 +55,11 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
 /// The queue's arguments are unknown until the host starts. So the default limit is only a warning.
 fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let queue = Queue { kind: spec.kind, ..Queue::default() };
-    let problem = Limit::of(&queue, spec).check(spec.purpose).err();
     // With `native`, the start checks that the limit moves messages.
-    let Some(problem) = problem.filter(|_| spec.native.is_none()) else { return };
+    if spec.native.is_some() {
+        return;
+    }
+    let Err(problem) = Limit::of(&queue, spec).check(spec.purpose) else { return };
 
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };

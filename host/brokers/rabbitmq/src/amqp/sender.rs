@@ -52,7 +52,10 @@ impl Sender {
         loop {
             let id = self.delivery_count;
             let may_send = output.may_transfer() && is_before(id, self.delivery_limit);
-            let Some(next) = self.unsent.front_mut().filter(|_| may_send) else { return };
+            if !may_send {
+                return;
+            }
+            let Some(next) = self.unsent.front_mut() else { return };
 
             let length = next.payload.len().min(self.max_frame_bytes - TRANSFER_OVERHEAD);
             let part = next.payload.split_to(length);

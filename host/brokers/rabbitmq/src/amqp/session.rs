@@ -173,8 +173,11 @@ impl Session {
             demand.withdraw(state);
             state.receiver.request_drain(max)
         })?;
-        let is_done = |state: &State| state.receiver.drains_done >= drain;
-        self.wait(|state| demand.take(state).or_else(|| is_done(state).then(Vec::new))).await
+        self.wait(|state| match demand.take(state) {
+            None if state.receiver.drains_done >= drain => Some(Vec::new()),
+            taken => taken,
+        })
+        .await
     }
 
     /// Takes back the unused credit. Returns the messages that no receive is waiting for.

@@ -58,7 +58,7 @@ impl Repair {
     pub(crate) fn on_session_end(&mut self, error: Error, has_delivered: bool) {
         // The queue has moved on, so a new crash has another cause.
         self.is_unexplained &= !has_delivered;
-        self.crash = Some(error).filter(|error| error.status == Some(INTERNAL_ERROR));
+        self.crash = if error.status == Some(INTERNAL_ERROR) { Some(error) } else { None };
         self.failed_passes.clear();
     }
 

@@ -129,7 +129,10 @@ fn without_decimals(value: &[u8], depth: usize) -> Option<Vec<u8>> {
             Some([vec![b'S'], long(text.as_bytes())].concat())
         }
         [code @ (b'F' | b'A'), _, _, _, _, items @ ..] => {
-            let (mut items, mut output) = ((depth < MAX_DEPTH).then_some(items)?, Vec::new());
+            if depth >= MAX_DEPTH {
+                return None;
+            }
+            let (mut items, mut output) = (items, Vec::new());
             while !items.is_empty() {
                 if *code == b'F' {
                     output.extend(short(take_short(&mut items)?));

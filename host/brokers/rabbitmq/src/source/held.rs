@@ -1,6 +1,9 @@
 //! A delivery that the host holds, and its way back to the queue.
 
+use std::time::Duration;
+
 use bytes::Bytes;
+use pumphouse_broker_common::delay_queue::{DelayQueue, MAX_BYTES};
 use pumphouse_contract::Timestamp;
 
 use crate::limit::Limit;
@@ -24,6 +27,23 @@ impl Held {
         {
             self.method = fallback;
         }
+    }
+
+    /// Whether RabbitMQ would drop it on its return, because the host hasn't kept a copy to republish.
+    pub(super) fn would_be_dropped(&self, limit: Limit) -> bool {
+        let can_republish =
+            self.fallback.is_some() || matches!(self.method, ReleaseMethod::Republish { .. });
+        limit.is_reached(self.deliveries) && !can_republish
+    }
+
+    /// Adds it to a delay queue. Fallbacks may use only half of the memory there, so that they never
+    /// fill it.
+    pub(super) fn wait_in(mut self, queue: &DelayQueue<Self>, delay: Duration) {
+        if !queue.has_room_for(self.bytes() + MAX_BYTES / 2) {
+            self.fallback = None;
+        }
+        let bytes = self.bytes();
+        queue.insert(self, bytes, delay);
     }
 
     /// The memory that it occupies.

@@ -6,7 +6,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, Provision};
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
 
 use crate::amqp::Error;
 use crate::client::Client;
@@ -18,6 +19,12 @@ use crate::settings::{Kind, Purpose, SourceSpec};
 
 /// Half of RabbitMQ's default consumer timeout, which includes the time of the call.
 pub(super) const MAX_DELAY: Duration = Duration::from_mins(15);
+/// Protects the management API from a subscription with many retries.
+const MIN_READ_INTERVAL: Duration = Duration::from_millis(200);
+/// How long returning messages wait for a slow management API.
+const MAX_CONFIRM_TIME: Duration = Duration::from_secs(5);
+/// Leaves a consumer that stops enough time to return its messages.
+const MAX_CONFIRM_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
 /// What a queue's settings mean for its consumer.
 #[derive(Clone, PartialEq, Eq)]
@@ -26,6 +33,8 @@ pub(super) struct Constraints {
     pub(super) are_known: bool,
     pub(super) kind: Kind,
     pub(super) limit: Limit,
+    /// Whether a delivery limit, now or from a later policy, leaves a message nowhere to go.
+    pub(super) can_lose_returns: bool,
     /// How long the host may keep a deferred message.
     pub(super) max_delay: Duration,
     pub(super) republishes: bool,
@@ -45,6 +54,7 @@ impl Constraints {
             are_known: known.is_some(),
             kind: queue.kind,
             limit: Limit::of(queue, spec),
+            can_lose_returns: queue.kind == Kind::Quorum && limit::moves_to(queue, spec).is_none(),
             max_delay: queue.consumer_timeout.map_or(MAX_DELAY, |it| MAX_DELAY.min(it / 2)),
             republishes: known.is_some_and(|queue| limit::republishes(queue, spec)),
             leaves_on_pause: queue.has_single_consumer && !needs_consumer,
@@ -53,7 +63,10 @@ impl Constraints {
     }
 
     pub(super) fn check(&self) -> Result<(), Error> {
-        self.refusal.clone().map_or(Ok(()), Err)
+        match &self.refusal {
+            Some(error) => Err(error.clone()),
+            None => Ok(()),
+        }
     }
 
     /// A queue's arguments never change.
@@ -67,6 +80,9 @@ pub(super) struct Monitor {
     constraints: watch::Sender<Constraints>,
     provision: Provision,
     policy: Mutex<Policy>,
+    /// The earliest time to read the policy again. Locked during a read, so that an older answer
+    /// doesn't replace a newer one.
+    next_read: tokio::sync::Mutex<Instant>,
     /// Why the policy may be out of date.
     problem: Mutex<Option<String>>,
 }
@@ -77,6 +93,7 @@ impl Monitor {
             constraints: watch::Sender::new(Constraints::new(queue.as_ref(), spec)),
             provision,
             policy: Mutex::new(queue.unwrap_or_default().policy),
+            next_read: Instant::now().into(),
             problem: Mutex::default(),
         }
     }
@@ -141,15 +158,42 @@ impl Monitor {
     pub(super) async fn run(&self, client: &Client, spec: &SourceSpec) {
         while self.constraints().can_change(client) {
             sleep(client.settings.check_interval).await;
-            match policy::read(client, &spec.queue).await {
-                Ok(policy) => {
-                    *self.policy.lock() = policy;
-                    *self.problem.lock() = None;
-                    // The consumer reports an outage of the server.
-                    let _ = self.refresh(client, spec).await;
-                }
-                Err(error) => *self.problem.lock() = Some(error.text),
+            self.read_policy(client, spec).await;
+        }
+    }
+
+    /// Reads the policy just before messages return, because a new limit would drop them then. If
+    /// the management API is down or slow, the known limit stays, so that retries go on.
+    pub(super) async fn confirm_limit(
+        &self,
+        client: &Client,
+        spec: &SourceSpec,
+        stopping: &CancellationToken,
+    ) {
+        let can_read = client.settings.management_port.is_some() && self.problem().is_none();
+        if !can_read || !self.constraints().can_lose_returns {
+            return;
+        }
+
+        let mut read = Box::pin(timeout(MAX_CONFIRM_TIME, self.read_policy(client, spec)));
+        if stopping.run_until_cancelled(&mut read).await.is_none() {
+            let _ = timeout(MAX_CONFIRM_TIME_AT_STOP, read).await;
+        }
+    }
+
+    async fn read_policy(&self, client: &Client, spec: &SourceSpec) {
+        let mut next_read = self.next_read.lock().await;
+        sleep_until(*next_read).await;
+        *next_read = Instant::now() + MIN_READ_INTERVAL;
+
+        match policy::read(client, &spec.queue).await {
+            Ok(policy) => {
+                *self.policy.lock() = policy;
+                *self.problem.lock() = None;
+                // The consumer reports an outage of the server.
+                let _ = self.refresh(client, spec).await;
             }
+            Err(error) => *self.problem.lock() = Some(error.text),
         }
     }
 }

@@ -152,7 +152,7 @@ fn add_properties(
     // subscription always gets RabbitMQ's values, because any sender can forge a dead letter.
     let keeps_origin = purpose == Purpose::DeadLetters && is_dead_letter(headers);
     for ((name, annotation), value) in ORIGIN.into_iter().zip(sections.origin()) {
-        let current = to_text(value).filter(|_| !keeps_origin && name != ORIGINAL_USER_ID);
+        let current = if keeps_origin || name == ORIGINAL_USER_ID { None } else { to_text(value) };
         if let Some(text) = current.or_else(|| to_text(sections.annotations.get(annotation))) {
             headers.set(name, text);
         }
@@ -221,15 +221,20 @@ pub(super) fn to_header(value: Value<'_>) -> HeaderValue {
             _ => binary(bytes),
         },
         Data::List | Data::Map => {
-            let json = (value.encoded.len() <= MAX_JSON_BYTES).then(|| to_json(value, 0)).flatten();
-            json.map_or_else(|| binary(value.encoded), |json| json.to_string().into())
+            if value.encoded.len() <= MAX_JSON_BYTES
+                && let Some(json) = to_json(value, 0)
+            {
+                json.to_string().into()
+            } else {
+                binary(value.encoded)
+            }
         }
     }
 }
 
 /// `None` if it's nested too deeply.
 fn to_json(value: Value<'_>, depth: usize) -> Option<Json> {
-    let nested = |value| (depth < MAX_JSON_DEPTH).then(|| to_json(value, depth + 1))?;
+    let nested = |value| if depth < MAX_JSON_DEPTH { to_json(value, depth + 1) } else { None };
     match value.data() {
         Data::Null => Some(Json::Null),
         Data::Bool(flag) => Some(flag.into()),

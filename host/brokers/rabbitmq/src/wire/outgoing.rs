@@ -122,7 +122,9 @@ pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32, due: Option<Tim
     let mut own = vec![(ID_ANNOTATION, Text(id)), (COUNT_ANNOTATION, Uint(count))];
     own.extend(due.as_deref().map(|due| (DUE_ANNOTATION, Text(due))));
     for ((_, name), value) in ORIGIN.into_iter().zip(sections.origin()) {
-        own.extend((!value.is_null()).then_some((name, Encoded(value.encoded))));
+        if !value.is_null() {
+            own.push((name, Encoded(value.encoded)));
+        }
     }
 
     // `x-cc` would send the copy to other queues too.

@@ -69,7 +69,7 @@ fn f_5_a_routing_key_must_not_lead_back_to_the_source() {
     ] {
         let text = config(section, &format!("grants.publish.next.rabbitmq = {{ {keys} }}"), bound);
         let key = "tenants.acme.handlers.work.grants.publish.next".to_owned();
-        let expected = Vec::from_iter(is_loop.then_some((key, Code::Rule(Rule::F5))));
+        let expected = if is_loop { vec![(key, Code::Rule(Rule::F5))] } else { Vec::new() };
         assert_eq!(errors(&text), expected, "{keys}");
     }
 }

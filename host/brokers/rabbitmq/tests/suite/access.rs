@@ -3,8 +3,10 @@
 use pumphouse_contract::ports::ReceiveError;
 use pumphouse_test_brokers::{Certificate, RabbitMq, unique};
 use pumphouse_test_support::{body, outgoing};
+use serde_json::json;
 
 use crate::common::{CLASSIC, Setup, assert_says, next, poll, server};
+use crate::policies::read_policies;
 
 /// The user's password is `secret`.
 async fn add_user(server: &RabbitMq, user: &str) {
@@ -129,4 +131,20 @@ async fn tls_checks_the_server_and_signs_in_with_the_certificate() {
     ] {
         assert_says(&connect(section).await.source_error().await, text);
     }
+}
+
+#[tokio::test]
+async fn tls_also_applies_to_the_management_api() {
+    let server = server().await;
+    let mut setup = Setup { addresses: vec![server.tls_address()], ..Setup::new(&server, "") };
+    let _password = read_policies(&server, &mut setup).await;
+    for (key, name) in [("ca", "ca.pem"), ("cert", "client.pem"), ("key", "client.key")] {
+        setup.section += &format!("\ntls.{key}_file = {:?}", server.certificates().join(name));
+    }
+    server.set_policy(&setup.queue, &json!({ "delivery-limit": 5 })).await.unwrap();
+    assert_says(&setup.connect().await.source_error().await, "can't read the policy");
+
+    let (plain, tls) = (server.management_port().unwrap(), server.management_tls_port());
+    setup.section = setup.section.replace(&format!("= {plain}"), &format!("= {tls}"));
+    assert_says(&setup.connect().await.source_error().await, "after 6 deliveries");
 }

@@ -307,7 +307,10 @@ async fn c_1_messages_and_counts_survive_a_crash_of_the_server() {
 
     for (before, source, sink) in sources {
         // A classic queue may also bring back the original of a republished message.
-        let is_copy = async || Some(next(&*source).await).filter(|it| count(it) == Count(2));
+        let is_copy = async || {
+            let delivery = next(&*source).await;
+            if count(&delivery) == Count(2) { Some(delivery) } else { None }
+        };
         assert_eq!(eventually_some("the count 2", is_copy).await.message, before.message);
         sink.publish(outgoing("b")).await.unwrap();
     }

@@ -216,7 +216,9 @@ channel.basic_publish('QUEUE-shop', 'order.placed', 'a', pika.BasicProperties(he
 #[tokio::test]
 async fn a_deeply_nested_header_arrives_as_bytes() {
     let server = server().await;
-    let setup = Setup::new(&server, "");
+    let mut setup = Setup::new(&server, "");
+    // RabbitMQ sends nothing while it encodes this header, which takes it about ten seconds.
+    setup.broker.max_silence = std::time::Duration::from_mins(2);
     let source = setup.connect().await.source().await;
     let code = r"
 import sys

@@ -178,6 +178,63 @@ async fn a_lower_limit_stops_the_source_and_drops_no_message_that_is_over_it() {
 }
 
 #[tokio::test]
+async fn a_limit_that_is_set_just_before_a_retry_drops_no_message() {
+    let server = server().await;
+    let mut setup = Setup::with_default_limit(&server, "max_deliveries = 10").await;
+    let _password = read_policies(&server, &mut setup).await;
+    setup.broker.check_interval = Duration::from_hours(1);
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+    host.send(&["a"]).await;
+    for _ in 0..6 {
+        release(&*source, &next(&*source).await, Duration::ZERO).await;
+    }
+    let running = next(&*source).await;
+
+    server.set_policy(&setup.queue, &json!({ "delivery-limit": 5 })).await.unwrap();
+    release(&*source, &running, Duration::ZERO).await;
+    let is_back = async || (sink.depth().await.unwrap().messages == Some(1)).then_some(());
+    eventually_some("the message in its queue", is_back).await;
+    assert_says(&poll(&*source, 1).await.unwrap_err(), "drops a message after 6");
+}
+
+/// The host keeps only 32 MiB of deferred messages for republishing.
+#[tokio::test]
+async fn a_message_over_a_new_limit_stays_in_the_host_if_it_cannot_be_republished() {
+    const MESSAGES: u64 = 18;
+    let server = server().await;
+    let mut setup = Setup::with_default_limit(&server, "max_deliveries = 10").await;
+    let _password = read_policies(&server, &mut setup).await;
+    let host = setup.connect().await;
+    let (source, sink) = (host.source().await, host.sink().await);
+    for _ in 0..MESSAGES {
+        host.send(&[&"x".repeat(2_000_000)]).await;
+        release(&*source, &next(&*source).await, Duration::from_secs(600)).await;
+    }
+
+    for (limit, depth) in [(0, 16), (50, MESSAGES)] {
+        server.set_policy(&setup.queue, &json!({ "delivery-limit": limit })).await.unwrap();
+        let are_back = async || (sink.depth().await.unwrap().messages == Some(depth)).then_some(());
+        eventually_some("the messages in their queue", are_back).await;
+    }
+}
+
+#[tokio::test]
+async fn a_check_covers_the_queue_to_which_rabbitmq_moves_messages() {
+    let server = server().await;
+    let native = "native = { delivery_limit = 5, dead_letter.queue = 'QUEUE-moved' }";
+    let mut setup = Setup::new(&server, native);
+    let _password = read_policies(&server, &mut setup).await;
+    let moved = format!("{}-moved", setup.queue);
+    server.create_queue(&moved, &json!({})).await.unwrap();
+    server.set_policy(&setup.queue, &json!({ "message-ttl": 9 })).await.unwrap();
+
+    let info = setup.connect().await.try_source().await.unwrap().info;
+    assert_says(&format!("{:?}", info.warnings), &format!("{moved}: dead letters can't be listed"));
+    assert_says(&info.description.unwrap(), &format!("expired messages to the queue {moved}"));
+}
+
+#[tokio::test]
 async fn a_new_consumer_timeout_returns_a_deferred_message_without_ending_its_delay() {
     let server = server().await;
     let mut setup =

@@ -2,6 +2,9 @@
 //!
 //! The lists are those of RabbitMQ's `rabbit_amqqueue:declare_args` and `rabbit_policies`.
 //! `limits.rs` and `policies.rs` have more combinations with the delivery limit.
+//!
+//! `alternate-exchange` and the keys for sharding apply to exchanges. They only choose the queues
+//! that get a message, so they have no rows.
 
 use pumphouse_broker_common::{ProvisionError, Warning};
 use pumphouse_test_brokers::{RabbitMq, unique};
@@ -59,6 +62,8 @@ const ROWS: &[(&str, &str, &[Place], [Decision; 3])] = &[
         BOTH, [Works, Warns("`message-ttl`"), Works]),
     ("classic", "single-active-consumer=true", &[Arguments], [Warns("doesn't keep the order"), Warns("hides"), Works]),
     ("classic", "consumer-timeout=60000", BOTH, [Warns("after 60s"), Works, Works]),
+    ("classic", "federation-upstream-set=all", &[Policy], [Warns("federated"); 3]),
+    ("classic", "federation-upstream=other", &[Policy], [Warns("federated"); 3]),
     // From RabbitMQ 4.3 on. The test server only stores these.
     ("quorum", "delivery-limit=-1 delayed-retry-type=all delayed-retry-min=9 delayed-retry-max=9 consumer-disconnected-timeout=9",
         &[Arguments], [Works, Warns("hides"), Works]),

@@ -74,6 +74,7 @@ pub struct RabbitMq {
     port: Port,
     tls_port: Port,
     management_port: Option<Port>,
+    management_tls_port: Port,
     // Declared before the folder, so that the processes end before their files are removed.
     process: Option<Process>,
     _port_mapper: Arc<PortMapper>,
@@ -125,9 +126,11 @@ impl RabbitMq {
         let cluster_port = Port::reserve()?;
         // Erlang accepts no client certificate that is self-signed.
         write_with_authority(folder.path(), &["server", Self::CERTIFICATE_USER])?;
-        write_settings(folder.path(), &port, &tls_port, management_port.as_ref(), more_settings)?;
+        let management_tls_port = Port::reserve()?;
+        let management_ports = management_port.as_ref().map(|port| (port, &management_tls_port));
+        write_settings(folder.path(), &port, &tls_port, management_ports, more_settings)?;
         let plugins = match management_port {
-            Some(_) => "rabbitmq_auth_mechanism_ssl,rabbitmq_management",
+            Some(_) => "rabbitmq_auth_mechanism_ssl,rabbitmq_management,rabbitmq_federation",
             None => "rabbitmq_auth_mechanism_ssl",
         };
 
@@ -153,6 +156,7 @@ impl RabbitMq {
             port,
             tls_port,
             management_port,
+            management_tls_port,
             process: None,
             _port_mapper: mapper.clone(),
             _cluster_port: cluster_port,
@@ -178,6 +182,12 @@ impl RabbitMq {
     #[must_use]
     pub fn management_port(&self) -> Option<u16> {
         self.management_port.as_ref().map(|port| port.number)
+    }
+
+    /// The port of the management API for TLS. Nothing listens there without that plugin.
+    #[must_use]
+    pub fn management_tls_port(&self) -> u16 {
+        self.management_tls_port.number
     }
 
     /// The folder with `ca.pem`, and with the client's `client.pem` and `client.key`.
@@ -371,7 +381,7 @@ fn write_settings(
     folder: &Path,
     port: &Port,
     tls_port: &Port,
-    management_port: Option<&Port>,
+    management_ports: Option<(&Port, &Port)>,
     more_settings: &str,
 ) -> Result<(), Error> {
     let mut text = format!(
@@ -385,8 +395,18 @@ fn write_settings(
         tls_port.number,
         folder = folder.display()
     );
-    if let Some(Port { number, .. }) = management_port {
-        text += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {number}\n");
+    if let Some((port, tls_port)) = management_ports {
+        text += &format!(
+            "management.tcp.ip = 127.0.0.1\n\
+             management.tcp.port = {}\n\
+             management.ssl.ip = 127.0.0.1\n\
+             management.ssl.port = {}\n\
+             management.ssl.certfile = {folder}/server.pem\n\
+             management.ssl.keyfile = {folder}/server.key\n",
+            port.number,
+            tls_port.number,
+            folder = folder.display()
+        );
     }
     write(folder, "rabbitmq.conf", &text)
 }

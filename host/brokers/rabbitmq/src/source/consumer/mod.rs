@@ -10,18 +10,18 @@
 //! A consumer that stops returns its deferred messages early, each with the time when it is due.
 //! The next consumer waits for that time, and then returns the message without counting.
 
+mod returns;
+
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
-use pumphouse_broker_common::delay_queue::{DelayQueue, MAX_BYTES};
-use pumphouse_broker_common::with_timeout;
+use pumphouse_broker_common::delay_queue::DelayQueue;
 use pumphouse_contract::ports::{Action, ReceiveRequest, Settlement};
 use pumphouse_contract::{BrokerCount, Count, Delivery, Lease, Receipt, Timestamp};
-use tokio::sync::{OwnedMutexGuard, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::task_tracker::{TaskTracker, TaskTrackerToken};
 
@@ -29,7 +29,7 @@ use super::held::{Held, ReleaseMethod};
 use super::monitor::{Constraints, MAX_DELAY, Monitor};
 use crate::amqp::{DeliveryState, Error, Links, Session, Transfer, queue_address};
 use crate::client::Client;
-use crate::limit::{Limit, REMOVE_LIMIT_ADVICE};
+use crate::limit::REMOVE_LIMIT_ADVICE;
 use crate::publisher::Publisher;
 use crate::repair::{self, Repair};
 use crate::settings::{Kind, Purpose, SourceSpec};
@@ -187,7 +187,7 @@ impl Consumer {
         };
 
         if limit.is_near(deliveries) && !is_local {
-            insert(&self.deferred, hold(republish(count), count, due), Duration::ZERO);
+            hold(republish(count), count, due).wait_in(&self.deferred, Duration::ZERO);
             return None;
         }
 
@@ -197,7 +197,7 @@ impl Consumer {
             // In a classic queue, a requeue would look like a crash, and count.
             let needs_copy = is_local || (kind == Kind::Classic && self.shared.spec.republish);
             let method = if needs_copy { republish(count) } else { ReleaseMethod::Uncounted };
-            insert(&self.early, hold(method, count, due), delay.min(constraints.max_delay));
+            hold(method, count, due).wait_in(&self.early, delay.min(constraints.max_delay));
             return None;
         }
 
@@ -219,7 +219,7 @@ impl Consumer {
         let held = hold(method, count.saturating_add(1), None);
         // After a start during an alarm, it would wait until the alarm ends.
         if skips_handler && are_known {
-            insert(&self.deferred, held, Duration::ZERO);
+            held.wait_in(&self.deferred, Duration::ZERO);
             return None;
         }
         let unsettled = Unsettled {
@@ -323,7 +323,7 @@ impl Consumer {
         let Constraints { kind, limit, max_delay, .. } = monitor.constraints();
         message.adapt_to(limit);
         // After a new consumer timeout, the message returns early with its due time.
-        let defer = |message| insert(&self.deferred, message, delay.min(max_delay));
+        let defer = |message: Held| message.wait_in(&self.deferred, delay.min(max_delay));
         let (bytes, needs_payload) =
             (message.bytes(), matches!(message.method, ReleaseMethod::Republish { .. }));
         let is_too_large = || publisher.max_message_bytes().is_some_and(|max| bytes > max);
@@ -344,137 +344,4 @@ impl Consumer {
             Kind::Quorum => defer(message),
         }
     }
-
-    /// Returns messages to the queue, until the consumer stops or the connection ends.
-    async fn run(self: Arc<Self>, mut repair: OwnedMutexGuard<Repair>) {
-        let work = async {
-            self.return_until_stopped().await?;
-            // Closing would also return the deferred messages, but lose their ids and counts.
-            with_timeout(self.shared.client.timeouts.publish, self.return_everything()).await
-        };
-
-        // An error ends the session, which returns all its messages. The next receive reports it.
-        self.session.ended().run_until_cancelled(work).await;
-        self.session.ended().cancel();
-        let error = self.session.wait_for_end().await;
-        repair.on_session_end(error, self.has_delivered.load(Ordering::Relaxed));
-    }
-
-    async fn return_until_stopped(&self) -> Result<(), Error> {
-        let mut pauses = self.shared.is_paused.subscribe();
-        let mut changes = self.shared.monitor.subscribe();
-        loop {
-            // An unknown limit could drop a message that returns.
-            let Constraints { are_known, leaves_on_pause, .. } = *changes.borrow();
-            let must_leave = leaves_on_pause && *pauses.borrow();
-            tokio::select! {
-                due = self.deferred.take_due(), if are_known => self.return_all(due).await?,
-                due = self.early.take_due(), if are_known => self.return_all(due).await?,
-                // The held messages may be over a new limit or timeout.
-                Ok(()) = changes.changed() => self.return_everything().await?,
-                Ok(()) = pauses.changed() => {
-                    if *pauses.borrow() {
-                        self.return_surplus().await?;
-                    }
-                }
-                () = self.activity.wait(), if must_leave => break,
-                () = self.stopping.cancelled() => break,
-            }
-        }
-        self.stopping.cancel();
-        Ok(())
-    }
-
-    async fn monitor(self: Arc<Self>) {
-        let Shared { client, spec, monitor, .. } = &*self.shared;
-        self.session.ended().run_until_cancelled(monitor.run(client, spec)).await;
-    }
-
-    /// Revokes the credit first, so that RabbitMQ doesn't deliver the messages to us again.
-    async fn return_everything(&self) -> Result<(), Error> {
-        self.return_surplus().await?;
-        let mut messages = self.deferred.take_all();
-        messages.extend(self.early.take_all());
-        self.return_all(messages).await
-    }
-
-    /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
-    async fn return_surplus(&self) -> Result<(), Error> {
-        let Shared { spec, monitor, client, .. } = &*self.shared;
-        let surplus = self.session.take_surplus().await?;
-        let (constraints, mut released) = (monitor.constraints(), Vec::new());
-
-        for transfer in surplus {
-            let returns = wire::decode(&transfer.payload, spec.purpose).counters.all_returns;
-            if transfer.is_local {
-                // A message that we retry from memory would lose its count.
-                self.session.redeliver(transfer.id, transfer.payload);
-            } else if constraints.limit.is_near(returns.saturating_add(1)) {
-                // This republishes it.
-                self.admit(
-                    transfer,
-                    Lease::from(client.clock.mono(), Duration::ZERO),
-                    &constraints,
-                );
-            } else {
-                released.push((transfer.id, DeliveryState::Released));
-            }
-        }
-        self.session.settle(released).await
-    }
-
-    async fn return_all(&self, messages: Vec<Held>) -> Result<(), Error> {
-        let limit = self.shared.monitor.constraints().limit;
-        let states = messages.into_iter().map(|message| self.prepare_return(message, limit));
-        self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
-    }
-
-    /// Republishes the message if its method says so, and returns how to settle the original. `None`
-    /// if republishing failed, and the host retries the message from memory.
-    async fn prepare_return(
-        &self,
-        mut message: Held,
-        limit: Limit,
-    ) -> Option<(u32, DeliveryState)> {
-        message.adapt_to(limit);
-        let Held { id, method, due, .. } = message;
-        let due = self.remaining_delay(due).and(due);
-
-        let copy = match method {
-            ReleaseMethod::Uncounted => return Some((id, DeliveryState::Released)),
-            ReleaseMethod::Requeue { new_id, has_due } => {
-                if let Some(new_id) = &new_id {
-                    self.derived_ids.lock().remove(new_id);
-                }
-                let mut annotations = Vec::new();
-                annotations.extend(new_id.map(|new_id| (wire::ID_ANNOTATION, new_id)));
-                let due = due.or(has_due.then_some(Timestamp(0)));
-                annotations.extend(due.map(|due| (wire::DUE_ANNOTATION, due.0.to_string())));
-                return Some((id, DeliveryState::Failed(annotations)));
-            }
-            ReleaseMethod::Republish { payload, id, count } => {
-                wire::encode_again(&payload, &id, count, due)
-            }
-        };
-
-        let Err(error) = self.shared.publisher.publish(copy.clone()).await else {
-            return Some((id, DeliveryState::Accepted));
-        };
-        tracing::warn!(
-            queue = self.shared.spec.queue,
-            error = error.text,
-            "message not republished; the host retries it from memory"
-        );
-        self.session.redeliver(id, copy);
-        None
-    }
-}
-
-/// Fallbacks may use only half of a delay queue's memory, so that they never fill it.
-fn insert(queue: &DelayQueue<Held>, mut message: Held, delay: Duration) {
-    if !queue.has_room_for(message.bytes() + MAX_BYTES / 2) {
-        message.fallback = None;
-    }
-    let bytes = message.bytes();
-    queue.insert(message, bytes, delay);
 }
