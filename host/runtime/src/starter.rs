@@ -10,7 +10,7 @@ use pumphouse_broker_common::{OpenError, SinkConfig};
 use pumphouse_config::Binding;
 use pumphouse_contract::findings::budget_unenforceable;
 use pumphouse_contract::ports::{Database, Handler, Observer, Sink};
-use pumphouse_contract::{Backoff, Jitter, Rule, SubscriptionInfo};
+use pumphouse_contract::{Backoff, Jitter, SubscriptionInfo};
 use pumphouse_dead_letters::IndexingSink;
 use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
@@ -18,7 +18,7 @@ use pumphouse_pump::{
 use pumphouse_telemetry::Subscription as Labels;
 use tokio::time::timeout;
 
-use crate::connections::open::{OpenAttempt, broker_findings, try_open, with_broker_info};
+use crate::connections::open::{OpenAttempt, try_open, with_broker_info};
 use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 use crate::services::Services;
 use crate::subscriptions::active::{ActiveConfig, RateOwner};
@@ -70,8 +70,7 @@ impl Starter {
 
         let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
         let endpoints = self.wait_for_broker(result).await?;
-        self.log_broker_findings(&endpoints);
-        validation::spawn(&self.state, &self.active, &endpoints.broker_info);
+        validation::spawn(&self.state, &self.active, &endpoints);
         depths::spawn_for_source(&self.state, &self.active);
         self.wait_for_pauses().await?;
         for (handler, database) in &databases {
@@ -239,20 +238,6 @@ impl Starter {
     fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
         let offline = self.active.facts_of(self.name())?;
         Some(with_broker_info(offline, &self.state.config, &endpoints.broker_info))
-    }
-
-    /// Omits F-3, which is logged only once.
-    fn log_broker_findings(&self, endpoints: &Endpoints) {
-        let Some(offline) = self.active.facts_of(self.name()) else { return };
-        let findings = broker_findings(offline, &self.state.config, &endpoints.broker_info);
-        for finding in findings.iter().filter(|finding| finding.rule != Rule::F3) {
-            tracing::warn!(
-                subscription = finding.subscription,
-                rule = %finding.rule,
-                finding = finding.text,
-                "finding"
-            );
-        }
     }
 
     /// Logs finding F-3 with what the broker reported, once per subscription and process.

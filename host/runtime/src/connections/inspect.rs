@@ -2,6 +2,7 @@
 //! `check --connect` does that once, and a running host repeats it.
 
 use std::collections::HashMap;
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,11 +11,12 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::{Connection, Provision, ProvisionError, SinkInfo, SourceInfo};
 use pumphouse_config::{Config, Endpoint, Subscription};
 use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::{Finding, SubscriptionInfo, review};
 use tokio::time::{Instant, timeout};
 
-use super::Connections;
 use super::notes::{Note, NoteKind, Phase};
-use super::open::{OPEN_TIMEOUT, broker_findings};
+use super::open::{OPEN_TIMEOUT, with_broker_info};
+use super::{Connections, Endpoints};
 
 const MAX_CONCURRENT_SUBSCRIPTIONS: usize = 16;
 
@@ -27,7 +29,8 @@ pub struct Inspection {
     pub notes: Vec<Note>,
 }
 
-/// The settings of a source or a destination, or why they weren't read.
+/// The settings of a source or a destination, or why they weren't read. There is no note if the
+/// broker wasn't asked.
 type Answer<T> = Result<T, Vec<Note>>;
 
 type LastAnswer = tokio::sync::Mutex<Option<(Instant, Answer<SinkInfo>)>>;
@@ -42,15 +45,15 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
     let (connections, facts) = (Connections::new(config), config.facts());
     let inspections = stream::iter(config.subscriptions.iter().zip(&facts))
         .map(async |(subscription, facts)| {
-            let mut found =
-                connections.inspect(subscription, Phase::Rehearsal, Duration::MAX).await;
-            if let Some(info) = &found.source {
-                let findings = broker_findings(facts, subscription, info);
-                found.notes.extend(findings.iter().map(Note::from));
-            }
-            found.notes.extend(unverified_databases(config, subscription));
-            found.notes.sort();
-            found
+            let mut inspector = Inspector::new(&connections, subscription, Phase::Rehearsal);
+            let mut notes = inspector.read_source().await;
+            notes.extend(inspector.read_destinations(Duration::MAX).await);
+            notes.extend(inspector.warnings());
+            notes.extend(inspector.findings(facts).iter().map(Note::from));
+            notes.extend(unverified_databases(config, subscription));
+            notes.sort();
+            notes.dedup();
+            Inspection { source: inspector.source, notes }
         })
         .buffered(MAX_CONCURRENT_SUBSCRIPTIONS)
         .collect()
@@ -74,40 +77,121 @@ fn unverified_databases(config: &Config, subscription: &Subscription) -> Vec<Not
         .collect()
 }
 
-impl Connections {
-    /// The answer about a destination is reused for `max_age`.
-    pub(crate) async fn inspect(
-        &self,
+/// Keeps the last settings that the brokers have reported about one subscription.
+pub(crate) struct Inspector {
+    connections: Connections,
+    subscription: Subscription,
+    phase: Phase,
+    source: Option<SourceInfo>,
+    destinations: HashMap<Endpoint, SinkInfo>,
+}
+
+impl Inspector {
+    fn new(connections: &Connections, subscription: &Subscription, phase: Phase) -> Self {
+        let (connections, subscription) = (connections.clone(), subscription.clone());
+        Self { connections, subscription, phase, source: None, destinations: HashMap::new() }
+    }
+
+    /// Starts with what opening the subscription has shown. On the embedded broker, and with
+    /// `provision = "assume"`, that is all that it will ever know.
+    pub(crate) fn after_opening(
+        connections: &Connections,
         subscription: &Subscription,
-        phase: Phase,
-        max_age: Duration,
-    ) -> Inspection {
-        let config = &subscription.source;
-        let answer = self.ask(&config.endpoint, phase, |connection| {
+        endpoints: &Endpoints,
+    ) -> Self {
+        let mut inspector = Self::new(connections, subscription, Phase::Running);
+        inspector.source = Some(endpoints.broker_info.clone());
+
+        for (config, sink) in [
+            (&subscription.dead_letter, &endpoints.sinks.dead_letter),
+            (&subscription.invalid_message, &endpoints.sinks.invalid_message),
+        ] {
+            let (Some(config), Some(sink)) = (config, sink) else { continue };
+            let max_message_bytes = sink.max_message_bytes();
+            let info = SinkInfo { max_message_bytes, warnings: Vec::new() };
+            inspector.destinations.insert(config.endpoint.clone(), info);
+        }
+        inspector
+    }
+
+    /// Asks the broker about the source. Returns why that has failed, if it has.
+    pub(crate) async fn read_source(&mut self) -> Vec<Note> {
+        let config = &self.subscription.source;
+        let answer = self.connections.ask(&config.endpoint, self.phase, |connection| {
             Box::pin(async move { connection.validate_source(config).await })
         });
-        let (mut notes, source) = match answer.await {
-            Ok(info) => (Note::from_warnings(&info.warnings, &config.endpoint, phase), Some(info)),
-            Err(notes) => (notes, None),
-        };
 
-        for sink in subscription.outputs() {
-            match self.inspect_sink(sink, phase, max_age).await {
-                Ok(info) => {
-                    notes.extend(Note::from_warnings(&info.warnings, sink, phase));
-                    if subscription.sinks().any(|(_, it)| it.endpoint == *sink) {
-                        notes.extend(compare_sizes(source.as_ref(), sink, &info));
-                    }
+        match answer.await {
+            Ok(info) => {
+                self.source = Some(info);
+                Vec::new()
+            }
+            Err(failures) => {
+                // An old warning, such as one about an alarm, would distract from the error.
+                if let Some(old) = &mut self.source
+                    && failures.iter().any(|note| note.kind == NoteKind::Error)
+                {
+                    old.warnings.clear();
                 }
-                Err(more) => notes.extend(more),
+                failures
+            }
+        }
+    }
+
+    /// Does the same for the destinations. Reuses the answers that other subscriptions got within
+    /// `max_age`.
+    pub(crate) async fn read_destinations(&mut self, max_age: Duration) -> Vec<Note> {
+        let mut failures = Vec::new();
+        for sink in self.subscription.outputs() {
+            match self.connections.inspect_sink(sink, self.phase, max_age).await {
+                Ok(info) => _ = self.destinations.insert(sink.clone(), info),
+                Err(more) => failures.extend(more),
+            }
+        }
+        failures
+    }
+
+    /// The warnings about the known settings.
+    pub(crate) fn warnings(&self) -> Vec<Note> {
+        let Self { subscription, source, phase, .. } = self;
+        let mut notes = Vec::new();
+        if let Some(info) = source {
+            notes = Note::from_warnings(&info.warnings, &subscription.source.endpoint, *phase);
+        }
+
+        for (sink, info) in &self.destinations {
+            notes.extend(Note::from_warnings(&info.warnings, sink, *phase));
+            if subscription.sinks().any(|(_, it)| it.endpoint == *sink) {
+                notes.extend(compare_sizes(source.as_ref(), sink, info));
             }
         }
 
-        notes.sort();
-        notes.dedup();
-        Inspection { source, notes }
+        if subscription.endpoints().any(|endpoint| is_unchecked(endpoint, *phase)) {
+            notes.push(NoteKind::Unverified.with(
+                "with provision = \"assume\", the host doesn't check the queues' settings; run `pumphouse check --connect`",
+            ));
+        }
+        notes
     }
 
+    /// The findings that the configuration alone doesn't reveal.
+    pub(crate) fn findings(&self, offline: &SubscriptionInfo) -> Vec<Finding> {
+        let Some(info) = &self.source else { return Vec::new() };
+        let known = review(slice::from_ref(offline));
+        let mut findings = review(&[with_broker_info(offline, &self.subscription, info)]);
+        findings.retain(|finding| !known.contains(finding));
+        findings
+    }
+}
+
+/// Whether the operator has told the host not to read the settings.
+fn is_unchecked(endpoint: &Endpoint, phase: Phase) -> bool {
+    endpoint.provision == Provision::Assume
+        && phase == Phase::Running
+        && !endpoint.connection.is_embedded()
+}
+
+impl Connections {
     async fn inspect_sink(
         &self,
         sink: &Endpoint,
@@ -130,20 +214,15 @@ impl Connections {
         answer
     }
 
-    async fn ask<'a, T: Default>(
+    async fn ask<'a, T>(
         &self,
         endpoint: &Endpoint,
         phase: Phase,
         validate: impl FnOnce(Arc<dyn Connection>) -> BoxFuture<'a, Result<T, ProvisionError>>,
     ) -> Answer<T> {
-        // Nobody else can change its queues, and only a host may open its store.
-        if endpoint.connection.is_embedded() {
-            return Ok(T::default());
-        }
-        if endpoint.provision == Provision::Assume && phase == Phase::Running {
-            return Err(vec![NoteKind::Unverified.with(
-                "with provision = \"assume\", the host doesn't check the queues' settings; run `pumphouse check --connect`",
-            )]);
+        // Nobody else can change embedded queues, and only a host may open their store.
+        if endpoint.connection.is_embedded() || is_unchecked(endpoint, phase) {
+            return Err(Vec::new());
         }
 
         let request = async {

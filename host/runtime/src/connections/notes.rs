@@ -57,7 +57,7 @@ impl NoteKind {
 }
 
 impl Note {
-    pub(crate) fn from_warnings(
+    pub(super) fn from_warnings(
         warnings: &[Warning],
         endpoint: &Endpoint,
         phase: Phase,

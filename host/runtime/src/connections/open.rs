@@ -1,6 +1,5 @@
 //! Opens the sources and destinations of subscriptions, and checks what their brokers report.
 
-use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, MaybeDone, join_all, maybe_done};
 use pumphouse_broker_common::{OpenError, SourceInfo};
 use pumphouse_config::{Config, Subscription};
-use pumphouse_contract::{Finding, SubscriptionInfo, review};
+use pumphouse_contract::SubscriptionInfo;
 use tokio::time::timeout;
 
 use super::{Connections, Endpoints, SharedSinks};
@@ -78,18 +77,6 @@ pub(crate) async fn open_all(
     let openings = attempts.iter_mut().map(|attempt| &mut attempt.opening);
     let _ = timeout(MAX_WAIT, join_all(openings)).await;
     attempts
-}
-
-/// The findings that only the broker's report reveals.
-pub(crate) fn broker_findings(
-    offline: &SubscriptionInfo,
-    subscription: &Subscription,
-    info: &SourceInfo,
-) -> Vec<Finding> {
-    let known = review(slice::from_ref(offline));
-    let mut findings = review(&[with_broker_info(offline, subscription, info)]);
-    findings.retain(|finding| !known.contains(finding));
-    findings
 }
 
 /// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether

@@ -4,12 +4,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_broker_common::{Broker, BrokerInfo, Brokers, Section};
+use pumphouse_broker_common::{Broker, BrokerInfo, Brokers, Provision, Section};
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{Rule, review};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
 
+use super::inspect::Inspector;
 use super::open::with_broker_info;
 use super::*;
 use crate::membership::Membership;
@@ -170,4 +171,24 @@ async fn f_3_the_source_says_whether_deliveries_are_counted() {
     info.counts_deliveries = Some(false);
     let uncounted = with_broker_info(&counted, subscription, &info);
     assert_eq!((uncounted.native_limit, rules(uncounted)), (None, vec![Rule::F3]));
+}
+
+#[tokio::test]
+async fn a_small_destination_is_reported_even_if_the_host_does_not_check_the_queues() {
+    let mut config = config(&Acme::default(), "second");
+    let connections = Connections::new(&config);
+    let subscription = &mut config.subscriptions[0];
+    subscription.source.endpoint.provision = Provision::Assume;
+    subscription.dead_letter.as_mut().unwrap().endpoint.provision = Provision::Assume;
+    let mut endpoints =
+        connections.open_endpoints(subscription, &SharedSinks::default()).await.unwrap();
+    endpoints.broker_info.max_message_bytes = Some(usize::MAX);
+
+    let mut inspector = Inspector::after_opening(&connections, subscription, &endpoints);
+    assert_eq!(inspector.read_source().await, []);
+    assert_eq!(inspector.read_destinations(Duration::ZERO).await, []);
+
+    let [size, assumed] = inspector.warnings().try_into().unwrap();
+    assert!(size.text.contains("takes smaller messages"), "{size:?}");
+    assert!(assumed.text.contains("check --connect"), "{assumed:?}");
 }

@@ -3,66 +3,64 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::SourceInfo;
-use pumphouse_contract::SubscriptionInfo;
+use pumphouse_contract::{Finding, Rule, SubscriptionInfo};
 use tokio::time::sleep;
 
 use super::active::ActiveConfig;
 use super::subscription::SubscriptionState;
-use crate::connections::Connections;
-use crate::connections::inspect::Inspection;
-use crate::connections::notes::{Note, NoteKind, Phase};
-use crate::connections::open::broker_findings;
+use crate::connections::Endpoints;
+use crate::connections::inspect::Inspector;
+use crate::connections::notes::{Note, NoteKind};
 
 const MIN_INTERVAL: Duration = Duration::from_secs(15);
 /// Many subscriptions are checked less often, because brokers limit the rate of these requests.
 const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 
-/// Keeps a subscription's problem and warnings up to date, until it stops. `source` is what the
-/// broker reported at the start.
-pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, source: &SourceInfo) {
+/// Keeps a subscription's problem and warnings up to date, until it stops.
+pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpoints: &Endpoints) {
     let Some(facts) = active.facts_of(state.name()).cloned() else { return };
-    let validator = Validator { state: state.clone(), facts, source: source.clone() };
+    let inspector = Inspector::after_opening(&active.connections, &state.config, endpoints);
+    let validator = Validator { state: state.clone(), facts, inspector };
     validator.show_warnings(Vec::new());
 
     let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
-    let first_delay = INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions);
-    let checks = validator.repeat(active.connections.clone(), first_delay);
-    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(checks));
+    let interval = INTERVAL_PER_SUBSCRIPTION.saturating_mul(subscriptions).max(MIN_INTERVAL);
+    tokio::spawn(state.stopping.clone().run_until_cancelled_owned(validator.repeat(interval)));
 }
 
 struct Validator {
     state: Arc<SubscriptionState>,
     facts: SubscriptionInfo,
-    /// The last settings that the broker has reported.
-    source: SourceInfo,
+    inspector: Inspector,
 }
 
 impl Validator {
-    /// The first check comes early, because opening a destination doesn't report its warnings.
-    async fn repeat(mut self, connections: Connections, mut delay: Duration) {
+    async fn repeat(mut self, interval: Duration) {
+        // The first round skips the source, because opening it has reported its warnings.
+        let mut failures = Vec::new();
         loop {
+            failures.extend(Box::pin(self.inspector.read_destinations(interval)).await);
+            self.show(failures);
+
             // The jitter spreads the requests of subscriptions that started together.
-            sleep(delay.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
-            delay = delay.max(MIN_INTERVAL);
-
-            let inspection = connections.inspect(&self.state.config, Phase::Running, delay);
-            let Inspection { source, notes } = Box::pin(inspection).await;
-            let (failures, warnings): (Vec<_>, _) =
-                notes.into_iter().partition(|it| it.kind < NoteKind::Warning);
-            match failures.first().map(|worst| worst.kind) {
-                // The pump reports outages, and the last result stays.
-                Some(NoteKind::Unreachable) => continue,
-                Some(_) => {
-                    self.show_errors(&failures);
-                    self.source.warnings.clear();
-                }
-                None => self.clear_errors(),
-            }
-
-            self.source = source.unwrap_or(self.source);
-            self.show_warnings(warnings);
+            sleep(interval.mul_f64(1.0 + rand::random::<f64>() / 2.0)).await;
+            failures = Box::pin(self.inspector.read_source()).await;
         }
+    }
+
+    /// `failures` say why some settings couldn't be read in this round.
+    fn show(&self, mut failures: Vec<Note>) {
+        failures.sort();
+        failures.dedup();
+        match failures.first().map(|worst| worst.kind) {
+            Some(NoteKind::Error) => self.show_errors(&failures),
+            // The pump reports outages, and the last result stays.
+            Some(NoteKind::Unreachable) => return,
+            _ => self.clear_errors(),
+        }
+
+        failures.retain(|note| note.kind == NoteKind::Unverified);
+        self.show_warnings(failures);
     }
 
     fn show_errors(&self, notes: &[Note]) {
@@ -81,14 +79,10 @@ impl Validator {
         }
     }
 
-    /// Shows these notes and the last known ones about the source. Logs those that are new.
+    /// Shows these notes, and the warnings about the known settings. Logs those that are new.
     fn show_warnings(&self, mut notes: Vec<Note>) {
-        let Self { state, facts, source } = self;
-        notes.extend(Note::from_warnings(
-            &source.warnings,
-            &state.config.source.endpoint,
-            Phase::Running,
-        ));
+        let Self { state, facts, inspector } = self;
+        notes.extend(inspector.warnings());
         notes.sort();
         notes.dedup();
 
@@ -101,8 +95,14 @@ impl Validator {
             }
         }
 
-        // The start logs the findings.
-        notes.extend(broker_findings(facts, &state.config, source).iter().map(Note::from));
+        for finding @ Finding { rule, text, .. } in &inspector.findings(facts) {
+            let note = Note::from(finding);
+            // The starter logs F-3, only once for each process.
+            if *rule != Rule::F3 && !known.contains(&note.text) {
+                tracing::warn!(subscription, %rule, finding = text, "finding");
+            }
+            notes.push(note);
+        }
         state.set_warnings(notes.into_iter().map(|note| note.text).collect());
     }
 }

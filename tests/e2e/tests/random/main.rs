@@ -45,7 +45,7 @@ const FIXED_RUNS: [&str; 12] = [
     "pubsub,isolation,hosts=2,stream,existing-queues,publishes,kill,stop",
     "rocketmq,isolation,hosts=1,handlers=1,ordered,existing-queues,key=id,stop,pause,rotate-secret",
     "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
-    "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts",
+    "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts,alarm,rehearse",
     "kafka,isolation,hosts=3,no-classic,no-three-servers,ordered,publishes,kill,long-freeze,redrive",
     "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role,test-messages",
     "embedded,isolation,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",

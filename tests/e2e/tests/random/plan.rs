@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand::{RngExt, SeedableRng};
 use sha2::{Digest, Sha256};
 
 use crate::features::Features;
-use crate::steps::{COMMANDS, FAULTS, RESTART_HOSTS, Step};
+use crate::steps::{COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
 
 const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
@@ -47,7 +47,12 @@ impl Plan {
         // needs the receipt handle in the event for SQS.
         let has_sns_trigger = !features.deletes && random.random_bool(0.4);
         let has_existing_queues = random.random_bool(0.4) && !features.is_on("embedded");
-        if random.random_bool(0.25) && (RESTART_HOSTS.applies)(&features) {
+        let restarts_hosts = random.random_bool(0.25) && (RESTART_HOSTS.applies)(&features);
+        let round = rounds.choose_mut(random).unwrap();
+        if !(round[0].runs_alone)(&features) {
+            round.push(&REHEARSE);
+        }
+        if restarts_hosts {
             rounds.insert(0, vec![&RESTART_HOSTS]);
         }
 

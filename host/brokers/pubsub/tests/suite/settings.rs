@@ -1,5 +1,8 @@
 //! What the host makes of each field of a subscription or a topic. The emulator lacks many of them,
 //! so a proxy sets them in its answers.
+//!
+//! The host doesn't read the source's topic, which needs a permission on another team's resource.
+//! Its schema and its transforms apply when a message is published, before the subscription has it.
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
     DeadLetterPolicy, ExpirationPolicy, MessageStoragePolicy, MessageTransform, PushConfig,

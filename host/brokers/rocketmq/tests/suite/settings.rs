@@ -47,6 +47,8 @@ const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Source, "attributes", "+message.type=LITE", &[Refuses("LITE")]),
     (Source, "attributes", "+cleanup.policy=COMPACTION", &[Warns("COMPACTION")]),
     (Source, "attributes", "+queue.type=BatchCQ", &[Warns("BatchCQ")]),
+    // It applies only to the copy in tiered storage.
+    (Source, "attributes", "+reserve.time=1", WORKS),
     (Destination, "perm", "4", &[Refuses("can't be written")]),
     (Destination, "perm", "2", &[Warns("can't be read")]),
     (Destination, "writeQueueNums", "3", &[Warns("never read")]),
@@ -98,7 +100,8 @@ async fn configure(server: &RocketMq, setting: &str, value: &str) {
 async fn create(server: &RocketMq, name: &str, place: Place, setting: &str, value: &str) {
     let broker = &server.brokers()[0];
     for (topic, role) in [(name, Source), (&format!("{name}-dead"), Destination)] {
-        create_topic(broker, topic, (place == role).then_some((setting, value)).as_slice()).await;
+        let changes = if place == role { vec![(setting, value)] } else { Vec::new() };
+        create_topic(broker, topic, &changes).await;
         wait_for_route(server, topic, 1).await;
     }
     let mut changes = json!({});

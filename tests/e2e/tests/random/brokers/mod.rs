@@ -162,6 +162,11 @@ pub(crate) trait Broker: Sync {
         unreachable!("this broker's server is shared with other runs")
     }
 
+    /// Sets a memory alarm, calls `during_alarm`, and clears it.
+    fn raise_alarm(&self, _during_alarm: &mut dyn FnMut()) {
+        unreachable!("this broker has no alarms")
+    }
+
     /// Shuts a node down, calls `while_down`, and starts it again. It may be drained first.
     fn restart_node(&self, _node: usize, _drains: bool, _while_down: &mut dyn FnMut()) {
         unreachable!("this broker has no cluster")

@@ -194,6 +194,14 @@ impl Broker for Rabbitmq {
         block_on(cluster.restart()).unwrap();
     }
 
+    fn raise_alarm(&self, during_alarm: &mut dyn FnMut()) {
+        let cluster = self.cluster.lock();
+        let (node, alarm) = (&cluster.nodes()[0], "{resource_limit, memory, node()}");
+        block_on(node.eval(&format!("rabbit_alarm:set_alarm({{{alarm}, []}})"))).unwrap();
+        during_alarm();
+        block_on(node.eval(&format!("rabbit_alarm:clear_alarm({alarm})"))).unwrap();
+    }
+
     fn restart_node(&self, node: usize, drains: bool, while_down: &mut dyn FnMut()) {
         block_on(self.cluster.lock().stop(node, drains)).unwrap();
         while_down();

@@ -101,6 +101,20 @@ pub(super) fn lose_commit_answers(run: &Run<'_>, _: &mut StdRng) {
     require_replica("");
 }
 
+/// Sometimes a host restarts while the broker blocks publishing.
+pub(super) fn alarm(run: &Run<'_>, random: &mut StdRng) {
+    let machine = busy_machine(run, random);
+    std::thread::scope(|scope| {
+        run.broker.raise_alarm(&mut || {
+            if random.random_bool(0.5) {
+                machine.kill();
+                scope.spawn(|| machine.start());
+            }
+            sleep_ms(random.random_range(1_000..8_000));
+        });
+    });
+}
+
 pub(super) fn broker_outage(run: &Run<'_>, random: &mut StdRng) {
     busy_machine(run, random);
     let network = run.broker.network(Queue::Orders);

@@ -45,6 +45,7 @@ pub(crate) const FAULTS: &[Step] = &[
     Step::new("kill-leader", 20, cluster::kill_leader, &[Interrupts]).only_if(is_rabbitmq_cluster),
     Step::new("restart-nodes", 10, cluster::restart_nodes, &[Interrupts])
         .only_if(is_rabbitmq_cluster),
+    Step::new("alarm", 4, faults::alarm, &[Interrupts]).only_if(|it| it.is_on("rabbitmq")),
     Step::new("lose-answers", 2, faults::lose_answers, &[Interrupts]).only_if(has_network),
     Step::new("destination-outage", 4, faults::destination_outage, &[Interrupts])
         .only_if(|it| has_network(it) && it.publishes),
@@ -90,6 +91,9 @@ pub(crate) const COMMANDS: &[Step] = &[
 pub(crate) const RESTART_HOSTS: Step =
     Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
         .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
+
+/// Joins one round of some runs.
+pub(crate) const REHEARSE: Step = Step::new("rehearse", 0, operating::rehearse, &[]);
 
 /// The last step of every run, when the sources are empty.
 pub(crate) const FINISH: Step = Step::new("finish", 0, finish, &[]);

@@ -53,6 +53,22 @@ fn create_tenant_token(run: &Run<'_>, issuer: &Machine) -> Option<String> {
     has_token.then_some(token)
 }
 
+/// `check --connect` disturbs no running host, and never takes an outage for a mistake.
+pub(super) fn rehearse(run: &Run<'_>, random: &mut StdRng) {
+    const CONFIGURATION_ERROR: i32 = 78;
+    run.expect_success(|| {
+        let output = run.any_machine(random).command(&["check", "--connect"], "");
+        if output.code == CONFIGURATION_ERROR {
+            run.report(
+                Promise::Deploying,
+                "a rehearsal refused valid queues",
+                format!("{output:?}"),
+            );
+        }
+        output
+    });
+}
+
 /// Changes the limits of both tenants.
 pub(super) fn reload(run: &Run<'_>, _: &mut StdRng) {
     // A host that restarts meanwhile reads the new file instead of reloading it.
