@@ -133,6 +133,8 @@ impl WriterThread {
         }
 
         self.close();
+        // Closing isn't enough: a child process that is just starting still shares the file.
+        let _ = lock.unlock();
         drop(lock);
         // Callers of `close` continue only now, so that they can open the directory again.
         drop(closing);
@@ -235,7 +237,11 @@ impl WriterThread {
 
         let mut admitted = Vec::with_capacity(batch.len());
         for op in batch {
-            match op.insert().map_or(Ok(free), |insert| self.free_after(insert, free)) {
+            let free_after = match op.insert() {
+                Some(insert) => self.free_after(insert, free),
+                None => Ok(free),
+            };
+            match free_after {
                 Ok(left) => {
                     free = left;
                     admitted.push(op);
