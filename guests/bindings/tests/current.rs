@@ -25,7 +25,6 @@ fn the_bindings_of_the_sdk_are_current() {
 #[test]
 fn the_bindings_of_the_test_handlers_are_current() {
     for (package, wit, world) in [
-        ("testing/async-http", "testing/async-http/wit", "handler"),
         ("testing/hostile", "testing/hostile/wit", "calls"),
         ("testing/worlds/messaging", "../wit/worlds/messaging", "messaging"),
         ("testing/worlds/spin-sqs", "../wit/worlds/spin-sqs", "spin-sqs"),

@@ -156,8 +156,11 @@ impl Project {
     /// The folder that has all of the project's code. In Go, that is the module's, which may be
     /// above.
     pub(crate) fn source_folder(&self) -> &Path {
+        if self.language != Language::Go {
+            return &self.folder;
+        }
         let module = self.folder.ancestors().find(|folder| folder.join("go.mod").exists());
-        module.filter(|_| self.language == Language::Go).unwrap_or(&self.folder)
+        module.unwrap_or(&self.folder)
     }
 }
 

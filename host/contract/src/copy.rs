@@ -19,6 +19,8 @@ pub mod names {
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a dead letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
+    /// A [`CauseCode`](super::CauseCode). Most dead letters have none.
+    pub const REJECTION_CAUSE: &str = "rejectionCause";
     /// The handler's description, or the host's. Omitted if it's empty.
     pub const REJECTION_MESSAGE: &str = "rejectionMessage";
     /// The time of the rejection in RFC 3339, UTC.
@@ -33,10 +35,11 @@ pub mod names {
     pub const DELIVERY_COUNT: &str = "deliveryCount";
 
     /// All names of the rejection metadata.
-    pub const RESERVED: [&str; 9] = [
+    pub const RESERVED: [&str; 10] = [
         ORIGINAL_TOPIC,
         ORIGINAL_MESSAGE_TYPE,
         REJECTION_REASON,
+        REJECTION_CAUSE,
         REJECTION_MESSAGE,
         REJECTION_TIMESTAMP,
         ORIGINAL_MESSAGE_ID,
@@ -139,6 +142,27 @@ impl Outgoing {
     }
 }
 
+/// A cause of a rejection that can make a redrive unsafe (D-5). A handler chooses the reason and
+/// the description of its rejection, but can't set this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CauseCode {
+    /// The handler's transaction is committed, so a redrive must not repeat it (T-7).
+    Committed,
+    /// The source couldn't decode the message, so its body needs correcting.
+    Undecodable,
+}
+
+impl CauseCode {
+    /// The value of `rejectionCause`.
+    #[must_use]
+    pub fn wire_name(self) -> &'static str {
+        match self {
+            Self::Committed => "Committed",
+            Self::Undecodable => "Undecodable",
+        }
+    }
+}
+
 /// The rejection metadata of a copy. Sinks write it as headers, or pack it if their brokers
 /// allow few headers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,6 +173,8 @@ pub struct RejectionMetadata {
     pub original_message_type: String,
     /// `rejectionReason`.
     pub reason: Reason,
+    /// `rejectionCause`.
+    pub cause: Option<CauseCode>,
     /// `rejectionMessage`.
     pub message: String,
     /// `rejectionTimestamp`.
@@ -161,7 +187,7 @@ pub struct RejectionMetadata {
     pub rejected_by: String,
     /// `deliveryCount`.
     pub deliveries: u32,
-    /// How many of these nine are written. The most useful come first.
+    /// How many of these fields are written. The most useful come first.
     pub kept: usize,
 }
 
@@ -180,6 +206,10 @@ impl RejectionMetadata {
             (names::ORIGINAL_MESSAGE_TYPE, self.original_message_type.clone()),
         ];
 
+        if let Some(cause) = self.cause {
+            // Only the reason matters more, because it identifies a dead letter.
+            pairs.insert(1, (names::REJECTION_CAUSE, cause.wire_name().to_owned()));
+        }
         pairs.extend(self.original_timestamp.map(|at| (names::ORIGINAL_TIMESTAMP, at.rfc3339())));
         pairs.truncate(self.kept);
         pairs.retain(|(name, value)| *name != names::REJECTION_MESSAGE || !value.is_empty());
@@ -307,6 +337,11 @@ pub fn to_dead_letter(
     let message_type =
         [TYPE_HEADER, names::AMQP_TYPE].iter().find_map(|it| message.headers.text(it));
     let text = |text: &str| shorten(&clean(text), MAX_TEXT);
+    let code = match cause {
+        RejectionCause::Committed(_) => Some(CauseCode::Committed),
+        RejectionCause::Undecodable(_) => Some(CauseCode::Undecodable),
+        _ => None,
+    };
     Outgoing {
         headers,
         content_type: message.content_type.clone(),
@@ -318,13 +353,14 @@ pub fn to_dead_letter(
             original_topic: text(origin.source),
             original_message_type: text(message_type.unwrap_or_default()),
             reason,
+            cause: code,
             message: clean(&cause.to_string()),
             timestamp: origin.now,
             original_message_id: text(&message.id),
             original_timestamp: message.published_at,
             rejected_by: text(origin.rejected_by),
             deliveries: count.deliveries(),
-            kept: names::RESERVED.len(),
+            kept: if code.is_some() { names::RESERVED.len() } else { names::RESERVED.len() - 1 },
         }),
     }
 }

@@ -95,6 +95,9 @@ pub enum RejectionCause {
     },
     /// The call failed, and `on_fault` rejects this kind of fault.
     Fault(FaultKind, String),
+    /// The handler's transaction is committed, but its messages can't be published, for this
+    /// reason (T-6).
+    Committed(String),
     /// The host was killed during earlier calls for this message (C-17).
     KillsHost {
         /// The number of calls that never ended.
@@ -108,12 +111,8 @@ pub enum RejectionCause {
     UnreadableBody,
 }
 
-/// Starts the description of an undecodable message. It is part of the format of dead letters, and
-/// not only a text: the metadata has no other sign that the body needs correcting (D-5).
-pub const UNDECODABLE_MARKER: &str = "the message could not be decoded: ";
-
-/// Says that the original of a dead letter has changed its handler's database (T-6). It is part of
-/// the format of dead letters too: a redrive must not repeat that transaction (T-7).
+/// Starts the text of a fault after a commit (T-6). Never match on it, because a handler can write
+/// the same text.
 pub const COMMITTED_ERROR_PREFIX: &str =
     "the transaction is committed, but not all messages were published: ";
 
@@ -164,11 +163,14 @@ impl fmt::Display for RejectionCause {
                 }
             }
             Self::Fault(kind, detail) => write!(f, "handler failed ({kind}): {detail}"),
+            Self::Committed(why) => {
+                write!(f, "handler failed ({}): {COMMITTED_ERROR_PREFIX}{why}", FaultKind::Host)
+            }
             Self::KillsHost { calls } => write!(
                 f,
                 "not handed to the handler: the host was killed during {calls} earlier calls for this message"
             ),
-            Self::Undecodable(text) => write!(f, "{UNDECODABLE_MARKER}{text}"),
+            Self::Undecodable(text) => write!(f, "the message could not be decoded: {text}"),
             Self::Unmatched => f.write_str("the message matches the `when` of no handler"),
             Self::UnreadableBody => {
                 f.write_str("a `when` needs a field of the body, but the body isn't a JSON object")

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::Timestamp;
 
 /// `host.isolation`: where handlers run.
@@ -39,13 +41,94 @@ impl Default for Isolation {
 pub struct IsolationStatus {
     /// Where handlers run.
     pub isolation: Isolation,
-    /// Each part of a worker's confinement that the system has refused, as `PART: ERROR`.
-    pub missing: Vec<String>,
+    /// Each part of a worker's confinement that the system has refused.
+    pub missing: Vec<MissingPart>,
 }
 
 impl IsolationStatus {
     /// The status of a host without workers.
     pub const NONE: Self = Self { isolation: Isolation::None, missing: Vec::new() };
+
+    /// Whether handlers run in workers, and all of those have had this part.
+    #[must_use]
+    pub fn has(&self, part: ConfinementPart) -> bool {
+        self.isolation == Isolation::Process && self.missing.iter().all(|it| it.part != part)
+    }
+}
+
+/// A part of a worker's confinement.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ConfinementPart {
+    /// The worker can't write files or core dumps.
+    ResourceLimits,
+    /// The worker closes the files that it inherits.
+    InheritedFiles,
+    /// The kernel kills the worker before the host if memory runs out.
+    OomScore,
+    /// The worker drops root's capabilities.
+    Capabilities,
+    /// Landlock denies files and connections.
+    Landlock,
+    /// seccomp denies most system calls.
+    Seccomp,
+    /// The host measures the worker's memory and processor time.
+    Watchdog,
+}
+
+impl ConfinementPart {
+    /// Every part.
+    pub const ALL: [Self; 7] = [
+        Self::ResourceLimits,
+        Self::InheritedFiles,
+        Self::OomScore,
+        Self::Capabilities,
+        Self::Landlock,
+        Self::Seccomp,
+        Self::Watchdog,
+    ];
+
+    /// The name in metrics.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::ResourceLimits => "resource-limits",
+            Self::InheritedFiles => "inherited-files",
+            Self::OomScore => "oom-score",
+            Self::Capabilities => "capabilities",
+            Self::Landlock => "landlock",
+            Self::Seccomp => "seccomp",
+            Self::Watchdog => "watchdog",
+        }
+    }
+}
+
+impl fmt::Display for ConfinementPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ResourceLimits => "resource limits",
+            Self::InheritedFiles => "closing inherited files",
+            Self::OomScore => "oom_score_adj",
+            Self::Capabilities => "dropping capabilities",
+            Self::Landlock => "Landlock",
+            Self::Seccomp => "seccomp",
+            Self::Watchdog => "watchdog",
+        })
+    }
+}
+
+/// A part of the confinement that the system has refused.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingPart {
+    /// The part.
+    pub part: ConfinementPart,
+    /// Why it is missing.
+    pub error: String,
+}
+
+impl fmt::Display for MissingPart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.part, self.error)
+    }
 }
 
 /// Why a worker ended although the host still needed it.

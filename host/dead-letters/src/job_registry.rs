@@ -91,7 +91,12 @@ mod tests {
         let mut jobs = JobRegistry::default();
 
         for (tenant, expected) in [(Some("acme"), 4), (Some("globex"), 4), (None, 16)] {
-            let added = (0..20).filter(|_| jobs.try_add(&discard(tenant, false))).count();
+            let mut added = 0;
+            for _ in 0..20 {
+                if jobs.try_add(&discard(tenant, false)) {
+                    added += 1;
+                }
+            }
             assert_eq!(added, expected, "{tenant:?}");
         }
     }

@@ -12,7 +12,7 @@ use pumphouse_contract::ports::{Event, PublishError, Sink};
 use pumphouse_contract::routing::{MessageFields, is_all_handlers};
 use pumphouse_contract::{DeadLetterResult, Message, Outgoing, TextError};
 use pumphouse_pump::{BindingSettings, DeduplicationKey, Pump, Recipients, RedriveError};
-use pumphouse_store::dead_letters::{DeadLetter, Entry, JobRequest, Redrive, Via};
+use pumphouse_store::dead_letters::{DeadLetter, Entry, JobRequest, Redrive, RedriveFailure, Via};
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
@@ -66,10 +66,10 @@ impl<'a> Redriver<'a> {
     ) -> Result<EntryResult, Unresolved> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(Unresolved::failed)?.ok_or(Failed(NO_ROOM.into()))?;
-        let is_committed = letter.entry.is_committed();
+        let is_committed = letter.entry.is_committed;
         // An earlier redrive found this to be a duplicate. Trust that, because the mark may have
         // expired since, or been lost in a rename.
-        if letter.entry.redrive_error.as_deref() == Some(Entry::DUPLICATE) && !self.options.force {
+        if letter.entry.is_duplicate && !self.options.force {
             return Err(Duplicate);
         }
 
@@ -249,7 +249,7 @@ impl<'a> Redriver<'a> {
             None => String::new(),
         };
 
-        if letter.entry.is_undecodable() && self.options.body.is_none() {
+        if letter.entry.is_undecodable && self.options.body.is_none() {
             return Err(Failed(format!(
                 "its body can't be decoded{error}; send a corrected one with --with-body"
             )));
@@ -288,23 +288,28 @@ impl<'a> Redriver<'a> {
             Err(RedriveError::Duplicate) => {
                 // If its handler has committed but not published, don't label it a duplicate.
                 // `discard --duplicates` would remove it, and the publishing would never happen.
-                if !entry.is_committed() {
-                    self.record_failure(entry, Entry::DUPLICATE).await;
+                if !entry.is_committed {
+                    self.record_failure(entry, RedriveFailure::Duplicate).await;
                 }
                 Err(Duplicate)
             }
             Err(RedriveError::Handler(error)) => {
                 let error = shorten(&error, MAX_TEXT_BYTES);
-                self.record_failure(entry, &error).await;
+                self.record_failure(entry, RedriveFailure::Handler(error.clone())).await;
+                Err(Failed(error))
+            }
+            Err(RedriveError::Committed(error)) => {
+                let error = shorten(&error, MAX_TEXT_BYTES);
+                self.record_failure(entry, RedriveFailure::Committed(error.clone())).await;
                 Err(Failed(error))
             }
         }
     }
 
     /// If the index fails, the operator still sees the error in the result.
-    async fn record_failure(&self, entry: &Entry, error: &str) {
+    async fn record_failure(&self, entry: &Entry, failure: RedriveFailure) {
         let (index, lock) = (&self.context.index, self.lock.key_lock());
-        let _ = index.add_failure(lock, entry.id.clone(), error.to_owned()).await;
+        let _ = index.add_failure(lock, entry.id.clone(), failure).await;
     }
 
     async fn publish(

@@ -7,9 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::names;
-use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::routing::{BindingState, MessageKey};
-use pumphouse_contract::{Decision, FaultKind, LeaseBudget, Message, RejectionCause};
+use pumphouse_contract::{Decision, LeaseBudget, Message, RejectionCause};
 use tokio::time::{sleep, timeout};
 
 use crate::binding::{Attempt, Binding};
@@ -48,6 +47,8 @@ pub enum Recipients<'a> {
 pub enum RedriveError {
     /// The handler failed, deferred or rejected.
     Handler(String),
+    /// The handler's transaction is committed, but not all its messages were published (T-6).
+    Committed(String),
     /// The handler wasn't called.
     Host(&'static str),
     /// The handler may have done its work.
@@ -112,7 +113,7 @@ fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKe
 }
 
 /// Calls the bindings that the store doesn't list as done, and adds those that acknowledge. Returns
-/// the first error. A duplicate is an error only if no binding has handled the message or failed.
+/// one error. A duplicate is an error only if no binding has handled the message or failed.
 async fn redrive_to_unfinished(
     context: &Context,
     bindings: &[&Binding],
@@ -140,16 +141,21 @@ async fn redrive_to_unfinished(
             RedriveError::Handler(text) => {
                 RedriveError::Handler(context.subscription.about(name, &text))
             }
+            RedriveError::Committed(text) => {
+                RedriveError::Committed(context.subscription.about(name, &text))
+            }
             RedriveError::Host(_) | RedriveError::Unknown(_) | RedriveError::Duplicate => error,
         }));
     }
 
-    let (duplicates, others): (Vec<_>, Vec<_>) =
+    let (duplicates, mut others): (Vec<_>, Vec<_>) =
         results.into_iter().partition(|result| matches!(result, Err(RedriveError::Duplicate)));
     if !duplicates.is_empty() && others.is_empty() {
         // The dead letter stays, so its states must stay too.
         return Err(RedriveError::Duplicate);
     }
+    // A commit comes first, so that the index records it, and no later redrive repeats it (T-7).
+    others.sort_by_key(|result| !matches!(result, Err(RedriveError::Committed(_))));
     others.into_iter().collect::<Result<(), _>>()?;
 
     if let Some(states) = states {
@@ -182,9 +188,8 @@ async fn redrive_to(
     let has_committed = attempt.record.has_committed;
     match result {
         Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {
-            let detail =
-                format!("{COMMITTED_ERROR_PREFIX}a destination didn't confirm them in time");
-            Err(RedriveError::Handler(RejectionCause::Fault(FaultKind::Host, detail).to_string()))
+            let why = "a destination didn't confirm them in time".to_owned();
+            Err(RedriveError::Committed(RejectionCause::Committed(why).to_string()))
         }
         Err(_) => Err(if context.health.has_outage() { OUTAGE } else { TIMED_OUT }),
         Ok(result) => result,
@@ -276,11 +281,16 @@ fn describe_failure(record: &AttemptRecord<'_>, decision: &Decision) -> RedriveE
         return if matches!(decision, Decision::Release { .. }) { ABORTED } else { STOPPING };
     };
 
-    RedriveError::Handler(match (call.fault(), decision) {
+    let text = match (call.fault(), decision) {
         (Some(fault), _) => RejectionCause::Fault(fault.kind, fault.detail.clone()).to_string(),
         (None, Decision::Reject(reason, RejectionCause::Handler(text))) => {
             format!("handler rejected it ({reason}): {text}")
         }
         (None, _) => "handler deferred it".to_owned(),
-    })
+    };
+    if record.has_unpublished_commit {
+        RedriveError::Committed(text)
+    } else {
+        RedriveError::Handler(text)
+    }
 }

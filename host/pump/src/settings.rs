@@ -154,7 +154,7 @@ impl BindingSettings {
 
     /// The settings for deduplication, if its marks are in the store.
     pub(crate) fn deduplication_in_store(&self) -> Option<&Deduplicate> {
-        self.deduplicate.as_ref().filter(|_| self.grants.database.is_none())
+        if self.grants.database.is_some() { None } else { self.deduplicate.as_ref() }
     }
 }
 

@@ -81,6 +81,9 @@ async fn prepare(
     let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
     let unreadable_urls = databases::unreadable_urls(&config).await?;
     protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
+    if config.tenants.keys().any(|name| !old.config.tenants.contains_key(name)) {
+        values.read_erasures().await;
+    }
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading
     // fails.
     handlers::set_tenants(sandbox, &config, &changes.tenants);

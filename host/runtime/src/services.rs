@@ -57,6 +57,7 @@ pub(crate) struct Services {
 impl Services {
     /// The store's error, if this host has never learned which subscriptions are paused.
     pub(crate) fn pauses_unknown_because(&self) -> Option<StoreError> {
-        self.membership.store_error().filter(|_| !self.registry.knows_pauses())
+        let error = self.membership.store_error()?;
+        if self.registry.knows_pauses() { None } else { Some(error) }
     }
 }

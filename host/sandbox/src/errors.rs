@@ -36,6 +36,14 @@ pub enum SandboxError {
     /// The process for a tenant's handlers doesn't start.
     #[error("{0}; if you trust all handlers, set `host.isolation = \"none\"`")]
     Worker(TextError),
+    /// A worker wasn't ready in time.
+    #[error("can't start a worker: the start timed out after {0:?}; the machine may be overloaded")]
+    WorkerTimeout(Duration),
+    /// The settings require seccomp, but the system refuses it.
+    #[error(
+        "can't start a worker: `host.isolation = \"process\"` requires seccomp: {0}; allow the `seccomp` system call"
+    )]
+    NoSeccomp(String),
     /// The operating system couldn't start a thread.
     #[error("can't start thread {0}: {1}")]
     Thread(&'static str, io::Error),

@@ -4,6 +4,7 @@
 
 use std::fs::File;
 use std::io::{self, Write as _};
+use std::os::fd::AsRawFd as _;
 use std::path::PathBuf;
 
 use rustix::process::{Pid, Resource, Rlimit, getppid, setrlimit};
@@ -99,6 +100,12 @@ pub(crate) fn memory_file(bytes: &[u8]) -> io::Result<File> {
 
     file.write_all(bytes)?;
     Ok(file)
+}
+
+/// Opens a file again for a worker, which must not change it. Other systems than Linux keep the
+/// file's access mode, but have no workers.
+pub(crate) fn reopen_read_only(file: &File) -> io::Result<File> {
+    File::open(format!("{OPEN_FILES}/{}", file.as_raw_fd()))
 }
 
 /// Whether the file's pages may be mapped as code.

@@ -233,12 +233,7 @@ pub(crate) struct WarmPool {
 }
 
 impl WarmPool {
-    pub(crate) fn new(pool: Arc<Pool>, owner: Arc<Owner>, policy: Option<InstancePolicy>) -> Self {
-        let policy = policy.unwrap_or(match pool.profile {
-            // An async guest may leave tasks behind, which would go on during the next message.
-            Profile::Lean | Profile::Async => InstancePolicy::Fresh,
-            Profile::Heavy => InstancePolicy::Reused,
-        });
+    pub(crate) fn new(pool: Arc<Pool>, owner: Arc<Owner>, policy: InstancePolicy) -> Self {
         let group = Arc::new(InstanceGroup { owner, slots: AtomicUsize::new(0) });
         Self { pool, group, policy }
     }
@@ -264,7 +259,11 @@ impl WarmPool {
         // In a full pool, no instance becomes idle: each goes to a call that waits for a slot. So
         // `Some(None)` ends the wait without an instance.
         let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
-        let find = || self.take_idle().map(Some).or_else(|| is_pool_full().then_some(None));
+        let find = || match self.take_idle() {
+            Some(idle) => Some(Some(idle)),
+            None if is_pool_full() => Some(None),
+            None => None,
+        };
         let idle = computing.wait_while_busy(tenant.limits().max_running, find).await;
         idle.flatten().unwrap_or(slot)
     }

@@ -25,8 +25,8 @@ use crate::supervisor::{RemoteCode, Supervisor};
 use crate::tenant::{MAX_CONCURRENT_DEPLOYS, TenantRegistry};
 
 /// Threads that load components: they read, hash and link. The compiler has a separate thread.
-/// Deployments get half of them, and the others load components for waiting messages.
-const LOADING_THREADS: usize = 2 * MAX_CONCURRENT_DEPLOYS;
+/// Deployments get two, rollbacks one, and the others load components for waiting messages.
+const LOADING_THREADS: usize = 2 * MAX_CONCURRENT_DEPLOYS + 1;
 
 /// Guest threads in addition to one per core: as many as the calls that one tenant runs
 /// concurrently by default. The host does some work for guests that a tick can't interrupt, such as
@@ -55,6 +55,8 @@ pub(crate) struct Resources {
     pub(crate) build_id: String,
     /// Limits how many deployments read their files concurrently.
     pub(crate) deploy_limit: Arc<Semaphore>,
+    /// The same for rollbacks, which must not wait behind reads with low priority.
+    pub(crate) rollback_limit: Arc<Semaphore>,
     /// Guests and the connections to workers have a separate runtime, so that they never delay
     /// brokers' connections and timers.
     pub(crate) guest_runtime: Handle,
@@ -141,6 +143,7 @@ impl Resources {
             http_clients,
             build_id: build_id(),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
+            rollback_limit: Arc::new(Semaphore::new(1)),
             guest_runtime,
             runtime,
             settings,
@@ -209,6 +212,8 @@ fn validate(settings: &SandboxSettings) -> Result<(), &'static str> {
         Err("`guest_threads` must be at least 1")
     } else if settings.workers.is_some() && !Isolation::IS_SUPPORTED {
         Err("workers need Linux on x86-64 or ARM64; set `host.isolation = \"none\"`")
+    } else if settings.requires_seccomp && settings.workers.is_none() {
+        Err("`host.isolation = \"process\"` needs workers; call `Builder::worker_program`")
     } else if settings.workers.is_some() && settings.http_mock.is_some() {
         Err("`http_mock` can't answer the requests of `workers`")
     } else if settings.cleanup_interval.is_zero() {
@@ -305,6 +310,7 @@ mod tests {
             (SandboxSettings { max_memory: 0, ..ok.clone() }, "limits.memory"),
             (SandboxSettings { max_memory: 5 << 30, ..ok.clone() }, "limits.memory"),
             (SandboxSettings { guest_threads: Some(0), ..ok.clone() }, "guest_threads"),
+            (SandboxSettings { requires_seccomp: true, ..ok.clone() }, "host.isolation"),
         ] {
             let error = Resources::new(settings).unwrap_err();
             assert!(error.to_string().contains(key), "{key}");

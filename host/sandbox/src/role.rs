@@ -90,8 +90,10 @@ impl AssumedRole {
     /// Why the keys are missing, or can't be renewed.
     pub(crate) fn problem(&self) -> Option<String> {
         let state = self.status.borrow();
-        let waiting = || "its AWS role has no valid keys yet".to_owned();
-        state.error.clone().or_else(|| (!state.is_usable()).then(waiting))
+        if state.error.is_none() && !state.is_usable() {
+            return Some("its AWS role has no valid keys yet".to_owned());
+        }
+        state.error.clone()
     }
 }
 

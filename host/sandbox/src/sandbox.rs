@@ -101,6 +101,15 @@ impl Sandbox {
         self.shared.resources.tenants.set_limits(name, limits);
     }
 
+    /// Deletes the code that was compiled for a tenant before the erasure with this id. Code in
+    /// memory is dropped with its handlers. Repeat the call after a restart, before you load a
+    /// handler. Blocks.
+    pub fn erase_tenant(&self, name: &str, erasure: u64) {
+        if let Some(cache) = &self.shared.resources.disk_cache {
+            cache.erase_tenant(name, erasure);
+        }
+    }
+
     /// Returns the usage of every tenant that has limits or had handlers, by name.
     #[must_use]
     pub fn tenants(&self) -> Vec<TenantStatus> {
@@ -117,7 +126,7 @@ impl Sandbox {
     /// The worker doesn't start.
     pub async fn check_isolation(&self) -> Result<IsolationStatus, SandboxError> {
         if let Runner::Workers(supervisor) = &self.shared.resources.runner {
-            supervisor.try_worker().await.map_err(SandboxError::Worker)?;
+            supervisor.try_worker().await?;
         }
         Ok(self.isolation())
     }

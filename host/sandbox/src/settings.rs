@@ -32,6 +32,8 @@ pub struct SandboxSettings {
     /// Runs each tenant's handlers in a confined process of this program. With `None`, they run in
     /// this process, and only the engine separates them.
     pub workers: Option<WorkerProgram>,
+    /// Refuses to run handlers except in `workers` that have seccomp.
+    pub requires_seccomp: bool,
     /// Maximum number of components in memory. The others are loaded from the cache when a message
     /// arrives for them, and replace the least recently called ones. Without a cache, all stay in
     /// memory.
@@ -47,8 +49,8 @@ pub struct SandboxSettings {
     pub max_open_files: Option<u64>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
-    /// The same for handlers that include an interpreter, and for async handlers. Each of the two
-    /// pools is reserved when its first handler is deployed.
+    /// The same for handlers that include an interpreter, and for composed handlers, which have at
+    /// most 256. Each of the two pools is reserved when its first handler is deployed.
     pub max_heavy_instances: usize,
     /// How long an instance that is reused waits for its next message.
     pub idle_timeout: Duration,
@@ -78,6 +80,7 @@ impl Default for SandboxSettings {
             cache: None,
             compile_worker: None,
             workers: None,
+            requires_seccomp: false,
             max_loaded: 2_048,
             guest_threads: None,
             machine_memory: None,
@@ -205,9 +208,6 @@ pub struct Grants {
     /// `grants.aws_role`: the role whose keys the handler's AWS SDK gets. It can't change while the
     /// handler is loaded.
     pub aws_role: Option<AwsRole>,
-    /// `grants.async`: async functions and WASI 0.3. Without it, components that use them are
-    /// rejected.
-    pub wasi_async: bool,
     /// Why the handler must not be called with these grants, for example because one of its secrets
     /// can't be decrypted.
     pub blocked_by: Option<String>,
@@ -222,7 +222,6 @@ impl Default for Grants {
             secrets: BTreeMap::new(),
             http: None,
             aws_role: None,
-            wasi_async: false,
             blocked_by: None,
         }
     }
@@ -239,7 +238,6 @@ impl fmt::Debug for Grants {
             .field("secrets", &self.secrets)
             .field("http", &self.http)
             .field("aws_role", &self.aws_role)
-            .field("wasi_async", &self.wasi_async)
             .field("blocked_by", &self.blocked_by)
             .finish()
     }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::sync::OnceLock;
 
 use anyhow::{Context, Result, bail, ensure};
-use pumphouse_contract::isolation::Isolation;
+use pumphouse_contract::isolation::{ConfinementPart, Isolation};
 use pumphouse_contract::ports::Tenants;
 use pumphouse_sandbox::{Sandbox, SandboxSettings, WorkerProgram};
 
@@ -70,8 +70,8 @@ fn check_confinement(sandbox: &Sandbox) -> Result<()> {
 
     // Many kernels have no Landlock.
     let mut missing = sandbox.isolation().missing;
-    missing.retain(|part| !part.starts_with("Landlock"));
-    ensure!(missing.is_empty(), "the worker lacks {}", missing.join(", "));
+    missing.retain(|it| it.part != ConfinementPart::Landlock);
+    ensure!(missing.is_empty(), "the worker lacks {missing:?}");
 
     // A worker that skips its confinement reports nothing, so ask the kernel too. In a container,
     // all processes inherit a filter. Linux shows their number since version 5.9.

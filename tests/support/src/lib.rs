@@ -85,6 +85,7 @@ pub fn sample_metadata() -> RejectionMetadata {
         original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
+        cause: None,
         kept: 8,
     }
 }

@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use pumphouse_admin::{HostReport, Hosts, Reports};
 use pumphouse_contract::Timestamp;
-use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerFailure, WorkerStatus};
+use pumphouse_contract::isolation::{
+    ConfinementPart, Isolation, IsolationStatus, MissingPart, WorkerFailure, WorkerStatus,
+};
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{
     Activity, BindingStatus, BoxFuture, Condition, SubscriptionStatus,
@@ -212,7 +214,8 @@ async fn failed_workers_and_missing_confinement_are_shown_with_their_host() {
         let report = host.report(name, "old");
         Heartbeat { report: report.encode(), age: Duration::ZERO }
     };
-    let missing = vec!["Landlock: refused".to_owned()];
+    let missing =
+        vec![MissingPart { part: ConfinementPart::Landlock, error: "refused".to_owned() }];
     let failed = WorkerStatus {
         processes: vec![4321],
         memory: 1 << 20,

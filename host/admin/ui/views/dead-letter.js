@@ -37,6 +37,7 @@ const METADATA = [
   "originalMessageId",
   "originalTimestamp",
   "rejectionReason",
+  "rejectionCause",
   "rejectionMessage",
   "rejectionTimestamp",
   "rejectedBy",

@@ -165,7 +165,7 @@ impl AttributeRules {
         Message {
             content_type: take_content_type(&mut headers),
             headers: headers.into_iter().collect(),
-            ordering_key: Some(ordering_key).filter(|key| !key.is_empty()),
+            ordering_key: if ordering_key.is_empty() { None } else { Some(ordering_key) },
             body,
             ..Message::default()
         }

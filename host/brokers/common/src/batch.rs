@@ -146,7 +146,8 @@ impl<S: BatchSender> Batcher<S> {
         let (entries, receiver) = mpsc::unbounded_channel();
         let is_idle = lane.unfinished == 0;
         lane.unfinished += 1;
-        lane.open = Some(OpenBatch { entries, messages: 1, bytes }).filter(OpenBatch::has_room);
+        let open = OpenBatch { entries, messages: 1, bytes };
+        lane.open = open.has_room().then_some(open);
         drop(lanes);
 
         let shared = Arc::clone(&self.shared);
@@ -172,7 +173,7 @@ impl<S: BatchSender> Lane<S> {
 
         batch.messages += 1;
         batch.bytes += bytes;
-        self.open = Some(batch).filter(OpenBatch::has_room);
+        self.open = batch.has_room().then_some(batch);
         Ok(())
     }
 }

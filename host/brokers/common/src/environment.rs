@@ -17,7 +17,8 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 #[must_use]
 pub fn variable(name: &str) -> Option<String> {
     let value = std::env::var(name).ok()?;
-    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+    let value = value.trim();
+    if value.is_empty() { None } else { Some(value.to_owned()) }
 }
 
 /// An environment variable contains a control character. `echo` and YAML often add a line break.

@@ -135,7 +135,10 @@ impl RowReader {
     /// Says why receives are slow, if they are and the index would help.
     pub(crate) fn problem(&self) -> Option<String> {
         let is_slow = self.last_slow_receive.lock().is_some_and(|at| at.elapsed() < PROBLEM_TIME);
-        let cause = self.key_index.as_ref()?.problem().filter(|_| is_slow)?;
+        if !is_slow {
+            return None;
+        }
+        let cause = self.key_index.as_ref()?.problem()?;
         Some(format!("the ordered queue is slow, because {cause}"))
     }
 

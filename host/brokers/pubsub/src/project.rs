@@ -61,7 +61,8 @@ async fn from_metadata_server() -> Option<String> {
     // Some networks answer for every host name.
     let is_google = response.headers().get(FLAVOR.0).is_some_and(|value| value == FLAVOR.1);
     let text = if is_google { response.text().await.ok()? } else { return None };
-    Some(text.trim().to_owned()).filter(|value| !value.is_empty())
+    let value = text.trim();
+    if value.is_empty() { None } else { Some(value.to_owned()) }
 }
 
 /// Converts an id to `projects/PROJECT/COLLECTION/ID`. Full names stay unchanged.
@@ -75,7 +76,7 @@ pub(crate) fn full_name(project: &str, collection: &str, name: &str) -> String {
 /// The project in a full name. `None` for an id.
 pub(crate) fn from_name(name: &str) -> Option<&str> {
     let (project, _) = name.strip_prefix("projects/")?.split_once('/')?;
-    Some(project).filter(|project| !project.is_empty())
+    if project.is_empty() { None } else { Some(project) }
 }
 
 #[cfg(test)]

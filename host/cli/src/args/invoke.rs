@@ -30,7 +30,7 @@ pub(crate) struct Invoke {
     pub(crate) keep_rejection: bool,
     /// Use the handler's grants and limits from this configuration file
     #[arg(long, short, value_name = "FILE",
-        conflicts_with_all = ["settings", "secrets", "http", "wasi_async", "deadline", "memory"])]
+        conflicts_with_all = ["settings", "secrets", "http", "deadline", "memory"])]
     pub(crate) config: Option<PathBuf>,
     /// The handler in that file [default: the one with this component, or the one that rejected the
     /// message]
@@ -64,9 +64,6 @@ pub(crate) struct Invoke {
     /// Allow private and loopback addresses for --http
     #[arg(long = "http-private", requires = "http")]
     pub(crate) private: bool,
-    /// Allow a component that uses async functions or WASI 0.3 (experimental)
-    #[arg(long = "async", hide = true)]
-    pub(crate) wasi_async: bool,
     /// The time for one message, like `limits.deadline`
     #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
     pub(crate) deadline: Duration,

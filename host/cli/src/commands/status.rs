@@ -217,7 +217,9 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
         Right("REJECTED"),
         Left("HANDLER"),
     ];
-    columns.extend(with_problems.then_some(Left("PROBLEM")));
+    if with_problems {
+        columns.push(Left("PROBLEM"));
+    }
     let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
     let mut table = table(&columns, &rows);
 
@@ -289,7 +291,9 @@ fn show_unfinished(subscriptions: &[Subscription]) {
 
 fn show_handlers(handlers: &[Handler], with_problems: bool) {
     let mut columns = vec![Left("HANDLER"), Left("VERSION"), Left("COMPILING")];
-    columns.extend(with_problems.then_some(Left("PROBLEM")));
+    if with_problems {
+        columns.push(Left("PROBLEM"));
+    }
     show_table(&columns, handlers, |handler| {
         Some(vec![
             escape(&handler.name),

@@ -54,7 +54,10 @@ impl Link {
 
     /// Starts the user's browser, unless a script reads the output. Returns whether it did.
     pub(super) fn open(&self) -> bool {
-        let Some(program) = find_browser().filter(|_| is_terminal()) else { return false };
+        if !is_terminal() {
+            return false;
+        }
+        let Some(program) = find_browser() else { return false };
         // Other users can read a program's arguments, and could use the link first.
         let Ok(file) = write_redirect(&self.url) else { return false };
 

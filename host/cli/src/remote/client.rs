@@ -129,7 +129,7 @@ impl Client {
         path: &str,
     ) -> Result<Option<T>> {
         let body = read(self.request(method, path, "")?)?;
-        (!body.is_empty()).then(|| parse(&body)).transpose()
+        if body.is_empty() { Ok(None) } else { parse(&body).map(Some) }
     }
 
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {

@@ -44,7 +44,7 @@ pub(crate) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'
 /// Returns nothing if the project configures no handler, as with a Lambda function.
 pub(crate) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
     let path = Path::new(CONFIG_FILE);
-    let loaded = path.exists().then(|| host::load(path)).transpose()?;
+    let loaded = if path.exists() { Some(host::load(path)?) } else { None };
     let config = loaded.map(|it| it.config).filter(|config| !config.handlers.is_empty());
     ensure!(
         config.is_some() || handler.is_none(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use pumphouse_broker_common::{NativePolicy, SinkConfig, SourceInfo};
+use pumphouse_broker_common::{NativePolicy, SinkConfig, SourceInfo, Warning};
 use pumphouse_contract::ports::{Counter, Ordering};
 use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::{Jitter, LeaseBudget};
@@ -90,6 +90,15 @@ impl<'a> EffectiveSubscription<'a> {
 
     fn rejection_route(&self) -> Option<String> {
         self.reported?.routes_rejections_to.clone()
+    }
+
+    /// Empty if the broker has shown all settings, because a route would then be known.
+    fn discard_exception(&self) -> String {
+        let is_unverified = |warning| matches!(warning, &Warning::Unverified(_));
+        match self.reported {
+            Some(info) if !info.warnings.iter().any(is_unverified) => String::new(),
+            _ => self.subscription.discard_exception(),
+        }
     }
 
     /// All settings by name, as `pumphouse check --verbose` shows them.
@@ -251,7 +260,7 @@ impl fmt::Display for EffectiveSubscription<'_> {
 
         let ends_in_rejection = self.subscription.delivery_limit().is_some() && !is_native_first;
         let destination = dead_letter.as_ref().map(|sink| sink.endpoint.to_string());
-        let exception = self.subscription.discard_exception();
+        let exception = self.discard_exception();
         match (destination.or_else(|| self.rejection_route()), ends_in_rejection) {
             (Some(destination), true) => write!(f, ", then {destination}")?,
             (Some(destination), false) => write!(f, "; rejected messages go to {destination}")?,

@@ -66,19 +66,23 @@ fn list_limits(handler: &HandlerConfig) -> Vec<Limit> {
 /// Shows only names, because even a plain-text setting may be secret.
 fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     let grants = &handler.grants;
-    let mut names: Vec<String> = grants.logging.then(|| "logging".to_owned()).into_iter().collect();
+    let mut names = Vec::new();
+    if grants.logging {
+        names.push("logging".to_owned());
+    }
     names.extend(grants.config.keys().map(|name| format!("settings.{name}")));
     names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
     names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
     names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));
     if let Some(database) = &grants.database {
         names.push(format!("database (max_connections {})", database.max_connections));
-        names.extend(database.allow_store_server.then(|| "database.allow_store_server".to_owned()));
+        if database.allow_store_server {
+            names.push("database.allow_store_server".to_owned());
+        }
     }
     if handler.has_manual_transactions() {
         names.push("database.transactions (manual)".to_owned());
     }
     names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
-    names.extend(grants.wasi_async.then(|| "async".to_owned()));
     names
 }

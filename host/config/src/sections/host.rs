@@ -14,7 +14,7 @@ use pumphouse_reader::{Code, Parser, Problem, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
-/// The pools for interpreters and for async handlers must fit into the address space that the
+/// The pools for interpreters and for composed handlers must fit into the address space that the
 /// largest pool of small handlers leaves.
 const MAX_HEAVY_INSTANCES: usize = 1_500;
 
@@ -43,6 +43,8 @@ pub struct Host {
     pub max_instances: usize,
     /// Where handlers run.
     pub isolation: Isolation,
+    /// Whether the file says `isolation = "process"`. The default also runs without seccomp.
+    pub requires_seccomp: bool,
     /// `http.ca_file`.
     pub http_ca_file: Option<PathBuf>,
 }
@@ -50,6 +52,7 @@ pub struct Host {
 impl Host {
     pub(super) fn read(table: &Table<'_>) -> Self {
         let isolations = [Isolation::Process, Isolation::None].map(|it| (it.label(), it));
+        let isolation = table.optional("isolation", one_of(isolations));
         Self {
             state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
             store: table.optional("store", Secret::parser(table.directory())),
@@ -69,12 +72,13 @@ impl Host {
                 .unwrap_or(30 * SECOND),
             log: Log::read(&table.table("log")),
             max_instances: table.optional("max_instances", integer(1..=10_000)).unwrap_or(512),
-            isolation: table.optional("isolation", one_of(isolations)).unwrap_or_default(),
+            isolation: isolation.unwrap_or_default(),
+            requires_seccomp: isolation == Some(Isolation::Process),
             http_ca_file: table.table("http").optional_file("ca_file"),
         }
     }
 
-    /// Maximum number of instances that include an interpreter, and also of async ones.
+    /// Maximum number of instances that include an interpreter.
     #[must_use]
     pub fn max_heavy_instances(&self) -> usize {
         self.max_instances.min(MAX_HEAVY_INSTANCES)
@@ -100,6 +104,7 @@ impl Host {
             log,
             max_instances,
             isolation,
+            requires_seccomp,
             http_ca_file,
         } = self;
         vec![
@@ -113,7 +118,10 @@ impl Host {
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
             ("host.log", *log != new.log),
             ("host.max_instances", *max_instances != new.max_instances),
-            ("host.isolation", *isolation != new.isolation),
+            (
+                "host.isolation",
+                *isolation != new.isolation || *requires_seccomp != new.requires_seccomp,
+            ),
             ("host.http.ca_file", *http_ca_file != new.http_ca_file),
         ]
     }

@@ -41,7 +41,8 @@ fn check_keys(table: &Table<'_>, own: NativeKeys, sections: &[BrokerSection<'_>]
     }
 
     if !has_limit {
-        table.error(own.limit, Problem::new(Code::Missing, format!("`{}` is missing", own.limit)));
+        let message = format!("`{}` is missing; set it to the broker's own limit", own.limit);
+        table.error(own.limit, Problem::new(Code::Missing, message));
     }
 }
 

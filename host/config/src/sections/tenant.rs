@@ -169,8 +169,6 @@ pub struct Grants {
     pub database: Option<DatabaseConfig>,
     /// The ARN of the AWS role whose keys the handler gets.
     pub aws_role: Option<String>,
-    /// Whether the component may use async functions and WASI 0.3.
-    pub wasi_async: bool,
 }
 
 impl Grants {
@@ -183,7 +181,6 @@ impl Grants {
             publish: read_publish_grants(table, sections),
             database: DatabaseConfig::read(&table.table("database")),
             aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
-            wasi_async: table.optional("async", boolean()).unwrap_or(false),
         };
         for key in table.keys() {
             if let Some(planned) = nearest(key, PLANNED_GRANTS) {
@@ -233,7 +230,7 @@ fn parse_role_arn(text: &str) -> Result<String, TextError> {
     };
     // Don't repeat the text, because it may be a key.
     let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
-    is_valid.then(|| text.to_owned()).ok_or_else(|| expected.into())
+    if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
 }
 
 fn read_http_rules(grants: &Table<'_>) -> Vec<HttpRule> {

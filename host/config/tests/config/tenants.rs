@@ -24,17 +24,9 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].storage, 1 << 30);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    let pumphouse_config::Grants {
-        logging,
-        config,
-        secrets,
-        http,
-        publish,
-        database,
-        aws_role,
-        wasi_async,
-    } = &handler.grants;
-    assert!(!wasi_async && aws_role.is_none() && publish.is_empty() && database.is_none());
+    let pumphouse_config::Grants { logging, config, secrets, http, publish, database, aws_role } =
+        &handler.grants;
+    assert!(aws_role.is_none() && publish.is_empty() && database.is_none());
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 

@@ -162,6 +162,7 @@ impl<'a> Reader<'a> {
         let mut letter = DeadLetter::received(self.destination, message, moved_from, latest);
         if let Some(error) = &delivery.undecodable {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
+            letter.entry.is_undecodable = true;
         }
 
         // On a broker that sets `position`, two messages may share an id. So derive an id

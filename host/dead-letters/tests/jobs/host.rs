@@ -329,10 +329,12 @@ impl Source for TestSource {
         Box::pin(async move {
             let mut deliveries = self.inner.receive(request).await?;
             self.traffic.lock().received.extend(deliveries.iter().map(|it| it.receipt.clone()));
-            for delivery in deliveries.iter_mut().filter(|_| self.has_same_ids) {
-                let message = Arc::make_mut(&mut delivery.message);
-                message.published_at = None;
-                delivery.position = Some(std::mem::replace(&mut message.id, "same".into()));
+            if self.has_same_ids {
+                for delivery in &mut deliveries {
+                    let message = Arc::make_mut(&mut delivery.message);
+                    message.published_at = None;
+                    delivery.position = Some(std::mem::replace(&mut message.id, "same".into()));
+                }
             }
             Ok(deliveries)
         })

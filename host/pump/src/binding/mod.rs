@@ -110,7 +110,7 @@ impl Binding {
 
         // 3. Call the handler. If it acknowledges, commit its transaction and publish its messages.
         let is_suspect = crash_guard::is_suspect(&self.subscription, attempt.incoming);
-        let guard = self.settings.crash_guard.as_ref().filter(|_| is_suspect);
+        let guard = if is_suspect { self.settings.crash_guard.as_ref() } else { None };
         let end = match guard {
             Some(guard) => {
                 Box::pin(crash_guard::call_suspect(guard, &self.store, &self.caller, attempt))
@@ -268,10 +268,14 @@ impl Binding {
     /// be published (T-6).
     fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
-        let detail = if attempt.record.mark_may_be_of_other_message {
-            format!("it is a duplicate, and the messages of its original can't be published: {why}")
+        let (detail, cause) = if attempt.record.mark_may_be_of_other_message {
+            let detail = format!(
+                "it is a duplicate, and the messages of its original can't be published: {why}"
+            );
+            (detail.clone(), RejectionCause::Fault(kind, detail))
         } else {
-            format!("{COMMITTED_ERROR_PREFIX}{why}")
+            attempt.record.has_unpublished_commit = true;
+            (format!("{COMMITTED_ERROR_PREFIX}{why}"), RejectionCause::Committed(why.to_string()))
         };
 
         // Keep the message at its source if a rejection would discard it. That is safe only with a
@@ -280,7 +284,7 @@ impl Binding {
         let decision = if would_discard && self.settings.has_marks_in_database() {
             Decision::Release { delay: attempt.incoming.full_backoff(), is_shortened: false }
         } else {
-            Decision::Reject(reason, RejectionCause::Fault(kind, detail.clone()))
+            Decision::Reject(reason, cause)
         };
 
         let report = CallReport::fault(Fault::new(kind, detail));

@@ -82,7 +82,10 @@ impl Publisher {
         if failures.iter().any(|failure| matches!(failure, PublishFailure::Outage)) {
             return Err(PublishFailure::Outage);
         }
-        failures.into_iter().next().map_or(Ok(()), Err)
+        match failures.into_iter().next() {
+            Some(failure) => Err(failure),
+            None => Ok(()),
+        }
     }
 
     /// Waits until all destinations are available. Cancel-safe.

@@ -40,7 +40,10 @@ impl PendingMessages {
     /// The first failure. Other messages may have been published.
     pub async fn publish_to(&self, destinations: &NamedSinks) -> Result<(), PublishError> {
         let errors = self.publish_with(|addressed| send(destinations, addressed, None)).await;
-        errors.into_iter().next().map_or(Ok(()), Err)
+        match errors.into_iter().next() {
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
     }
 
     /// Passes each unconfirmed message to `publish`, and returns the errors. After an error, the

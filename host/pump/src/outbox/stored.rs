@@ -84,10 +84,13 @@ fn put_message(stored: &mut Vec<u8>, message: &Outgoing) {
 }
 
 fn take_message(stored: &mut Bytes) -> Option<Outgoing> {
-    let content_type = Some(take_text(stored)?).filter(|text| !text.is_empty());
-    let ordering_key = Some(take_text(stored)?).filter(|text| !text.is_empty());
-    let delay = Some(Duration::from_millis(stored.try_get_u64().ok()?));
-    let delay = delay.filter(|delay| !delay.is_zero());
+    let non_empty = |text: String| if text.is_empty() { None } else { Some(text) };
+    let content_type = non_empty(take_text(stored)?);
+    let ordering_key = non_empty(take_text(stored)?);
+    let delay = match stored.try_get_u64().ok()? {
+        0 => None,
+        millis => Some(Duration::from_millis(millis)),
+    };
     let body = take_bytes(stored)?;
 
     let count = stored.try_get_u64().ok()?;

@@ -276,6 +276,7 @@ impl Processor<'_> {
                     .fetch_or(was_draining || signals.abort.is_cancelled(), Ordering::SeqCst);
                 return false;
             }
+            log::removed_after_retry(self.context.name(), message);
         }
 
         match action {

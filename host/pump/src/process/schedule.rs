@@ -58,7 +58,9 @@ impl<'a> Schedule<'a> {
         let key = MessageKey::new(routing.scope.clone(), &incoming.message.id, incoming.message);
 
         let mut saved = BTreeMap::new();
-        if let Some(states) = routing.states.as_deref().filter(|_| !incoming.is_first_delivery()) {
+        if let Some(states) = routing.states.as_deref()
+            && !incoming.is_first_delivery()
+        {
             let request = retry(context, || states.load(&key));
             saved = wait_for_store(waiter, request).await?;
         }

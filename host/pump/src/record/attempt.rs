@@ -39,6 +39,8 @@ pub(crate) struct AttemptRecord<'a> {
     /// The call that has led to the decision.
     pub(crate) call: Option<TimedReport>,
     pub(crate) has_committed: bool,
+    /// This attempt or an earlier one has committed, and its messages can't be published (T-6).
+    pub(crate) has_unpublished_commit: bool,
     /// The handler's messages that their destinations have confirmed.
     pub(crate) published: Vec<PublishedMessage>,
     /// Whether the mark that the attempt found may come from a different message with the same key,
@@ -55,6 +57,7 @@ impl<'a> AttemptRecord<'a> {
             unfinished_call_since: None,
             call: None,
             has_committed: false,
+            has_unpublished_commit: false,
             published: Vec::new(),
             mark_may_be_of_other_message: false,
         }

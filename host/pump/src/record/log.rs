@@ -227,6 +227,10 @@ pub(crate) fn unsettled(
     );
 }
 
+pub(crate) fn removed_after_retry(subscription: &str, message: &Message) {
+    tracing::info!(subscription, message_id = short_id(message), "message removed after a retry");
+}
+
 /// Names every message that the pump still has.
 pub(crate) fn shutdown_timed_out(subscription: &str, messages: &[Arc<Message>], timeout: Duration) {
     for message in messages {

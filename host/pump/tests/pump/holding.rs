@@ -35,7 +35,9 @@ async fn a_throttled_handler_loses_no_message() {
             let mut accepted = accepted.lock().unwrap();
             accepted.retain(|at| at.elapsed() < WINDOW);
             let is_accepted = accepted.len() < 10;
-            accepted.extend(is_accepted.then(Instant::now));
+            if is_accepted {
+                accepted.push(Instant::now());
+            }
             async move {
                 sleep(Duration::from_millis(20)).await;
                 Ok(if is_accepted { Outcome::Ack } else { Outcome::Defer(Some(WINDOW)) })

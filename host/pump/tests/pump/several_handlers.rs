@@ -10,10 +10,10 @@ use pumphouse_contract::routing::{Field, MessageCondition, Unmatched};
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Fault, FaultKind, Jitter, Message, Outcome};
 use pumphouse_pump::Recipients::Unfinished;
-use pumphouse_pump::{BindingSettings, RateLimiter, SharedLimit};
+use pumphouse_pump::{BindingSettings, RateLimiter, RedriveError, SharedLimit};
 use tokio::time::{Instant, sleep};
 
-use crate::common::ledger::{Has, Ledger};
+use crate::common::ledger::{Has, Ledger, Publish, redriven};
 use crate::common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeBindingStates, FakeHandler, GRACE, Setup, always,
     counting_concurrency, eventually, setup,
@@ -347,4 +347,15 @@ async fn c_20_a_handler_that_is_done_is_not_called_again_after_a_long_outage() {
     ledger.records().is_database_away = false;
     wait_until_empty(&setup).await;
     assert_eq!([counts(&a), counts(&b)], [[0], [1]]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_7_a_redrive_reports_a_commit_although_an_earlier_handler_has_failed() {
+    let ledger = Ledger::default();
+    ledger.records().publishes.push_back(Publish::Refused);
+    let (mut setup, _) = setup_with(CAPABILITIES, 1, &[&always(Outcome::Defer(None))]);
+    setup.subscription.bindings.append(&mut ledger.setup(Has::Database).subscription.bindings);
+
+    let error = setup.start().redrive(redriven("a"), Unfinished).await.unwrap_err();
+    assert!(matches!(error, RedriveError::Committed(_)), "{error:?}");
 }

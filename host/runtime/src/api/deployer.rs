@@ -115,7 +115,15 @@ impl Candidate {
     /// attempt then finds the result in the cache.
     async fn check(self) -> Result<Self> {
         run_to_end(async move {
-            self.handler.prepare(self.component.path()).await.map_err(|error| describe(&error))?;
+            let (handler, file) = (&self.handler, self.component.path());
+            let is_rollback = self.quota.is_none();
+            let version = if is_rollback {
+                handler.prepare_rollback(file).await
+            } else {
+                handler.prepare_without_start(file).await
+            };
+            let version = version.map_err(|error| describe(&error))?;
+            handler.check_start(version).await.map_err(|error| describe(&error))?;
             Ok(self)
         })
         .await

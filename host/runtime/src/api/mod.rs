@@ -149,6 +149,7 @@ fn metrics_encoder(services: Services) -> Metrics {
             subscriptions: registry.list(),
             handlers: Handlers::list(&sandbox),
             tenants: Tenants::list(&sandbox),
+            isolation: Some(Tenants::isolation(&sandbox)),
             unread_queues: registry.unread_queues(),
             is_config_rejected: registry.rejected_configuration().is_some(),
             shared_store: store.cluster.is_some().then(|| membership.status()),

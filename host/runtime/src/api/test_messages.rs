@@ -147,7 +147,7 @@ mod tests {
         let (mut recent, start) = (RecentMessages::default(), Instant::now());
         let accepted = [0, 59, 60].map(|seconds| {
             let now = start + Duration::from_secs(seconds);
-            (0..100).filter(|_| recent.count("acme", now).is_ok()).count()
+            (0..100).map(|_| recent.count("acme", now)).filter(|result| result.is_ok()).count()
         });
         assert_eq!(accepted, [60, 0, 60]);
     }

@@ -83,7 +83,9 @@ impl WatchedFile {
         while let Some(handler) = self.handler.upgrade().filter(|handler| !handler.is_unloaded()) {
             let retry_after = self.attempt(&handler, fallback.clone(), failures).await;
             // The earlier version can fail to start too, and then gets another try.
-            fallback = fallback.filter(|_| handler.current().is_none());
+            if handler.current().is_some() {
+                fallback = None;
+            }
             failures = if retry_after.is_some() { failures.saturating_add(1) } else { 0 };
             drop((handler, tried.take()));
 
@@ -172,7 +174,7 @@ impl WatchedFile {
     async fn wait_until_written(&mut self) -> Option<()> {
         let (handler, path) = (&self.handler, &self.path);
         let read_digest = |scan: &Scan<Fingerprint>| {
-            let handler = handler.upgrade().filter(|_| !is_resized(scan));
+            let handler = if is_resized(scan) { None } else { handler.upgrade() };
             // An unreadable file counts as a content too, so that a deployment reports the problem.
             async move { Some(handler?.read_digest(path).await.unwrap_or_default().into_bytes()) }
         };

@@ -50,7 +50,6 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         secrets: BTreeMap::new(),
         http: allow_http(&grants.http),
         aws_role: grants.aws_role.as_ref().map(|arn| AwsRole::new(arn, &handler.name)),
-        wasi_async: grants.wasi_async,
         blocked_by: None,
     }
 }

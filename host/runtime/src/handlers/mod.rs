@@ -35,7 +35,8 @@ pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
 pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -> SandboxSettings {
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
-        workers: worker.clone().filter(|_| config.host.isolation == Isolation::Process),
+        workers: if config.host.isolation == Isolation::Process { worker.clone() } else { None },
+        requires_seccomp: config.host.requires_seccomp,
         compile_worker: worker.map(Into::into),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_addresses: config.host.listen_addresses(),
@@ -73,6 +74,8 @@ pub(crate) async fn load(
     names: &[String],
     previous: &LoadedHandlers,
 ) -> Result<LoadedHandlers> {
+    values.apply_erasures(sandbox).await;
+
     let handlers = names.iter().filter_map(|name| config.handlers.get(name));
     let started = Instant::now();
     let loads = handlers.map(|handler| async move {

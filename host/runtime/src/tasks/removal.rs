@@ -65,6 +65,7 @@ impl TenantRemoval {
             self.services.values.refresh().await?;
         }
 
+        self.services.values.apply_erasures(&self.services.sandbox).await;
         self.resume_tenants(&known.names & &configured).await?;
         let running = configured.iter().filter(|tenant| !self.is_suspended(tenant));
         let names = running.chain(&known.names).cloned().collect();
@@ -170,6 +171,8 @@ impl TenantRemoval {
 
         // A concurrent `reconcile` could suspend the tenant again.
         let _known = known_tenants.lock().await;
+        values.record_erasure(tenant).await?;
+        values.apply_erasures(&self.services.sandbox).await;
         let had_tokens = self.revoke_tokens(tenant).await?;
         let had_versions = store.versions.erase_tenant(tenant).await?;
         let had_values = values.erase_tenant(tenant).await?;

@@ -4,6 +4,7 @@
 
 mod document;
 mod edit;
+mod erasure;
 mod key;
 mod suspension;
 

@@ -10,7 +10,7 @@ use std::{fs, io};
 use parking_lot::Mutex;
 use pumphouse_admin::{DeploymentError, Upload};
 use pumphouse_sandbox::ComponentError;
-use pumphouse_store::versions::{CHUNK_BYTES, Digest, Hasher, Versions};
+use pumphouse_store::versions::{CHUNK_BYTES, ChangeKind, Digest, Hasher, Versions};
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
@@ -66,6 +66,12 @@ impl Folder {
     pub(crate) async fn is_in_history(&self, digest: &Digest) -> bool {
         let history = self.store.history(&self.handler).await;
         history.is_ok_and(|history| history.value.digests().contains(digest))
+    }
+
+    /// Whether a rollback chose the active version. False if the store fails.
+    pub(crate) async fn is_rollback(&self) -> bool {
+        let Ok(history) = self.store.history(&self.handler).await else { return false };
+        history.value.last_activation().is_some_and(|entry| entry.kind == ChangeKind::Rollback)
     }
 
     /// Also removes that version's file, unless it is in use.

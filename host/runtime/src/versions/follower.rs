@@ -158,11 +158,13 @@ impl Follower {
         let component = self.folder.component(digest);
         if self.handler.current().is_none_or(|version| version.digest() != digest.as_str()) {
             component.fetch().await?;
-            let version = if self.handler.current().is_some() {
-                self.handler.prepare_without_start(component.path()).await?
-            } else {
+            let version = if self.handler.current().is_none() {
                 wait_for_grants(&Arc::downgrade(&self.handler)).await;
                 self.handler.prepare(component.path()).await?
+            } else if self.folder.is_rollback().await {
+                self.handler.prepare_rollback(component.path()).await?
+            } else {
+                self.handler.prepare_without_start(component.path()).await?
             };
             self.handler.activate(version)?;
         }

@@ -113,10 +113,13 @@ impl HttpClients {
         let needs_tls =
             self.mock.is_none() && grant.rules.iter().any(|rule| rule.scheme == HttpScheme::Https);
         let connector = Connector {
+            handler: handler.to_owned(),
+            named_rules: grant.rules.iter().filter(|rule| !rule.host.is_any()).cloned().collect(),
+            last_logged: Mutex::default(),
             resolver: Resolver(self.lookup_limits.for_tenant(tenant)),
             reserved: self.reserved.clone(),
             proxies: self.proxies.clone(),
-            tls: needs_tls.then(|| self.new_tls_config()).transpose()?,
+            tls: if needs_tls { Some(self.new_tls_config()?) } else { None },
             dialer: None,
         };
 

@@ -61,7 +61,7 @@ fn look_up(host: &str) -> io::Result<Vec<IpAddr>> {
     Ok(addresses.map(|address| address.ip()).take(MAX_ADDRESSES).collect())
 }
 
-fn dns_error(reason: &str) -> Error {
+pub(crate) fn dns_error(reason: &str) -> Error {
     Error::DnsError { rcode: Some(reason.to_owned()), info_code: None }
 }
 

@@ -175,8 +175,11 @@ impl Exchange<'_> {
 
             let unsent = error.take_message();
             let error = errors::from_request(&error.into_error());
-            let copy = copy.filter(|_| matches!(error, Error::ConnectionTerminated));
-            request = unsent.or(copy).ok_or(error)?;
+            request = match (unsent, copy) {
+                (Some(unsent), _) => unsent,
+                (None, Some(copy)) if matches!(error, Error::ConnectionTerminated) => copy,
+                (None, _) => return Err(error.into()),
+            };
         }
 
         // Boxed so that the handshake doesn't enlarge every request's future.

@@ -10,7 +10,7 @@ use wasmtime_wasi_http::p2::body::{HostFutureTrailers, HostIncomingBody};
 use wasmtime_wasi_http::p2::types::{
     HostIncomingResponse, HostOutgoingRequest, HostOutgoingResponse,
 };
-use wasmtime_wasi_http::{FieldMap, WasiBody, p3};
+use wasmtime_wasi_http::{FieldMap, WasiBody};
 
 use crate::errors::MAX_HEADER_BYTES;
 use crate::traffic::header_size;
@@ -44,13 +44,9 @@ pub(crate) fn of_handle(entry: &dyn Any) -> usize {
     if let Some(request) = entry.downcast_ref::<HostOutgoingRequest>() {
         let body = if request.body.is_some() { BODY } else { 0 };
         FIELDS + total_length([request.path_with_query.as_deref()]) + body
-    } else if let Some(request) = entry.downcast_ref::<p3::Request>() {
-        let authority = request.authority.as_ref().map(|authority| authority.as_str());
-        let path = request.path_with_query.as_ref().map(|path| path.as_str());
-        FIELDS + total_length([Some(request.method.as_str()), authority, path])
     } else if entry.is::<HostOutgoingResponse>() {
         FIELDS + BODY
-    } else if entry.is::<FieldMap>() || entry.is::<p3::Response>() {
+    } else if entry.is::<FieldMap>() {
         FIELDS
     } else if entry.is::<HostIncomingResponse>()
         || entry.is::<HostIncomingBody>()

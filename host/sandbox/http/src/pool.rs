@@ -61,7 +61,7 @@ impl Pool {
 
         let expires = Instant::now() + idle_timeout;
         let mut idle = self.idle.lock();
-        let permit = (idle.len() < MAX_IDLE).then(|| self.limit.try_acquire()).flatten();
+        let permit = if idle.len() < MAX_IDLE { self.limit.try_acquire() } else { None };
         if let Some(permit) = permit.or_else(|| Some(idle.pop_front()?.permit)) {
             idle.push_back(IdleConnection { connection, expires, permit });
         }

@@ -66,8 +66,10 @@ impl RequestBody {
         traffic.add_sent(start.len());
 
         let is_expected = matches!(*method, Method::POST | Method::PUT | Method::PATCH);
-        if let Some(length) = length.announced.or((is_whole && is_expected).then_some(0)) {
+        if let Some(length) = length.announced {
             headers.insert(CONTENT_LENGTH, length.into());
+        } else if is_whole && is_expected {
+            headers.insert(CONTENT_LENGTH, 0_u64.into());
         }
 
         let rest = (!is_whole).then(|| Rest {

@@ -29,11 +29,14 @@ impl CallTrace {
         let context =
             span.as_ref().map(|span| span.context()).or_else(|| TraceContext::of(headers));
 
-        let state = headers
-            .text_in_any_case(TRACESTATE)
-            .filter(|state| (1..=MAX_TRACESTATE_LEN).contains(&state.len()))
-            .filter(|_| context.is_some_and(|context| context.continues(headers)))
-            .and_then(|state| HeaderValue::try_from(state).ok());
+        let state = if let Some(state) = headers.text_in_any_case(TRACESTATE)
+            && (1..=MAX_TRACESTATE_LEN).contains(&state.len())
+            && context.is_some_and(|context| context.continues(headers))
+        {
+            HeaderValue::try_from(state).ok()
+        } else {
+            None
+        };
         Self { span, context, state }
     }
 

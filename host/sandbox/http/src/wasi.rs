@@ -125,10 +125,6 @@ impl WasiHttpHooks for Hooks {
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {
         BODY_CHUNK
     }
-
-    fn p3_outgoing_body_chunk_size(&mut self) -> usize {
-        BODY_CHUNK
-    }
 }
 
 /// Runs a request until its response is complete, or until the guest drops its handles.

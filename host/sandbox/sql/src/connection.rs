@@ -227,7 +227,9 @@ impl Connection {
         self.wire().execute_for_handler(name, &values);
         let reply = self.run_for_handler().await?;
 
-        if let Some(name) = cache_name.filter(|_| description.was_parsed || reply.was_parsed) {
+        if let Some(name) = cache_name
+            && (description.was_parsed || reply.was_parsed)
+        {
             self.cache.insert(name, statement, description.parameter_types);
         }
         Ok(reply)

@@ -42,7 +42,10 @@ fn encode_one(parameter: &Parameter, inferred_type: Option<u32>) -> Encoded<'_> 
 }
 
 fn untyped_bytes(parameter: &Parameter) -> Option<Vec<u8>> {
-    let value = parameter.value.as_ref().filter(|_| parameter.type_oid == UNTYPED_BYTES)?;
+    if parameter.type_oid != UNTYPED_BYTES {
+        return None;
+    }
+    let value = parameter.value.as_ref()?;
     hex::decode(value.strip_prefix("\\x")?).ok()
 }
 

@@ -81,7 +81,10 @@ impl Reply {
     }
 
     pub(crate) fn into_result(mut self) -> Result<Self, WireError> {
-        self.error.take().map_or(Ok(self), |error| Err(WireError::Refused(error)))
+        match self.error.take() {
+            Some(error) => Err(WireError::Refused(error)),
+            None => Ok(self),
+        }
     }
 
     /// A value in the last row. Empty if it is `NULL` or missing.

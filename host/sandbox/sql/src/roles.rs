@@ -88,7 +88,9 @@ impl Roles {
             return Err(refuse_role(danger.text(0)));
         }
 
-        if let Some(store) = store.filter(|_| !grant.allow_store_server) {
+        if let Some(store) = store
+            && !grant.allow_store_server
+        {
             let text = if store.is_certain { IS_STORE_SERVER } else { MAY_BE_STORE_SERVER };
             return Err(DatabaseUnavailable::Other(text.to_owned()));
         }

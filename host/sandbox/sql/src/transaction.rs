@@ -91,8 +91,11 @@ impl Transaction for PostgresTransaction {
             self.rolled_back.cancel();
 
             // A handler that has ignored an outage may have left out some of its work.
-            let is_interrupted = self.is_manual() && self.interruption().is_some();
-            let Some(pooled) = pooled.filter(|_| !is_interrupted) else {
+            if self.is_manual() && self.interruption().is_some() {
+                drop(pooled);
+                return Err(self.why_failed());
+            }
+            let Some(pooled) = pooled else {
                 return Err(self.why_failed());
             };
             match pooled.backend.wire.status {

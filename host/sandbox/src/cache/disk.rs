@@ -36,8 +36,8 @@ const MAX_RESULTS: usize = 32;
 
 /// Identifies a component's artifact. Tenants don't share artifacts, because a fast deployment
 /// would reveal that another tenant has the same component.
-pub(crate) fn artifact_key(tenant: &str, digest: &str) -> Arc<str> {
-    format!("components/{tenant}/{digest}").into()
+pub(crate) fn artifact_key(namespace: &str, digest: &str) -> Arc<str> {
+    format!("components/{namespace}/{digest}").into()
 }
 
 /// The folder of artifacts. Its functions identify a component by its [`artifact_key`].
@@ -49,6 +49,8 @@ pub(crate) struct DiskCache {
     index: Mutex<HashMap<String, IndexEntry>>,
     /// Held while a manifest is changed, so that concurrent changes aren't lost.
     write_lock: Mutex<()>,
+    /// The id of the latest erasure, by tenant.
+    erasures: Mutex<HashMap<String, u64>>,
 }
 
 #[derive(Default)]
@@ -90,7 +92,33 @@ impl DiskCache {
             engine: hasher.finish(),
             index: Mutex::new(index),
             write_lock: Mutex::new(()),
+            erasures: Mutex::default(),
         })
+    }
+
+    /// Names a tenant in keys. It changes with each erasure, so a later tenant of that name can't
+    /// find a file that wasn't deleted, or that a compiler stored afterwards.
+    pub(crate) fn namespace(&self, tenant: &str) -> String {
+        match self.erasures.lock().get(tenant) {
+            Some(erasure) => format!("{tenant}@{erasure}"),
+            None => tenant.to_owned(),
+        }
+    }
+
+    /// Deletes the tenant's files from before this erasure.
+    pub(crate) fn erase_tenant(&self, tenant: &str, erasure: u64) {
+        if self.erasures.lock().insert(tenant.to_owned(), erasure) == Some(erasure) {
+            return;
+        }
+
+        let (prefix, suffix) = (tenant_hash(tenant), format!("@{erasure}"));
+        self.index.lock().retain(|key, _| {
+            let is_erased = key.starts_with(&prefix) && !key.ends_with(&suffix);
+            if is_erased {
+                self.remove_files(key);
+            }
+            !is_erased
+        });
     }
 
     /// Marks a component as used by a handler, even if it isn't in the cache yet.
@@ -170,11 +198,19 @@ impl DiskCache {
     }
 
     /// The name of a component's files, without the suffix. It starts with a hash of the tenant,
-    /// which is the second part of the component's name.
+    /// and ends with its latest erasure. The second part of the component's name has both.
     fn key(&self, component: &str) -> String {
-        let mut tenant = sha256(component.split('/').nth(1).unwrap_or_default());
-        tenant.truncate(TENANT_HASH_DIGITS);
-        format!("{tenant}-{}", sha256(format!("{FORMAT}/{}/{component}", self.engine)))
+        let namespace = component.split('/').nth(1).unwrap_or_default();
+        let hash = sha256(format!("{FORMAT}/{}/{component}", self.engine));
+        match namespace.split_once('@') {
+            Some((tenant, erasure)) => format!("{}-{hash}@{erasure}", tenant_hash(tenant)),
+            None => format!("{}-{hash}", tenant_hash(namespace)),
+        }
+    }
+
+    fn remove_files(&self, key: &str) {
+        let _ = fs::remove_file(self.folder.join(format!("{key}{MANIFEST}")));
+        let _ = fs::remove_file(self.folder.join(format!("{key}{ARTIFACT}")));
     }
 
     fn has_artifact(&self, manifest: &Manifest) -> bool {
@@ -250,10 +286,15 @@ impl DiskCache {
             largest.bytes -= size;
             total -= size;
             index.remove(&key);
-            let _ = fs::remove_file(self.folder.join(format!("{key}{MANIFEST}")));
-            let _ = fs::remove_file(self.folder.join(format!("{key}{ARTIFACT}")));
+            self.remove_files(&key);
         }
     }
+}
+
+fn tenant_hash(tenant: &str) -> String {
+    let mut hash = sha256(tenant);
+    hash.truncate(TENANT_HASH_DIGITS);
+    hash
 }
 
 /// The artifacts of one tenant that no handler uses.

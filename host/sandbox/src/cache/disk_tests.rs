@@ -230,3 +230,26 @@ fn only_the_newest_compatibility_results_are_kept() {
     assert!(!fixture.cache.is_compatible("a", "0"));
     assert!(fixture.cache.is_compatible("a", "1"));
 }
+
+#[test]
+fn an_erasure_removes_only_the_tenants_earlier_files() {
+    let fixture = Fixture::new();
+    let keys = ["components/acme/1", "functions/acme/orders", "components/other/1"];
+    for key in keys {
+        fixture.cache.insert(key, b"old code");
+    }
+    fixture.cache.erase_tenant("acme", 7);
+    assert_eq!(keys.map(|key| fixture.cache.contains(key)), [false, false, true]);
+
+    // A compilation from before the erasure finishes.
+    fixture.cache.insert(keys[0], b"old code");
+    let new = artifact_key(&fixture.cache.namespace("acme"), "1");
+    assert_eq!(fixture.get(&new), None);
+    fixture.cache.insert(&new, b"new code");
+
+    let restarted = fixture.reopen();
+    restarted.erase_tenant("acme", 7);
+    assert!(restarted.contains(&new) && !restarted.contains(keys[0]));
+    restarted.erase_tenant("acme", 8);
+    assert!(!restarted.contains(&new));
+}

@@ -39,10 +39,3 @@ impl Capability {
 pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     ALL.iter().try_for_each(|capability| (capability.link)(linker))
 }
-
-/// WASI 0.3 works on the same state as WASI 0.2, so it has the same limits and grants. It has no
-/// files.
-pub(crate) fn add_wasi_0_3(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
-    wasmtime_wasi::p3::add_to_linker(linker)?;
-    wasmtime_wasi_http::p3::add_to_linker(linker)
-}

@@ -20,7 +20,7 @@ use wasmtime::component::Linker;
 
 use crate::guest::Guest;
 
-pub(crate) use all::{add_to_linker, add_wasi_0_3};
+pub(crate) use all::add_to_linker;
 pub(crate) use native::InputTooLarge;
 
 /// The supported version of the package `pumphouse:handler`.

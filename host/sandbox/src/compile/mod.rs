@@ -49,7 +49,8 @@ struct Shared {
 }
 
 struct Job {
-    tenant: Arc<str>,
+    /// Names the tenant in the cache.
+    namespace: String,
     path: PathBuf,
     /// Jobs with the same name, or the same interpreter, reuse each other's compiled functions.
     name: String,
@@ -102,14 +103,15 @@ impl Compiler {
     pub(crate) async fn compile(
         &self,
         tenant: &Arc<str>,
+        namespace: &str,
         name: &str,
         path: &Path,
         digest: &str,
     ) -> Result<CompileOutput, ComponentError> {
         let (reply, result) = oneshot::channel();
-        let key = artifact_key(tenant, digest);
+        let key = artifact_key(namespace, digest);
         let job = Job {
-            tenant: tenant.clone(),
+            namespace: namespace.into(),
             path: path.into(),
             name: name.into(),
             digest: digest.into(),
@@ -209,7 +211,7 @@ impl Shared {
         let name = functions::interpreter_digest(component).unwrap_or_else(|| job.name.clone());
         // Separate for each tenant, so that the time to compile reveals nothing about the functions
         // of others.
-        let key = format!("functions/{}/{name}", job.tenant);
+        let key = format!("functions/{}/{name}", job.namespace);
         let cache = self.cache.as_ref();
         let mut functions = cache.and_then(|cache| cache.load_bytes(&key)).unwrap_or_default();
         let is_low_priority = self.is_low_priority.load(Relaxed);
@@ -245,7 +247,8 @@ mod tests {
         let compiler = Compiler::start(&SandboxSettings::default(), None).unwrap();
         let tenant: Arc<str> = "acme".into();
         // Reading this file would fail with another error.
-        let compile = || compiler.compile(&tenant, "orders", Path::new("missing.wasm"), "digest");
+        let compile =
+            || compiler.compile(&tenant, "acme", "orders", Path::new("missing.wasm"), "digest");
         compiler.0.queue.lock().start(tenant.clone(), artifact_key(&tenant, "digest"));
         let (waiting, ()) = tokio::join!(biased; compile(), async { compiler.stop() });
         assert!(matches!(waiting, Err(ComponentError::ShutDown)));

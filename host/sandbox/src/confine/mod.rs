@@ -12,18 +12,20 @@ use std::fs::File;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
 
+use pumphouse_contract::isolation::ConfinementPart;
+
 use crate::os::OPEN_FILES;
 
 pub(crate) use steps::Confinement;
 
-/// A part of the confinement, and its name in reports.
-type Step = (&'static str, fn() -> io::Result<()>);
+/// A part of the confinement, and the function that applies it.
+type Step = (ConfinementPart, fn() -> io::Result<()>);
 
 #[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 mod linux {
     pub(super) const FIRST_STEPS: &[super::Step] = &[];
     pub(super) const LAST_STEPS: &[super::Step] =
-        &[("seccomp", || Err(std::io::ErrorKind::Unsupported.into()))];
+        &[(super::ConfinementPart::Seccomp, || Err(std::io::ErrorKind::Unsupported.into()))];
 }
 
 thread_local! {

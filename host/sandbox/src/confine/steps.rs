@@ -2,6 +2,7 @@
 
 use std::io;
 
+use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
 use rustix::process::Resource;
 
 use super::{Step, linux};
@@ -10,25 +11,28 @@ use crate::os::set_limit;
 /// A process that is partly confined, and can still start threads.
 #[must_use]
 pub(crate) struct Confinement {
-    missing: Vec<String>,
+    missing: Vec<MissingPart>,
 }
 
 impl Confinement {
     /// The process must have only one thread, and need no descriptor except the standard three.
     pub(crate) fn begin() -> Self {
         let confinement = Self { missing: Vec::new() };
-        confinement.apply(&[("resource limits", forbid_writing_files)]).apply(linux::FIRST_STEPS)
+        confinement
+            .apply(&[(ConfinementPart::ResourceLimits, forbid_writing_files)])
+            .apply(linux::FIRST_STEPS)
     }
 
-    /// Confines all threads, and forbids new ones. Returns the parts that the system has refused, as
-    /// `PART: ERROR`.
-    pub(crate) fn finish(self) -> Vec<String> {
+    /// Confines all threads, and forbids new ones. Returns the parts that the system has refused.
+    pub(crate) fn finish(self) -> Vec<MissingPart> {
         self.apply(linux::LAST_STEPS).missing
     }
 
     fn apply(mut self, steps: &[Step]) -> Self {
-        for (name, step) in steps {
-            self.missing.extend(step().err().map(|error| format!("{name}: {error}")));
+        for (part, step) in steps {
+            if let Err(error) = step() {
+                self.missing.push(MissingPart { part: *part, error: error.to_string() });
+            }
         }
         self
     }

@@ -14,8 +14,7 @@ pub(super) const ALLOWED: WasmFeatures = WasmFeatures::WASM2
     .union(WasmFeatures::EXCEPTIONS)
     // The engine's adapters between the parts of a composed component use this.
     .union(WasmFeatures::MULTI_MEMORY)
-    .union(WasmFeatures::COMPONENT_MODEL)
-    .union(WasmFeatures::CM_ASYNC);
+    .union(WasmFeatures::COMPONENT_MODEL);
 
 /// How much of a type section the host reads. A parsed type needs up to 32 times its size in
 /// memory.
@@ -47,7 +46,7 @@ pub(crate) fn explain_error(engine: &Engine, component: &[u8], error: &wasmtime:
 }
 
 /// Whether a section of the component uses async functions, streams, futures or WASI 0.3.
-pub(super) fn is_async(section: &Payload<'_>, component: &[u8]) -> bool {
+pub(crate) fn is_async(section: &Payload<'_>, component: &[u8]) -> bool {
     match section {
         Payload::ComponentImportSection(section) => {
             let imports = section.clone().into_iter().map_while(Result::ok);
@@ -114,22 +113,24 @@ fn has_async_type(section: &[u8]) -> wasmparser::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::Profile;
+    use wasmparser::Parser;
 
     #[test]
-    fn only_async_components_get_the_async_engine() {
+    fn async_components_are_recognized() {
         let instance = r#"(type (instance (export "f" (func (param "a" (list u8))))))"#;
-        for (fields, profile) in [
-            ("(core func (canon waitable.join))", Profile::Async),
-            ("(component (type (func async)))", Profile::Async),
-            ("(type (instance (type (stream u8))))", Profile::Async),
-            ("(type (future))", Profile::Async),
-            (r#"(import "wasi:random/random@0.3.0" (instance))"#, Profile::Async),
-            (r#"(import "wasi:random/random@0.2.3" (instance))"#, Profile::Lean),
-            ("(type $r (resource (rep i32))) (core func (canon resource.new $r))", Profile::Lean),
+        for (fields, expected) in [
+            ("(core func (canon waitable.join))", true),
+            ("(component (type (func async)))", true),
+            ("(type (instance (type (stream u8))))", true),
+            ("(type (future))", true),
+            (r#"(import "wasi:random/random@0.3.0" (instance))"#, true),
+            (r#"(import "wasi:random/random@0.2.3" (instance))"#, false),
+            ("(type $r (resource (rep i32))) (core func (canon resource.new $r))", false),
         ] {
             let component = wat::parse_str(format!("(component {instance} {fields})")).unwrap();
-            assert_eq!(Profile::choose(&component), profile, "{fields}");
+            let mut sections = Parser::new(0).parse_all(&component);
+            let found = sections.any(|section| is_async(&section.unwrap(), &component));
+            assert_eq!(found, expected, "{fields}");
         }
     }
 

@@ -16,7 +16,8 @@ use wasmtime::{
 
 use crate::errors::SandboxError;
 
-pub(crate) use profile::HEAVY;
+pub(crate) use features::is_async;
+pub(crate) use profile::MAX_LIMITS;
 pub use profile::{PoolSizes, Profile};
 pub(crate) use ticker::Ticker;
 pub(crate) use time_checks::TIME_CHECKS_VERSION;
@@ -29,19 +30,15 @@ pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.
 const HOST_STACK_BYTES: usize = 1024 * 1024;
-/// Memory that stays resident for the next instance: three to four times what a typical compiled
-/// guest touches.
-const KEEP_RESIDENT_BYTES: usize = 2 * 1024 * 1024;
 /// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
 const MAX_MEMORIES: u32 = 20_000;
 
-/// Compiles a component for the engine of its profile, or says why that is impossible.
+/// Compiles a component, or says why that is impossible.
 pub(crate) fn compile(
     component: &[u8],
     functions: Option<Arc<dyn CacheStore>>,
 ) -> Result<Vec<u8>, String> {
-    let engine = without_pool(Profile::choose(component), functions)
-        .map_err(|error| format!("{error:#}"))?;
+    let engine = without_pool(functions).map_err(|error| format!("{error:#}"))?;
     let with_checks = time_checks::add_to_component(component).map_err(wasmtime::Error::new);
     let artifact = with_checks.and_then(|bytes| engine.precompile_component(&bytes));
     artifact.map_err(|error| features::explain_error(&engine, component, &error))
@@ -49,11 +46,8 @@ pub(crate) fn compile(
 
 /// Creates an engine that only compiles. It has no pool, because a pool's address space would
 /// exceed the limits of the compile worker.
-fn without_pool(
-    profile: Profile,
-    functions: Option<Arc<dyn CacheStore>>,
-) -> wasmtime::Result<Engine> {
-    let mut config = compiler_config(profile);
+fn without_pool(functions: Option<Arc<dyn CacheStore>>) -> wasmtime::Result<Engine> {
+    let mut config = compiler_config();
     if let Some(functions) = functions {
         config.enable_incremental_compilation(functions)?;
     }
@@ -61,12 +55,11 @@ fn without_pool(
 }
 
 /// The settings that affect the compiled code.
-fn compiler_config(profile: Profile) -> Config {
+fn compiler_config() -> Config {
     let mut config = Config::new();
     config
         .cranelift_opt_level(OptLevel::Speed)
         .epoch_interruption(true)
-        .concurrency_support(profile == Profile::Async)
         .memory_init_cow(true)
         // Compile on one core only and leave the others to guests.
         .parallel_compilation(false)
@@ -83,7 +76,7 @@ fn compiler_config(profile: Profile) -> Config {
 pub(crate) fn with_pool(profile: Profile, sizes: PoolSizes) -> Result<Engine, SandboxError> {
     let instances = sizes.instances(profile);
     let memory = sizes.max_memory;
-    let mut config = compiler_config(profile);
+    let mut config = compiler_config();
     config
         .max_wasm_stack(GUEST_STACK_BYTES)
         .async_stack_size(GUEST_STACK_BYTES + HOST_STACK_BYTES)
@@ -110,7 +103,7 @@ fn pool_config(
     }
 
     // Without pagemap scan, keeping much memory resident is slower than keeping none.
-    let resident = if can_scan { KEEP_RESIDENT_BYTES } else { 0 };
+    let resident = if can_scan { limits.resident_bytes } else { 0 };
     let memories = size.saturating_mul(limits.memories);
 
     // The heap for exceptions takes the place of one more memory.
@@ -125,7 +118,7 @@ fn pool_config(
         .max_tables_per_component(limits.tables)
         .max_core_instances_per_component(limits.core_instances)
         .total_component_instances(size)
-        .total_stacks(size.saturating_mul(limits.stacks))
+        .total_stacks(size)
         .total_gc_heaps(size)
         .total_memories(memories.saturating_add(heaps))
         .total_tables(size.saturating_mul(limits.tables))
@@ -154,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn lean_and_heavy_engines_can_share_artifacts() {
+    fn all_engines_can_share_artifacts() {
         let hash = |engine: Engine| {
             let mut hasher = DefaultHasher::new();
             engine.precompile_compatibility_hash().hash(&mut hasher);
@@ -162,8 +155,9 @@ mod tests {
         };
         let pooled =
             |profile| with_pool(profile, PoolSizes::new(&SandboxSettings::default())).unwrap();
-        let compiler = hash(without_pool(Profile::Lean, None).unwrap());
+        let compiler = hash(without_pool(None).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
         assert_eq!(hash(pooled(Profile::Heavy)), compiler);
+        assert_eq!(hash(pooled(Profile::Composed)), compiler);
     }
 }

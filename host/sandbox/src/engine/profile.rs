@@ -1,15 +1,17 @@
 //! The kinds of instance pools, and how to choose one for a component.
 
 use serde::{Deserialize, Serialize};
-use wasmparser::{Instance, Parser, Payload};
+use wasmparser::{Encoding, Instance, Parser, Payload};
 
-use super::features;
-use crate::settings::SandboxSettings;
+use crate::settings::{InstancePolicy, SandboxSettings};
 
 const MIB: usize = 1024 * 1024;
 
 /// Compiled guests have less code and data than this, interpreters have more.
 const MAX_LEAN_BYTES: usize = MIB;
+
+/// Each reserves 68 GiB of address space. They must fit next to the largest lean and heavy pools.
+const MAX_COMPOSED_INSTANCES: usize = 256;
 
 /// The kind of guest that an engine's pool is made for. It depends only on the component's bytes,
 /// so a component has only one artifact.
@@ -19,9 +21,9 @@ pub enum Profile {
     Lean,
     /// Guests that include an interpreter: large instances that live long.
     Heavy,
-    /// Guests of any size that use async functions or WASI 0.3. Supporting those slows down every
-    /// call of an engine.
-    Async,
+    /// Guests that consist of several components, such as a handler inside middleware. Each part has
+    /// a memory, so the other pools would run out of them.
+    Composed,
 }
 
 /// Maximum resources of one component. The pool of its profile is sized for them.
@@ -29,33 +31,46 @@ pub enum Profile {
 pub(crate) struct ProfileLimits {
     pub(crate) memories: u32,
     pub(crate) tables: u32,
-    pub(crate) stacks: u32,
     pub(crate) core_instances: u32,
     /// Maximum number of elements in one table.
     pub(crate) table_elements: u64,
+    /// How much of each memory and table stays resident for the next instance.
+    pub(crate) resident_bytes: usize,
 }
 
-const LEAN: ProfileLimits =
-    ProfileLimits { memories: 2, tables: 8, stacks: 1, core_instances: 16, table_elements: 20_000 };
-
-/// A guest that consists of many linked libraries, such as Python, has a core instance for each.
-pub(crate) const HEAVY: ProfileLimits = ProfileLimits {
+const LEAN: ProfileLimits = ProfileLimits {
     memories: 2,
-    tables: 16,
-    stacks: 1,
-    core_instances: 64,
-    table_elements: 100_000,
+    tables: 8,
+    core_instances: 16,
+    table_elements: 20_000,
+    // Three to four times what a typical compiled guest touches.
+    resident_bytes: 2 * MIB,
 };
 
-/// In a composed component, each part that blocks needs a stack.
-const ASYNC: ProfileLimits = ProfileLimits { stacks: 4, ..HEAVY };
+/// A guest that consists of many linked libraries, such as Python, has a core instance for each.
+const HEAVY: ProfileLimits =
+    ProfileLimits { tables: 16, core_instances: 64, table_elements: 100_000, ..LEAN };
+
+/// Fits one heavy part and 15 compiled ones. A compiled part has one memory, two tables and up to
+/// six core instances, including the engine's adapter for calls to the next part.
+const COMPOSED: ProfileLimits = ProfileLimits {
+    memories: 16,
+    tables: 48,
+    core_instances: 160,
+    // All memories of an instance together keep as much as in the other pools.
+    resident_bytes: MIB / 4,
+    ..HEAVY
+};
+
+/// No profile allows more memories, tables, elements or core instances than these.
+pub(crate) const MAX_LIMITS: ProfileLimits = COMPOSED;
 
 impl Profile {
-    /// Returns the smallest profile that the component fits into.
+    /// Chooses the pool for a component. The engine checks the exact limits when it loads the code.
     pub(crate) fn choose(component: &[u8]) -> Self {
         let requirements = Requirements::parse(component);
-        if requirements.is_async {
-            Self::Async
+        if requirements.is_composed {
+            Self::Composed
         } else if requirements.is_lean() {
             Self::Lean
         } else {
@@ -63,11 +78,22 @@ impl Profile {
         }
     }
 
+    /// What applies to a component of this profile without `reuse_instances`. Small middleware
+    /// doesn't change whether a handler keeps its state between messages.
+    pub(crate) fn default_policy(self, component: &[u8]) -> InstancePolicy {
+        let has_large_module = || Requirements::parse(component).max_module_bytes > MAX_LEAN_BYTES;
+        match self {
+            Self::Heavy => InstancePolicy::Reused,
+            Self::Composed if has_large_module() => InstancePolicy::Reused,
+            Self::Composed | Self::Lean => InstancePolicy::Fresh,
+        }
+    }
+
     pub(crate) fn limits(self) -> ProfileLimits {
         match self {
             Self::Lean => LEAN,
             Self::Heavy => HEAVY,
-            Self::Async => ASYNC,
+            Self::Composed => COMPOSED,
         }
     }
 }
@@ -93,7 +119,8 @@ impl PoolSizes {
     pub(crate) fn instances(self, profile: Profile) -> usize {
         match profile {
             Profile::Lean => self.lean_instances,
-            Profile::Heavy | Profile::Async => self.heavy_instances,
+            Profile::Heavy => self.heavy_instances,
+            Profile::Composed => self.heavy_instances.min(MAX_COMPOSED_INSTANCES),
         }
     }
 }
@@ -103,19 +130,35 @@ impl PoolSizes {
 struct Requirements {
     /// Size of code and data in bytes, without names and debugging information.
     bytes: usize,
+    /// The share of the largest module in `bytes`.
+    max_module_bytes: usize,
     core_instances: u64,
     tables: u64,
     table_elements: u64,
-    is_async: bool,
+    /// Whether a nested component has a module. The counts may then be too low, because a part
+    /// that is defined once can be instantiated many times.
+    is_composed: bool,
 }
 
 impl Requirements {
     /// Stops at the first invalid part. The compiler reports the error later.
     fn parse(component: &[u8]) -> Self {
         let mut requirements = Self::default();
+        let (mut depth, mut bytes_before_module) = (0, 0);
         for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
-            requirements.is_async |= features::is_async(&payload, component);
-            requirements.add(payload);
+            match payload {
+                Payload::Version { encoding, .. } => {
+                    requirements.is_composed |= encoding == Encoding::Module && depth > 1;
+                    depth += 1;
+                    bytes_before_module = requirements.bytes;
+                }
+                Payload::End(_) => {
+                    depth -= 1;
+                    let bytes = requirements.bytes - bytes_before_module;
+                    requirements.max_module_bytes = requirements.max_module_bytes.max(bytes);
+                }
+                section => requirements.add(section),
+            }
         }
         requirements
     }
@@ -167,10 +210,11 @@ mod tests {
             requirements,
             Requirements {
                 bytes: requirements.bytes,
+                max_module_bytes: requirements.bytes,
                 core_instances: 2,
                 tables: 1,
                 table_elements: 7,
-                is_async: false
+                is_composed: false
             }
         );
         assert!(requirements.bytes < 10 && requirements.is_lean(), "{requirements:?}");
@@ -184,10 +228,25 @@ mod tests {
             format!("(component (core module $m) {instances})"),
             "(component (core module $m (table 20001 funcref)))".to_owned(),
             format!("(component (core module (memory 17) (data (i32.const 0) \"{data}\")))"),
-            "(component (component (core module $m (table 20001 funcref))))".to_owned(),
         ] {
             let bytes = wat::parse_str(&text).unwrap();
             assert_eq!(Profile::choose(&bytes), Profile::Heavy);
+        }
+    }
+
+    #[test]
+    fn only_a_nested_component_with_a_module_is_a_part() {
+        assert!(requirements("(component (component (core module)))").is_composed);
+        // Toolchains wrap each exported interface in a component without modules.
+        assert!(!requirements("(component (core module) (component) (core module))").is_composed);
+    }
+
+    #[test]
+    fn a_composed_component_is_reused_only_if_one_of_its_parts_is_large() {
+        for (bytes, policy) in [(MIB / 2, InstancePolicy::Fresh), (MIB, InstancePolicy::Reused)] {
+            let part = format!("(component (core module (data \"{}\")))", "x".repeat(bytes));
+            let component = wat::parse_str(format!("(component {})", part.repeat(3))).unwrap();
+            assert_eq!(Profile::choose(&component).default_policy(&component), policy);
         }
     }
 

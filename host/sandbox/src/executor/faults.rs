@@ -3,9 +3,7 @@
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::{Fault, FaultKind};
 use wasmtime::component::ResourceTableError;
-use wasmtime::{
-    Error, GcHeapOutOfMemory, PoolConcurrencyLimitError, ThrownException, Trap, WasmBacktrace,
-};
+use wasmtime::{Error, GcHeapOutOfMemory, ThrownException, Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
 use wasmtime_wasi_http::FieldMapError;
 
@@ -113,10 +111,6 @@ impl FaultContext<'_> {
                     format!("stack overflow: recursion too deep, limit {limit}"),
                 )
             }
-            Trap::CannotBlockSyncTask => {
-                let detail = "the handler waited for an async function; declare `handle: async func` in its WIT file";
-                Fault::new(FaultKind::Trap, detail)
-            }
             Trap::StringOutOfBounds
             | Trap::ListOutOfBounds
             | Trap::InvalidDiscriminant
@@ -155,7 +149,9 @@ impl FaultContext<'_> {
             let mut detail =
                 format!("the handler ended with exit status {status} instead of an outcome");
             // Programs print the reason before they exit, as Go's `log.Fatal` does.
-            if let Some(line) = self.last_logs.last().filter(|_| *status != 0) {
+            if let Some(line) = self.last_logs.last()
+                && *status != 0
+            {
                 detail += &format!("; its last output: {}", shorten(line, MAX_DETAIL_BYTES));
             }
             Fault::new(FaultKind::Exit, detail)
@@ -172,11 +168,6 @@ impl FaultContext<'_> {
             self.explain_trap(Trap::UncaughtException, error, backtrace)
         } else if error.is::<GcHeapOutOfMemory<()>>() {
             self.explain_trap(Trap::AllocationTooLarge, error, backtrace)
-        } else if error.is::<PoolConcurrencyLimitError>() && self.is_instantiated {
-            Fault::new(
-                FaultKind::Stack,
-                "too many blocked tasks in async handlers: no stack is free",
-            )
         } else if error.is::<MessagesTooLarge>() {
             Fault::new(FaultKind::Memory, format!("{MessagesTooLarge}; drop unused ones"))
         } else if error.is::<RequestsTooLarge>() {

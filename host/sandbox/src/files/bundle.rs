@@ -99,8 +99,8 @@ impl Bundle {
     pub(crate) fn export(&self) -> io::Result<Option<(BundleIndex, std::fs::File)>> {
         let archive = match self.storage.as_deref() {
             None => return Ok(None),
-            Some(Storage::Disk(file)) => file.try_clone()?,
-            Some(Storage::Memory(bytes)) => os::memory_file(bytes)?,
+            Some(Storage::Disk(file)) => os::reopen_read_only(file)?,
+            Some(Storage::Memory(bytes)) => os::reopen_read_only(&os::memory_file(bytes)?)?,
         };
 
         let entries = self.tree.iter().map(|(path, entry)| match entry {
@@ -247,5 +247,16 @@ mod tests {
         let paths: Vec<_> = (0..30).map(|n| format!("{n}/{}f", "a/".repeat(500))).collect();
         let files: Vec<_> = paths.iter().map(|path| (path.as_str(), "")).collect();
         assert!(Bundle::read(&archive(&files), None).unwrap_err().to_string().contains("too long"));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_worker_gets_the_archive_read_only() {
+        let folder = tempfile::tempdir().unwrap();
+        for folder in [Some(folder.path()), None] {
+            let bundle = Bundle::read(&archive(&[("a", "text")]), folder).unwrap();
+            let (_, file) = bundle.export().unwrap().unwrap();
+            assert!(rustix::io::write(&file, b"x").is_err(), "{folder:?}");
+        }
     }
 }

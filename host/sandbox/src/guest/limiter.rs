@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use wasmtime::ResourceLimiter;
 
-use crate::engine::HEAVY;
+use crate::engine::MAX_LIMITS;
 use crate::memory::MemoryBudget;
 
 /// The limit for all tables of an instance together. They don't count as its memory, and an element
 /// needs 8 bytes.
-const MAX_TOTAL_TABLE_ELEMENTS: u64 = HEAVY.table_elements;
+const MAX_TOTAL_TABLE_ELEMENTS: u64 = MAX_LIMITS.table_elements;
 
 /// A request that exceeded a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -94,18 +94,18 @@ impl ResourceLimiter for Limiter {
         Ok(true)
     }
 
-    // The pool of the component's profile has stricter limits.
+    // The pool of the component's profile may have stricter limits.
 
     fn instances(&self) -> usize {
-        HEAVY.core_instances as usize
+        MAX_LIMITS.core_instances as usize
     }
 
     fn tables(&self) -> usize {
-        HEAVY.tables as usize
+        MAX_LIMITS.tables as usize
     }
 
     fn memories(&self) -> usize {
-        HEAVY.memories as usize
+        MAX_LIMITS.memories as usize
     }
 }
 

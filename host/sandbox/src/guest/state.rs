@@ -21,9 +21,6 @@ use crate::tenant::LogSink;
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MAX_HANDLES: usize = 1_024;
-/// The same for the tasks, streams and futures of an async guest. The engine needs three entries
-/// for a stream.
-const MAX_ASYNC_ENTRIES: usize = 3 * MAX_HANDLES;
 /// Maximum number of handles in the engine, including those that a component creates for its own types.
 const MAX_ENGINE_HANDLES: usize = 10_000;
 /// Maximum size of an answer or of a log line. It limits the data that a guest passes to the host
@@ -177,9 +174,6 @@ impl Guest {
         store.limiter(|guest| &mut guest.limiter);
         store.set_hostcall_fuel(MAX_RESULT_BYTES);
         store.set_max_component_handles(MAX_ENGINE_HANDLES);
-        if let Some(table) = store.concurrent_resource_table() {
-            table.set_max_capacity(MAX_ASYNC_ENTRIES);
-        }
 
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {

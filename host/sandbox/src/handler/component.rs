@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::path::{Path, absolute};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::names::short_digest;
@@ -21,6 +21,7 @@ use crate::pool::Pool;
 use crate::resources::{LoadedCode, LoadedComponent, Resources, Runner};
 use crate::role::AssumedRole;
 use crate::settings::HandlerSpec;
+use crate::settings::InstancePolicy;
 use crate::supervisor::RemoteCode;
 use crate::tenant::Owner;
 use crate::worlds::compat::Incompatibility;
@@ -46,9 +47,20 @@ pub(super) struct HandlerContext {
     pub(super) call_limit: Arc<Semaphore>,
     /// The digest of the new version that is being compiled.
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
+    /// Set when the handler is unloaded, so that a late upload can't reach a later tenant's cache.
+    pub(super) final_namespace: OnceLock<String>,
 }
 
 impl HandlerContext {
+    /// Names the tenant in the disk cache.
+    pub(super) fn namespace(&self) -> String {
+        match (self.final_namespace.get(), &self.resources.disk_cache) {
+            (Some(namespace), _) => namespace.clone(),
+            (None, Some(cache)) => cache.namespace(&self.owner.tenant.name),
+            (None, None) => self.owner.tenant.name.to_string(),
+        }
+    }
+
     /// What successive versions have in common: their path, or the handler's name if each version
     /// has its own file.
     fn series(&self) -> String {
@@ -69,6 +81,8 @@ pub(super) struct ComponentFile {
     /// The digest without the bundled files. Versions with the same code share an artifact.
     pub(super) code_digest: Arc<str>,
     pub(super) bundle: Arc<Bundle>,
+    /// Applies without `reuse_instances`.
+    pub(super) default_policy: InstancePolicy,
 }
 
 /// Loads a version's component when it is needed.
@@ -77,6 +91,7 @@ pub(super) struct LazyComponent {
     pub(super) file: ComponentFile,
     /// The artifact's key in the disk cache.
     pub(super) key: Arc<str>,
+    namespace: String,
     pub(super) pool: Arc<Pool>,
     entry: Arc<CacheEntry<LoadedComponent>>,
     /// The time and text of the last failure. Locked during a load, which prevents concurrent
@@ -91,7 +106,8 @@ impl LazyComponent {
         file: ComponentFile,
         pool: Arc<Pool>,
     ) -> Arc<Self> {
-        let key = artifact_key(&handler.owner.tenant.name, &file.code_digest);
+        let namespace = handler.namespace();
+        let key = artifact_key(&namespace, &file.code_digest);
         Arc::new(Self {
             handler: handler.clone(),
             file,
@@ -100,6 +116,7 @@ impl LazyComponent {
             last_failure: Arc::default(),
             _pin: handler.resources.disk_cache.as_ref().map(|cache| cache.pin(&key)),
             key,
+            namespace,
         })
     }
 
@@ -188,12 +205,13 @@ impl LazyComponent {
     /// Compiles the component and loads it.
     pub(super) async fn compile(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
-        let ComponentFile { path, digest, code_digest, bundle } = &self.file;
+        let ComponentFile { path, digest, code_digest, bundle, .. } = &self.file;
         let tenant = &owner.tenant.name;
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key);
         let series = self.handler.series();
-        let mut compiling = pin!(resources.compiler.compile(tenant, &series, path, code_digest));
+        let mut compiling =
+            pin!(resources.compiler.compile(tenant, &self.namespace, &series, path, code_digest));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,

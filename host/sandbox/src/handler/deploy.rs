@@ -14,12 +14,19 @@ use crate::file::{self, Fingerprint};
 use crate::files::{self, Bundle};
 use crate::os::lower_thread_priority;
 use crate::resources::LoadedComponent;
-use crate::util::sha256;
-use crate::worlds::{compat, precheck};
+use crate::util::{sha256, thread_cpu_time};
+use crate::worlds::precheck;
 
 /// Larger files are read at low priority. Hashing one takes as much processor time as thousands of
 /// calls, and a tenant may deploy any number of them.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Priority {
+    Background,
+    /// For a rollback.
+    Urgent,
+}
 
 /// What the disk cache has for a component.
 enum Cached {
@@ -33,10 +40,11 @@ enum Cached {
 pub(super) async fn from_file(
     handler: &Arc<HandlerContext>,
     path: &Path,
+    priority: Priority,
 ) -> Result<Arc<LazyComponent>, ComponentError> {
     let context = handler.clone();
     let (component, cached) =
-        read_in_turn(handler, path, move |path| inspect(&context, path)).await?;
+        read_in_turn(handler, path, priority, move |path| inspect(&context, path)).await?;
     let loaded = match cached {
         Cached::Compatible => return Ok(component),
         Cached::Artifact(artifact) => component.load_cached(artifact).await?,
@@ -79,7 +87,6 @@ pub(super) async fn from_previous(
     previous: &LoadedVersion,
 ) -> Result<Arc<LazyComponent>, ComponentError> {
     let previous = previous.component();
-    compat::check_profile(previous.pool.profile, &handler.spec.grants)?;
     let loaded = previous.get().await.map_err(|fault| ComponentError::Host(fault.detail))?;
     let component = LazyComponent::new(handler, previous.file.clone(), previous.pool.clone());
     component.inherit(&loaded).await?;
@@ -91,7 +98,10 @@ pub(super) async fn file_digest(
     path: &Path,
 ) -> Result<String, ComponentError> {
     let limit = handler.resources.settings.max_component_bytes;
-    read_in_turn(handler, path, move |path| Ok(sha256(file::read(path, limit)?))).await
+    read_in_turn(handler, path, Priority::Background, move |path| {
+        Ok(sha256(file::read(path, limit)?))
+    })
+    .await
 }
 
 /// Runs work that reads a file on a loading thread. A tenant waits for its own earlier reads first,
@@ -99,12 +109,28 @@ pub(super) async fn file_digest(
 async fn read_in_turn<T: Send + 'static>(
     handler: &HandlerContext,
     path: &Path,
+    priority: Priority,
     work: impl Fn(&Path) -> Result<T, ComponentError> + Send + Sync + 'static,
 ) -> Result<T, ComponentError> {
+    let path = path.to_owned();
+    if priority == Priority::Urgent {
+        let permit = handler.resources.rollback_limit.clone().acquire_owned().await;
+        let tenant = handler.owner.tenant.clone();
+        if tenant.rollback_budget.is_available() {
+            let read = move || {
+                let _permit = permit;
+                let start = thread_cpu_time();
+                let result = work(&path);
+                tenant.rollback_budget.spend(thread_cpu_time().saturating_sub(start));
+                result
+            };
+            return handler.resources.run_blocking(read).await?;
+        }
+    }
+
     let tenant_permit = handler.owner.tenant.deploy_limit.clone().acquire_owned().await;
     let host_permit = handler.resources.deploy_limit.clone().acquire_owned().await;
 
-    let path = path.to_owned();
     let read = move || {
         // The thread keeps the permits, because it goes on if the caller stops waiting.
         let _permits = (host_permit, tenant_permit);
@@ -123,8 +149,8 @@ fn inspect(
     let bytes = file::read(path, resources.settings.max_component_bytes)?;
     precheck::check_structure(&bytes)?;
     let (code, archive) = files::split(&bytes);
+    precheck::check_memory(code, spec.limits.memory)?;
     let profile = Profile::choose(code);
-    compat::check_profile(profile, &spec.grants)?;
     let pool = resources.pool(profile).map_err(ComponentError::NoPool)?;
 
     let digest = Arc::<str>::from(sha256(&bytes));
@@ -135,7 +161,8 @@ fn inspect(
         }
         None => (digest.clone(), Bundle::empty()),
     };
-    let file = ComponentFile { path: path.into(), digest, code_digest, bundle };
+    let default_policy = profile.default_policy(code);
+    let file = ComponentFile { path: path.into(), digest, code_digest, bundle, default_policy };
     let component = LazyComponent::new(handler, file, pool);
 
     // If the memory cache is full, leave loading to the first call. Otherwise load now, because the
@@ -182,4 +209,36 @@ fn run_at_low_priority<T: Send>(work: impl Fn() -> T + Sync) -> T {
             Err(_) => work(),
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::handler::LoadedHandler;
+    use crate::resources::Resources;
+    use crate::settings::{HandlerSpec, SandboxSettings};
+
+    #[tokio::test]
+    async fn a_rollback_is_urgent_until_its_tenant_has_spent_its_budget() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        file.as_file().set_len(LARGE_FILE_BYTES + 1).unwrap();
+        let settings = SandboxSettings { max_instances: 2, ..SandboxSettings::default() };
+        let resources = Arc::new(Resources::new(settings).unwrap());
+        resources.tenants.owner("greedy/a").tenant.rollback_budget.spend(Duration::from_secs(60));
+
+        for (name, priority, expected) in [
+            ("acme/a", Priority::Background, true),
+            ("acme/a", Priority::Urgent, false),
+            ("greedy/a", Priority::Urgent, true),
+        ] {
+            let handler =
+                LoadedHandler::new(resources.clone(), HandlerSpec::new(name, file.path())).unwrap();
+            let has_low_priority = read_in_turn(&handler.context, file.path(), priority, |_| {
+                Ok(thread::current().name() == Some("pumphouse-read"))
+            });
+            assert_eq!(has_low_priority.await.unwrap(), expected, "{name}");
+        }
+    }
 }

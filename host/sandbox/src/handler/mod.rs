@@ -8,8 +8,8 @@ mod version;
 use std::fmt;
 use std::num::NonZeroUsize;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
@@ -25,6 +25,7 @@ use crate::resources::{Resources, Runner};
 use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
 use component::{HandlerContext, LazyComponent};
+use deploy::Priority;
 use pumphouse_contract::{TextError, text_error};
 use version::NoVersion;
 
@@ -95,6 +96,7 @@ impl LoadedHandler {
                 role,
                 call_limit,
                 compiling: Mutex::default(),
+                final_namespace: OnceLock::new(),
             }),
             current: ArcSwapOption::empty(),
             canary: ArcSwapOption::empty(),
@@ -135,7 +137,20 @@ impl LoadedHandler {
         self.check_start(version).await
     }
 
-    async fn check_start(
+    /// Like [`Self::prepare_without_start`], but reads the file at normal priority and ahead of
+    /// deployments, unless the tenant has used up its budget for that.
+    ///
+    /// # Errors
+    /// See [`ComponentError::is_permanent`] for who is to blame.
+    pub async fn prepare_rollback(&self, file: &Path) -> Result<PreparedVersion, ComponentError> {
+        deploy::from_file(&self.context, file, Priority::Urgent).await.map(PreparedVersion)
+    }
+
+    /// Starts one instance, as [`Self::prepare`] does.
+    ///
+    /// # Errors
+    /// The handler lacks its grants, or the instance doesn't start.
+    pub async fn check_start(
         &self,
         version: PreparedVersion,
     ) -> Result<PreparedVersion, ComponentError> {
@@ -162,7 +177,7 @@ impl LoadedHandler {
         &self,
         file: &Path,
     ) -> Result<PreparedVersion, ComponentError> {
-        deploy::from_file(&self.context, file).await.map(PreparedVersion)
+        deploy::from_file(&self.context, file, Priority::Background).await.map(PreparedVersion)
     }
 
     /// The digest that a version from this file would have. `None` if the file can't be read.
@@ -365,6 +380,7 @@ impl LoadedHandler {
     /// silently, because the handler's replacement may need the result.
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
+        let _ = self.context.final_namespace.set(self.context.namespace());
         // A compromised worker could keep the connections of a grant that is gone.
         if let Runner::Workers(supervisor) = &self.context.resources.runner {
             supervisor.tenant(&self.context.owner.tenant).retire_main_worker();

@@ -62,8 +62,9 @@ impl LoadedVersion {
         let http = http.map_err(|error| ComponentError::Host(error.into()))?;
         let keys = role.as_ref().map(|role| role.keys.clone());
 
+        let policy = spec.instances.unwrap_or(component.file.default_policy);
         let context = Arc::new(VersionContext {
-            instances: WarmPool::new(component.pool.clone(), owner.clone(), spec.instances),
+            instances: WarmPool::new(component.pool.clone(), owner.clone(), policy),
             log: Arc::new(VersionLog::new(spec.clone(), digest.clone(), owner.clone())),
             services: Arc::new(Services::new(spec.clone(), digest, bundle, keys, http)),
             remote: RemoteVersion::default(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
+use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
 use pumphouse_contract::ports::Parameter;
 use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome, Outgoing, Rejection};
 use pumphouse_http::SocketRequest;
@@ -35,7 +36,7 @@ const MAX_COUNT: u64 = 1 << 36;
 pub enum Event {
     /// The first event, with the parts of the confinement that the system has refused. The worker
     /// has seen nothing of its tenant yet, so this one can be trusted.
-    Ready(Lines),
+    Ready(Bounded<MissingPart, { ConfinementPart::ALL.len() }>),
     Created(Id, Result<(), LoadError>),
     /// There is no answer if the call was cancelled, or if the worker's own code has panicked.
     Finished(Id, Option<Box<Answer>>),
@@ -192,7 +193,7 @@ impl Answer {
 type Lines = Bounded<String, MAX_LINES>;
 
 impl Lines {
-    pub(crate) fn escape(&self) -> Vec<String> {
+    fn escape(&self) -> Vec<String> {
         self.0.iter().map(|line| escape(line, MAX_TAIL_LINE_BYTES)).collect()
     }
 }

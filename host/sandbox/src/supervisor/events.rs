@@ -201,7 +201,7 @@ impl Reader<'_> {
                 let may_dial = !state.calls.is_empty() && request.host.len() <= MAX_HOST_NAME_BYTES;
                 drop(state);
 
-                if let Some(client) = client.filter(|_| may_dial) {
+                if may_dial && let Some(client) = client {
                     while self.connections.try_join_next().is_some() {}
                     self.connections
                         .spawn(id, dial(self.worker.clone(), client, id, request, permit));

@@ -74,13 +74,13 @@ impl Supervisor {
     }
 
     /// Starts and ends a worker without a tenant.
-    pub(crate) async fn try_worker(&self) -> Result<(), TextError> {
+    pub(crate) async fn try_worker(&self) -> Result<(), SandboxError> {
         let launcher = self.launcher.clone();
         let task = self.launcher.runtime.spawn(async move {
             launcher.launch("", 1).await?.process.end().await;
             Ok(())
         });
-        task.await.map_err(TextError::new)?
+        task.await.map_err(|error| SandboxError::Worker(TextError::new(error)))?
     }
 
     pub(crate) async fn end_unused_workers(&self) {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use std::{fs, io};
 
 use parking_lot::Mutex;
-use pumphouse_contract::{TextError, text_error};
+use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
+use pumphouse_contract::text_error;
 use pumphouse_http::HttpClients;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -20,6 +21,7 @@ use tokio::time::timeout;
 
 use super::connection::read_event_frame;
 use crate::engine::PoolSizes;
+use crate::errors::SandboxError;
 use crate::protocol::{Event, Setup, decode_event, encode};
 use crate::settings::{SandboxSettings, WorkerProgram};
 use crate::text::escape;
@@ -37,6 +39,7 @@ const MEMORY_FIELDS: [&str; 3] = ["RssAnon:", "VmSwap:", "VmPTE:"];
 /// Everything that is the same for all workers.
 pub(super) struct Launcher {
     program: WorkerProgram,
+    requires_seccomp: bool,
     pools: PoolSizes,
     admin_addresses: Vec<SocketAddr>,
     pub(super) cores: usize,
@@ -46,7 +49,7 @@ pub(super) struct Launcher {
     /// Keeps a thousand tenants from starting their workers at the same moment.
     starts: Semaphore,
     /// The parts of the confinement that any worker has lacked. `None` before the first worker.
-    missing: Mutex<Option<Vec<String>>>,
+    missing: Mutex<Option<Vec<MissingPart>>>,
 }
 
 /// A confined process that waits for commands.
@@ -71,6 +74,7 @@ impl Launcher {
 
         Self {
             program,
+            requires_seccomp: settings.requires_seccomp,
             pools: PoolSizes::new(settings),
             admin_addresses,
             cores: settings.guest_threads.unwrap_or(machine_cores),
@@ -87,27 +91,40 @@ impl Launcher {
         &self,
         tenant: &str,
         max_running: usize,
-    ) -> Result<Launched, TextError> {
+    ) -> Result<Launched, SandboxError> {
         let _permit = self.starts.acquire().await;
-        let mut launched =
-            self.spawn(tenant).map_err(|error| text_error!("can't start a worker: {error}"))?;
+        let mut launched = self
+            .spawn(tenant)
+            .map_err(|error| SandboxError::Worker(text_error!("can't start a worker: {error}")))?;
 
         let ready = timeout(START_TIMEOUT, self.set_up(&mut launched.socket, max_running));
-        let Ok(Some(mut missing)) = ready.await else {
-            return Err(text_error!("can't start a worker: {}", launched.process.end().await));
+        let Ok(answer) = ready.await else {
+            launched.process.end().await;
+            return Err(SandboxError::WorkerTimeout(START_TIMEOUT));
         };
+        let Some(mut missing) = answer else {
+            let exit = launched.process.end().await;
+            return Err(SandboxError::Worker(text_error!("can't start a worker: {exit}")));
+        };
+        if self.requires_seccomp
+            && let Some(seccomp) = missing.iter().find(|it| it.part == ConfinementPart::Seccomp)
+        {
+            launched.process.end().await;
+            return Err(SandboxError::NoSeccomp(seccomp.error.clone()));
+        }
 
         let pid = launched.process.pid;
         if pid.memory().is_none() || pid.cpu_time().is_none() {
-            missing.push("watchdog: the host can't read a worker's memory or time".to_owned());
+            let error = "the host can't read a worker's memory or time".to_owned();
+            missing.push(MissingPart { part: ConfinementPart::Watchdog, error });
         }
         self.record_missing(missing);
         Ok(launched)
     }
 
-    pub(super) fn missing(&self) -> Vec<String> {
-        let unknown = || vec!["unknown: no worker has started yet".to_owned()];
-        self.missing.lock().clone().unwrap_or_else(unknown)
+    pub(super) fn missing(&self) -> Vec<MissingPart> {
+        let unknown = |part| MissingPart { part, error: "no worker has started yet".to_owned() };
+        self.missing.lock().clone().unwrap_or_else(|| ConfinementPart::ALL.map(unknown).to_vec())
     }
 
     fn spawn(&self, tenant: &str) -> io::Result<Launched> {
@@ -130,7 +147,11 @@ impl Launcher {
     }
 
     /// Returns the missing parts of the confinement.
-    async fn set_up(&self, socket: &mut UnixStream, max_running: usize) -> Option<Vec<String>> {
+    async fn set_up(
+        &self,
+        socket: &mut UnixStream,
+        max_running: usize,
+    ) -> Option<Vec<MissingPart>> {
         let setup = Setup {
             host_pid: std::process::id(),
             threads: max_running.clamp(1, self.cores),
@@ -141,17 +162,17 @@ impl Launcher {
         socket.write_all(&encode(&setup)).await.ok()?;
 
         match decode_event(&read_event_frame(socket).await.ok()?)? {
-            Event::Ready(missing) => Some(missing.escape()),
+            Event::Ready(missing) => Some(missing.0),
             _ => None,
         }
     }
 
-    fn record_missing(&self, parts: Vec<String>) {
+    fn record_missing(&self, parts: Vec<MissingPart>) {
         let mut known = self.missing.lock();
         let known = known.get_or_insert_default();
         for missing in parts {
             if !known.contains(&missing) {
-                tracing::warn!(missing, "workers are not fully confined");
+                tracing::warn!(missing = missing.to_string(), "workers are not fully confined");
                 known.push(missing);
             }
         }
@@ -216,7 +237,10 @@ impl ProcessId {
         let time = unsafe {
             let mut time: libc::timespec = std::mem::zeroed();
             let has_clock = libc::clock_getcpuclockid(self.0.cast_signed(), &mut clock) == 0;
-            (has_clock && libc::clock_gettime(clock, &mut time) == 0).then_some(time)?
+            if !has_clock || libc::clock_gettime(clock, &mut time) != 0 {
+                return None;
+            }
+            time
         };
         Some(Duration::new(time.tv_sec.try_into().ok()?, time.tv_nsec.try_into().ok()?))
     }
@@ -256,4 +280,20 @@ impl ProcessId {
 fn thread_state(stat_file: impl AsRef<std::path::Path>) -> Option<u8> {
     let stat = fs::read(stat_file).ok()?;
     stat.rsplit(|byte| *byte == b')').next()?.get(1).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_start_is_reported_as_a_timeout() {
+        let arguments = vec!["-c".into(), "while read line; do :; done".into()];
+        let silent = WorkerProgram { path: "/bin/sh".into(), arguments };
+        let launcher =
+            Launcher::new(silent, &SandboxSettings::default(), Handle::current(), Arc::default());
+
+        let error = launcher.launch("acme", 1).await.err().unwrap().to_string();
+        assert!(error.contains("timed out") && !error.contains("isolation"), "{error}");
+    }
 }

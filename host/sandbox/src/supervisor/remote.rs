@@ -84,6 +84,19 @@ pub(crate) struct RemoteCode {
     max_memory: u64,
 }
 
+/// Returns a read-only file that a worker can map as code.
+fn open_for_worker(artifact: Artifact) -> io::Result<File> {
+    let file = match artifact {
+        Artifact::File(file) if os::is_executable(&file) => Ok(file),
+        Artifact::File(file) => {
+            warn_about_noexec();
+            read_whole(&file).and_then(|bytes| os::memory_file(&bytes))
+        }
+        Artifact::Bytes(bytes) => os::memory_file(&bytes),
+    };
+    os::reopen_read_only(&file?)
+}
+
 impl RemoteCode {
     /// Blocks.
     pub(crate) fn new(
@@ -92,14 +105,7 @@ impl RemoteCode {
         profile: Profile,
         max_memory: u64,
     ) -> Result<Self, LoadError> {
-        let file = match artifact {
-            Artifact::File(file) if os::is_executable(&file) => Ok(file),
-            Artifact::File(file) => {
-                warn_about_noexec();
-                read_whole(&file).and_then(|bytes| os::memory_file(&bytes))
-            }
-            Artifact::Bytes(bytes) => os::memory_file(&bytes),
-        };
+        let file = open_for_worker(artifact);
         let artifact = Arc::new(file.map_err(|error| LoadError::Host(error.to_string()))?);
         Ok(Self { handle: ObjectHandle::new(&workers), artifact, profile, max_memory })
     }
@@ -179,7 +185,9 @@ impl RemoteCode {
         };
 
         workers.clear_suspect(message);
-        let instance = instance.filter(|_| answer.keeps_instance && !assignment.is_separate);
+        if !answer.keeps_instance || assignment.is_separate {
+            return Ok((answer, None));
+        }
         Ok((answer, instance))
     }
 
@@ -292,8 +300,13 @@ async fn exchange(
     let id = new_id();
     let effects = call.invocation.effects.clone();
     let (answer, answered) = oneshot::channel();
-    let (queries, statements) = effects.transaction.is_some().then(|| mpsc::channel(1)).unzip();
-    let statements = effects.transaction.clone().zip(statements);
+    let (queries, statements) = match effects.transaction.clone() {
+        Some(transaction) => {
+            let (sender, receiver) = mpsc::channel(1);
+            (Some(sender), Some((transaction, receiver)))
+        }
+        None => (None, None),
+    };
 
     let open = OpenCall { answer, log: call.log.clone(), effects, queries, spans: HashMap::new() };
     let frame = Frame::new(&Command::Call(id, Box::new(data)));
@@ -367,5 +380,18 @@ struct CancelGuard<'a>(&'a Worker, Id);
 impl Drop for CancelGuard<'_> {
     fn drop(&mut self) {
         self.0.cancel_call(self.1);
+    }
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_worker_gets_its_code_read_only() {
+        for artifact in [Artifact::File(tempfile::tempfile().unwrap()), Artifact::Bytes(vec![0])] {
+            assert!(rustix::io::write(open_for_worker(artifact).unwrap(), b"x").is_err());
+        }
     }
 }

@@ -18,6 +18,7 @@ use super::events;
 use super::process::{Exit, Launcher};
 use super::sharing::Contender;
 use super::worker::{End, Worker};
+use crate::errors::SandboxError;
 use crate::protocol::Id;
 use crate::schedule::CallObserver as _;
 use crate::tenant::Tenant;
@@ -167,7 +168,12 @@ impl TenantWorkers {
         permit: Option<OwnedSemaphorePermit>,
     ) -> Result<Arc<Worker>, TextError> {
         // Boxed, so that this rare path doesn't enlarge every call's future.
-        let launched = Box::pin(self.launcher.launch(&self.tenant.name, max_running)).await?;
+        let launched = Box::pin(self.launcher.launch(&self.tenant.name, max_running)).await;
+        let launched = launched.map_err(|error| match error {
+            // Leaves out the advice to switch isolation off, which only fits the host's start.
+            SandboxError::Worker(reason) => reason,
+            other => TextError::new(other),
+        })?;
         let (worker, frames) = Worker::new(self.tenant.clone(), launched.process.pid, max_running);
         tracing::debug!(tenant = &*self.tenant.name, pid = worker.pid.0, "worker started");
         self.state.lock().workers.push(worker.clone());

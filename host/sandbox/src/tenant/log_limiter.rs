@@ -116,7 +116,13 @@ mod tests {
         lines: u64,
         bytes: u64,
     ) -> usize {
-        (0..lines).filter(|_| state.take(now, 1_000, author, bytes)).count()
+        let mut taken = 0;
+        for _ in 0..lines {
+            if state.take(now, 1_000, author, bytes) {
+                taken += 1;
+            }
+        }
+        taken
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod call_log;
 mod log_buffer;
 mod log_limiter;
+mod rollback_budget;
 mod usage;
 
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use crate::settings::TenantLimits;
 use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
 use pumphouse_contract::names::tenant_of;
+use rollback_budget::RollbackBudget;
 use usage::UsageRecorder;
 
 pub(crate) use call_log::{CallLog, LogSink, MAX_LINE_BYTES, VersionLog};
@@ -43,6 +45,7 @@ pub(crate) struct Tenant {
     pub(crate) log_buffer: LogBuffer,
     /// Limits its deployments that read their files, or wait for the host's own limit.
     pub(crate) deploy_limit: Arc<Semaphore>,
+    pub(crate) rollback_budget: RollbackBudget,
     limits: ArcSwap<TenantLimits>,
     usage: UsageRecorder,
     log_limiter: LogLimiter,
@@ -197,6 +200,7 @@ impl TenantRegistry {
             id: state.tenants.len(),
             name: name.into(),
             deploy_limit: Arc::new(Semaphore::new(MAX_CONCURRENT_DEPLOYS)),
+            rollback_budget: RollbackBudget::default(),
             concurrency: ConcurrencyLimiter::new(limits.max_running),
             calls_without_instance: AtomicUsize::new(0),
             log_buffer: LogBuffer::default(),

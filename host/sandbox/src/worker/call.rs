@@ -57,7 +57,7 @@ impl Calls {
         runtime.spawn(limiter.clone().report_changes());
 
         let new_pool = |profile| (profile, Semaphore::new(setup.pools.instances(profile)).into());
-        let pools = [Profile::Lean, Profile::Heavy, Profile::Async].map(new_pool).into();
+        let pools = [Profile::Lean, Profile::Heavy, Profile::Composed].map(new_pool).into();
         Arc::new(Self { runtime, running: Mutex::default(), processors, limiter, pools })
     }
 

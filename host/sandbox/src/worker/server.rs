@@ -93,7 +93,7 @@ impl Server {
                 self.components.insert(id, cell);
             }
             Command::Create(id, Object::Version(data)) => {
-                let archive = data.bundle.is_some().then(|| input.take_file()).transpose()?;
+                let archive = if data.bundle.is_some() { Some(input.take_file()?) } else { None };
                 self.create_version(id, *data, archive.map(File::from));
             }
             Command::Release(id) => {
@@ -121,7 +121,8 @@ impl Server {
             }
             Command::Reply(id, reply) => {
                 let has_socket = matches!(reply, Reply::Connected { .. });
-                receive_reply(id, reply, has_socket.then(|| input.take_file()).transpose()?);
+                let socket = if has_socket { Some(input.take_file()?) } else { None };
+                receive_reply(id, reply, socket);
             }
         }
         Ok(())

@@ -9,10 +9,9 @@ use wasmtime::component::{Component, ComponentExportIndex, InstancePre, Lift, Li
 use wasmtime::{Engine, error::Context};
 
 use crate::capabilities::{Capability, Versions, WIT_VERSION};
-use crate::engine::{HEAVY, Profile};
+use crate::engine::MAX_LIMITS;
 use crate::errors::ComponentError;
 use crate::guest::Guest;
-use crate::settings::Grants;
 use crate::text::{escape, format_size};
 
 const MESSAGING_TYPES: Interface<'_> =
@@ -23,9 +22,8 @@ const MESSAGING_TYPES: Interface<'_> =
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// The newest releases that the engine implements.
+/// The newest release that the engine implements.
 const WASI_0_2: &str = "0.2.12";
-const WASI_0_3: &str = "0.3.0";
 
 const PAGE_BYTES: u64 = 64 * 1024;
 /// Maximum number of exports or incompatibilities that an error lists.
@@ -75,17 +73,17 @@ pub(crate) enum Incompatibility {
     )]
     NewerWasi { found: String, supported: &'static str, missing: String },
     #[error(
-        "it uses async functions or WASI 0.3, which are experimental; if you trust it, add `grants.async = true` \
-         (`invoke`: `--async`), otherwise build it for WASI 0.2 (componentize-qjs: `--sync`)"
+        "it uses async functions or WASI 0.3, which this host does not support; \
+         build it for WASI 0.2 (componentize-qjs: `--sync`)"
     )]
-    AsyncNotGranted,
+    Async,
     #[error("it exports {}; it must export only one of them", .0.join(" and "))]
     SeveralWorlds(Vec<String>),
     #[error("it does not export {expected}; it exports {0}", expected = World::Handler.export())]
     MissingExport(String),
     #[error("type mismatch in an interface: {}", escape(.0, MAX_ERROR_BYTES))]
     TypeMismatch(String),
-    #[error("it exceeds the limits of an instance; see `limits.memory`: {}", escape(.0, MAX_ERROR_BYTES))]
+    #[error("it exceeds the limits of an instance: {}", escape(.0, MAX_ERROR_BYTES))]
     ExceedsPool(String),
     #[error("it needs {}MiB of memory to start, but `limits.memory` is {}; raise it", .needed.div_ceil(1 << 20), format_size(*.limit))]
     Memory { needed: u64, limit: u64 },
@@ -131,12 +129,6 @@ pub(super) fn check_names<'a>(
         texts.push(format!("and {} more", problems.len() - MAX_LISTED));
     }
     Err(ComponentError::Incompatible(texts.join("; ")))
-}
-
-/// Checks that the handler may use the engine that its component needs.
-pub(crate) fn check_profile(profile: Profile, grants: &Grants) -> Result<(), Incompatibility> {
-    let is_allowed = profile != Profile::Async || grants.wasi_async;
-    if is_allowed { Ok(()) } else { Err(Incompatibility::AsyncNotGranted) }
 }
 
 /// Offers our drafts under the names that the component imports. Copies the linker only if there
@@ -232,7 +224,7 @@ fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility>
         // Linking fails if the functions of this draft differ.
         Some(Versions::Draft { .. }) => return Ok(()),
         Some(Versions::Release(version)) => return import.check_version(version),
-        Some(Versions::Wasi) => return import.check_version(import.closest_wasi()),
+        Some(Versions::Wasi) => return import.check_version(WASI_0_2),
         None => {}
     }
 
@@ -264,7 +256,7 @@ fn check_sizes(component: &Component, limit: u64) -> Vec<Incompatibility> {
     let Some(required) = component.resources_required() else { return Vec::new() };
     let memory = check_memory(required.max_initial_memory_size.unwrap_or(0), limit);
     let elements = required.max_initial_table_size.unwrap_or(0);
-    let max = HEAVY.table_elements;
+    let max = MAX_LIMITS.table_elements;
     let table = (elements > max).then_some(Incompatibility::Table { needed: elements, limit: max });
     memory.into_iter().chain(table).collect()
 }
@@ -304,13 +296,9 @@ impl<'a> Interface<'a> {
         Some(Interface { name: capability.names.first()?, version })
     }
 
-    /// The closest version that the host implements, if this is a part of WASI.
+    /// The version that the host implements, if this is a part of WASI.
     fn supported_wasi(&self) -> Option<&'static str> {
-        matches!(self.versions()?, Versions::Wasi).then(|| self.closest_wasi())
-    }
-
-    fn closest_wasi(&self) -> &'static str {
-        if self.version.starts_with("0.3.") { WASI_0_3 } else { WASI_0_2 }
+        matches!(self.versions()?, Versions::Wasi).then_some(WASI_0_2)
     }
 
     /// Whether the engine links the two versions: they have the same major version, or the same

@@ -57,12 +57,9 @@ impl Linkers {
             return Ok(linker.clone());
         }
 
-        let (profile, world) = key;
+        let (_, world) = key;
         let mut linker = Linker::new(engine);
         capabilities::add_to_linker(&mut linker)?;
-        if profile == Profile::Async {
-            capabilities::add_wasi_0_3(&mut linker)?;
-        }
         if world == World::Messaging {
             messaging::types::add_to_linker::<_, HasSelf<_>>(&mut linker, Guest::count_host_call)?;
         }

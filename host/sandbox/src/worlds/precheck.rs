@@ -8,12 +8,12 @@ use wasmparser::{
     Payload,
 };
 
-use super::compat;
+use super::compat::{self, Incompatibility};
 use crate::capabilities::Capability;
-use crate::engine::Profile;
+use crate::engine::{Profile, is_async};
 use crate::errors::{ComponentError, DeployError};
 use crate::file;
-use crate::settings::{Grants, SandboxSettings};
+use crate::settings::SandboxSettings;
 
 /// Limits the memory that a hostile component costs the host.
 const MAX_ITEMS: usize = 100_000;
@@ -22,23 +22,21 @@ const MAX_DEPTH: usize = 100;
 
 /// Checks a component's file without compiling it. Blocks. Returns the keys of the grants that it
 /// seems to use, such as `http`. Returns none for a component with an interpreter, because those
-/// import everything.
+/// import everything, or for a composed one.
 ///
 /// # Errors
 /// The file can't be read, or the host would refuse its imports or exports, or it starts with more
 /// than `max_memory` bytes.
 pub fn check_component(
     path: &Path,
-    allow_async: bool,
     max_memory: u64,
 ) -> Result<BTreeSet<&'static str>, DeployError> {
     let check = || {
         let bytes = file::read(path, SandboxSettings::default().max_component_bytes)?;
         check_structure(&bytes)?;
         let profile = Profile::choose(&bytes);
-        compat::check_profile(profile, &Grants { wasi_async: allow_async, ..Grants::default() })?;
         let imports = check_interfaces(&bytes)?;
-        compat::check_memory(initial_pages(&bytes), max_memory).map_or(Ok(()), Err)?;
+        check_memory(&bytes, max_memory)?;
         if profile != Profile::Lean {
             return Ok(BTreeSet::new());
         }
@@ -59,6 +57,7 @@ pub(crate) fn check_structure(bytes: &[u8]) -> Result<(), ComponentError> {
             Payload::Version { .. } => depth += 1,
             Payload::End(_) => depth -= 1,
             Payload::ElementSection(section) => check_elements(section)?,
+            section if is_async(&section, bytes) => return Err(Incompatibility::Async.into()),
             _ => {}
         }
         if depth > MAX_DEPTH {
@@ -101,6 +100,15 @@ pub(crate) fn check_interfaces(component: &[u8]) -> Result<BTreeSet<&str>, Compo
         Names::parse(component).map_err(|error| ComponentError::Invalid(error.to_string()))?;
     compat::check_names(&names.exports, names.used_imports.iter().copied(), Vec::new())?;
     Ok(names.used_imports)
+}
+
+/// Checks that no memory starts with more than `max_memory` bytes. The sum of all memories is
+/// checked when an instance starts.
+pub(crate) fn check_memory(component: &[u8], max_memory: u64) -> Result<(), ComponentError> {
+    match compat::check_memory(initial_pages(component), max_memory) {
+        Some(problem) => Err(problem.into()),
+        None => Ok(()),
+    }
 }
 
 /// The initial size of the component's largest memory.

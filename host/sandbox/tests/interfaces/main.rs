@@ -8,11 +8,11 @@
     reason = "a panic in a helper fails the test"
 )]
 
-mod async_handlers;
 mod aws_role;
 #[allow(dead_code, reason = "shared with the other tests of the sandbox")]
 #[path = "../sandbox/common.rs"]
 mod common;
+mod composed;
 mod fetch;
 mod files;
 mod frozen;

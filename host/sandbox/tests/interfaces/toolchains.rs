@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use pumphouse_contract::{FaultKind, Outcome};
-use pumphouse_sandbox::{Limits, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{Limits, LoadedHandler, Sandbox, SandboxSettings, check_component};
 
 use crate::common::{self, call, component, fault, handler_with};
 
@@ -94,6 +94,20 @@ async fn an_unsupported_proposal_is_named_with_advice() {
     ] {
         let error = load(&module(fields, "")).await.unwrap_err();
         assert!(error.contains(name) && error.contains(advice), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn an_async_component_is_refused_with_advice() {
+    let uploads = common::shared().create(common::uploads("async")).unwrap();
+    for fields in ["(type (func async))", r#"(import "wasi:random/random@0.3.0" (instance))"#] {
+        let file = component(&handler_with(&(module("", "") + fields)));
+        let checked = check_component(&file, u64::MAX).unwrap_err();
+        let started = common::load("toolchain", &file, Limits::default()).await.unwrap_err();
+        let deployed = uploads.prepare(&file).await.map(drop).unwrap_err();
+        for error in [checked.to_string(), started.to_string(), deployed.to_string()] {
+            assert!(error.contains("build it for WASI 0.2"), "{error}");
+        }
     }
 }
 

@@ -413,13 +413,11 @@ async fn imports_are_checked_before_compiling() {
         component(&handler_with(&format!("{import} {}", common::read_wat("handlers/ack.wat"))));
     let deployed =
         sandbox(shell("exit 1")).load(common::spec("early", &unknown)).await.unwrap_err();
-    for error in
-        [deployed, pumphouse_sandbox::check_component(&unknown, false, u64::MAX).unwrap_err()]
-    {
+    for error in [deployed, pumphouse_sandbox::check_component(&unknown, u64::MAX).unwrap_err()] {
         assert!(error.to_string().contains("it imports acme:payments/api"), "{error}");
     }
     assert_eq!(
-        pumphouse_sandbox::check_component(&guest("greeter"), false, u64::MAX).unwrap(),
+        pumphouse_sandbox::check_component(&guest("greeter"), u64::MAX).unwrap(),
         ["settings"].into()
     );
 }

@@ -44,7 +44,7 @@ async fn incompatible_components_are_rejected_with_the_reason() {
         (http, &["wasi:http/types@0.2.4", "`go`"]),
         (
             handler_with(&common::read_wat("handlers/initial-memory.wat")),
-            &["1073741824", "`limits.memory`"],
+            &["1024MiB", "`limits.memory`"],
         ),
     ] {
         let path = component(&text);
@@ -68,7 +68,7 @@ async fn initial_memory_above_the_handlers_limit_is_rejected() {
     let limits = Limits { memory: 1 << 20, ..Limits::default() };
     let large = component(&large);
 
-    let checked = pumphouse_sandbox::check_component(&large, false, limits.memory).unwrap_err();
+    let checked = pumphouse_sandbox::check_component(&large, limits.memory).unwrap_err();
     let loaded = common::load("start", &large, limits).await.unwrap_err();
     for error in [checked.to_string(), loaded.to_string()] {
         assert!(error.contains("2MiB of memory to start, but `limits.memory` is 1MiB"), "{error}");

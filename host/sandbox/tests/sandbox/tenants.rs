@@ -114,7 +114,15 @@ async fn the_first_fault_of_each_kind_is_always_logged() {
     let handler = load(&sandbox, "failing/flood", "hostile", deadline_ms(60_000)).await;
     assert_eq!(call(&handler, "log").await.result, Ok(Outcome::Ack));
     let version = handler.version();
-    let logged = |kind| (0..100).filter(|_| version.may_log_fault(kind, 10)).count();
+    let logged = |kind| {
+        let mut count = 0;
+        for _ in 0..100 {
+            if version.may_log_fault(kind, 10) {
+                count += 1;
+            }
+        }
+        count
+    };
     assert!((31..60).contains(&logged(FaultKind::Trap)));
     assert!((1..30).contains(&logged(FaultKind::Exit)));
     assert!(tenant(&sandbox, "failing").usage.log_dropped > 1_000);

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use pumphouse_contract::decide::COMMITTED_ERROR_PREFIX;
 use pumphouse_contract::{
     Budget, Count, FaultKind, Message, Reason, RejectionCause, RejectionOrigin, Timestamp,
     to_dead_letter,
@@ -94,13 +93,16 @@ fn statuses_separate_groups_but_ids_and_addresses_do_not() {
 
 /// The message in a destination after a rejection.
 fn reject(message: &Message, now: Timestamp) -> Message {
+    reject_with(message, RejectionCause::Handler("no".into()), now)
+}
+
+fn reject_with(message: &Message, cause: RejectionCause, now: Timestamp) -> Message {
     let origin = RejectionOrigin {
         source: "orders",
         position: None,
         rejected_by: "billing/acme/a@0123",
         now,
     };
-    let cause = RejectionCause::Handler("no".into());
     let mut copy = to_dead_letter(message, Count(0), Reason::None, &cause, origin);
     for (name, value) in copy.rejection.iter().flat_map(|metadata| metadata.pairs()) {
         copy.headers.set(name, value);
@@ -125,12 +127,16 @@ fn d_2_the_first_id_and_time_survive_any_number_of_redrives() {
     }
 }
 
-/// Dead letters that are already in destinations have this text, so it must never change.
+fn entry_after(cause: RejectionCause) -> Entry {
+    let message = reject_with(&Message::default(), cause, Timestamp(0));
+    DeadLetter::new("dead", message, Timestamp(0)).entry
+}
+
 #[test]
-fn d_5_the_description_marks_an_undecodable_message() {
-    assert!(entry(1, "a", "the message could not be decoded: bad").is_undecodable());
-    assert!(entry(1, "a", RejectionCause::Undecodable("bad".into())).is_undecodable());
-    assert!(!entry(1, "a", "bad").is_undecodable());
+fn d_5_a_handler_cannot_forge_an_undecodable_message() {
+    let real = entry_after(RejectionCause::Undecodable("bad".into()));
+    assert!(real.is_undecodable && !real.is_committed);
+    assert!(!entry_after(RejectionCause::Handler(real.error)).is_undecodable);
 }
 
 #[test]
@@ -176,15 +182,8 @@ fn c_11_an_empty_description_is_omitted_from_the_copy_and_empty_in_its_entry() {
 }
 
 #[test]
-fn t_7_an_error_that_only_quotes_the_host_is_not_a_commit() {
-    let text = format!("handler failed (host): {COMMITTED_ERROR_PREFIX}refused");
-    let entry = DeadLetter::new("dead", Message::default(), Timestamp(0)).entry;
-
-    for (prefix, is_committed) in [("", true), ("unknown order: ", false)] {
-        let error = format!("{prefix}{text}");
-        for redrive_error in [error.clone(), format!("acme/work: {error}")].map(Some) {
-            assert_eq!(Entry { redrive_error, ..entry.clone() }.is_committed(), is_committed);
-        }
-        assert_eq!(Entry { error, ..entry.clone() }.is_committed(), is_committed);
-    }
+fn t_7_a_handler_cannot_forge_a_commit() {
+    let real = entry_after(RejectionCause::Committed("refused".into()));
+    assert!(real.is_committed && !real.is_undecodable);
+    assert!(!entry_after(RejectionCause::Handler(real.error)).is_committed);
 }

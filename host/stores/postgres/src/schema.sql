@@ -90,6 +90,9 @@ CREATE TABLE pumphouse.dead_letters (
     first_error bytea,
     redrive_error bytea,
     moved_from bytea,
+    is_committed boolean NOT NULL,
+    is_undecodable boolean NOT NULL,
+    is_duplicate boolean NOT NULL,
 
     -- The other columns are null without a message.
     -- The tenant that rejected it, or '/jobs' if a job added it.

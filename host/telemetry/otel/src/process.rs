@@ -13,7 +13,7 @@ use pumphouse_contract::ports::{
     ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, TracedDelivery,
     Tracer,
 };
-use pumphouse_contract::{Decision, FaultKind, TraceContext};
+use pumphouse_contract::{Decision, TraceContext};
 
 use crate::operation::{OperationSpan, describe};
 use crate::span::{MAX_TEXT_BYTES, as_parent, context_of, link_to, set_error};
@@ -44,7 +44,7 @@ impl Tracer for HostTracer {
         let headers = &delivery.message.headers;
         let creation = TraceContext::of(headers);
         // A redrive may come days after the original trace has ended.
-        let parent = creation.filter(|_| headers.get(names::REDRIVEN_FROM).is_none());
+        let parent = if headers.get(names::REDRIVEN_FROM).is_some() { None } else { creation };
 
         let mut span = SpanBuilder::from_name(format!("process {}", delivery.source))
             .with_kind(SpanKind::Consumer)
@@ -162,8 +162,11 @@ fn error_type(result: DeliveryResult<'_>) -> Option<&'static str> {
         DeliveryResult::NotCalled(Decision::Release { .. }) => return Some("aborted"),
         DeliveryResult::NotCalled(decision) => (decision, None),
     };
-    let is_rejected = matches!(decision, Decision::Reject(..));
-    fault.map(FaultKind::label).or(is_rejected.then_some("rejected"))
+    match fault {
+        Some(kind) => Some(kind.label()),
+        None if matches!(decision, Decision::Reject(..)) => Some("rejected"),
+        None => None,
+    }
 }
 
 fn version(digest: &str) -> KeyValue {

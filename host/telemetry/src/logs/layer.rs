@@ -49,7 +49,7 @@ impl<W: for<'w> MakeWriter<'w> + 'static> Layer<Registry> for LineLayer<W> {
     fn on_event(&self, event: &Event<'_>, context: Context<'_, Registry>) {
         let mut fields = Fields::default();
         event.record(&mut fields);
-        let spans = context.event_scope(event).filter(|_| self.style != Style::Brief);
+        let spans = if self.style == Style::Brief { None } else { context.event_scope(event) };
         for span in spans.into_iter().flatten() {
             if let Some(outer) = span.extensions().get::<Fields>() {
                 fields.add_missing(outer);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use pumphouse_contract::Usage;
+use pumphouse_contract::isolation::{ConfinementPart, IsolationStatus};
 use pumphouse_contract::ports::{
     Condition, Depth, HandlerStatus, SubscriptionStatus, TenantStatus, UnreadQueue,
 };
@@ -19,6 +20,8 @@ pub struct HostStatus {
     pub handlers: Vec<HandlerStatus>,
     /// All tenants, with the usage of their handlers.
     pub tenants: Vec<TenantStatus>,
+    /// The confinement of the workers, if it is known.
+    pub isolation: Option<IsolationStatus>,
     /// The embedded queues whose messages no subscription reads.
     pub unread_queues: Vec<UnreadQueue>,
     /// Whether the configuration file has errors, so that an earlier version is in use.
@@ -84,6 +87,17 @@ impl Sampler {
             "1 if the configuration file has errors and an earlier one is in use, else 0",
             vec![(Labels::new(), status.is_config_rejected.into())],
         );
+
+        if let Some(isolation) = &status.isolation {
+            let row = |part: ConfinementPart| {
+                (vec![("part", part.label().to_owned())], f64::from(isolation.has(part)))
+            };
+            scrape.gauge(
+                "pumphouse_worker_confinement",
+                "1 if all workers have this part of the confinement, else 0",
+                ConfinementPart::ALL.map(row).to_vec(),
+            );
+        }
 
         if let Some(store) = status.shared_store {
             sample_shared_store(store, scrape);

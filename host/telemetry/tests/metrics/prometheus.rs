@@ -77,6 +77,7 @@ fn host_with_every_problem() -> String {
         tenants: vec![tenant()],
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: true,
+        isolation: None,
         shared_store: Some(SharedStoreStatus { is_available: false, living_hosts: 3 }),
     })
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use pumphouse_contract::isolation::{WorkerFailure, WorkerStatus};
+use pumphouse_contract::isolation::{
+    ConfinementPart, Isolation, IsolationStatus, MissingPart, WorkerFailure, WorkerStatus,
+};
 use pumphouse_contract::ports::{
     Condition, Depth, Event, HandlerStatus, SettleFailure, SubscriptionStatus, UnfinishedMessage,
     UnreadQueue,
@@ -148,6 +150,10 @@ pub(crate) fn encode_all_metrics() -> String {
         subscriptions: vec![status(ORDERS.name, Condition::Running)],
         handlers: vec![handler(None)],
         tenants: vec![tenant()],
+        isolation: Some(IsolationStatus {
+            isolation: Isolation::Process,
+            missing: vec![MissingPart { part: ConfinementPart::Landlock, error: "refused".into() }],
+        }),
         unread_queues: vec![UnreadQueue { name: "old".into(), messages: 1, is_destination: false }],
         is_config_rejected: false,
         shared_store: Some(SharedStoreStatus { is_available: true, living_hosts: 3 }),

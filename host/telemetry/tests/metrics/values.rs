@@ -427,3 +427,10 @@ fn the_number_of_handler_series_is_limited() {
         Scrape::parse(&text).value("pumphouse_handler_update_rejected", r#"handler="_other""#);
     assert_eq!(others, Some(9_990.0));
 }
+
+#[test]
+fn each_part_of_the_confinement_has_a_series() {
+    let scrape = Scrape::parse(&encode_all_metrics());
+    assert_eq!(scrape.value("pumphouse_worker_confinement", r#"part="seccomp""#), Some(1.0));
+    assert_eq!(scrape.value("pumphouse_worker_confinement", r#"part="landlock""#), Some(0.0));
+}

@@ -203,7 +203,6 @@ fn engine(epochs: bool) -> wasmtime::Result<Engine> {
     config
         .cranelift_opt_level(OptLevel::Speed)
         .epoch_interruption(epochs)
-        .concurrency_support(false)
         .memory_init_cow(true)
         .wasm_memory64(false)
         .max_wasm_stack(STACK)

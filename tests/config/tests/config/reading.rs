@@ -29,6 +29,13 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
 }
 
 #[test]
+fn only_explicit_process_isolation_requires_seccomp() {
+    assert!(parse_valid("host.isolation = 'process'").host.requires_seccomp);
+    assert!(!parse_valid("host.isolation = 'none'").host.requires_seccomp);
+    assert!(!parse_valid("").host.requires_seccomp);
+}
+
+#[test]
 fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"
@@ -62,7 +69,7 @@ fn a_handler_inherits_its_tenants_limits() {
         [tenants.acme.handlers.orders]
         component = "orders.wasm"
         limits = { deadline = "5s", concurrency = 4 }
-        grants = { logging = false, settings = { currency = "EUR", "api.key" = { env = "API_KEY" } }, async = true }
+        grants = { logging = false, settings = { currency = "EUR", "api.key" = { env = "API_KEY" } } }
         "#,
     );
     let tenant = &config.tenants["acme"];
@@ -77,7 +84,6 @@ fn a_handler_inherits_its_tenants_limits() {
     assert!(!handler.grants.logging);
     assert_eq!(handler.grants.config["currency"], Setting::Text("EUR".into()));
     assert_eq!(handler.grants.config["api.key"], Setting::Secret(Secret::Env("API_KEY".into())));
-    assert!(handler.grants.wasi_async);
 }
 
 /// C-15: `dead_letter` doesn't create a native policy.

@@ -263,6 +263,8 @@ async fn history(fixture: Fixture) -> Result<Verdict> {
         let letter = operator.dead_letters().get(entry.id.clone()).await?.context("no message")?;
         header_counts.push(letter.message.headers.len());
     }
-    ensure_eq("headers", header_counts, vec![names::RESERVED.len() + 5; 3])?;
+    // A handler's rejection has no `rejectionCause`.
+    let metadata = names::RESERVED.len() - 1;
+    ensure_eq("headers", header_counts, vec![metadata + 5; 3])?;
     Ok(Holds)
 }

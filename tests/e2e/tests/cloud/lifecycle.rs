@@ -206,6 +206,8 @@ pub(crate) fn a_rehearsal_accepts_our_own_queues_and_reports_an_outage<B: Broker
     block_on(broker.network().take_down());
     let rehearsal = env.command("check", &["--connect"]);
     assert!(rehearsal.code == 1 && rehearsal.stdout.contains("  unreachable: "), "{rehearsal:#?}");
+    let totals = rehearsal.stdout.lines().last().unwrap();
+    assert!(totals.starts_with("0 errors") && totals.ends_with(" unreachable"), "{totals}");
 }
 
 /// The handler gets the header and the key from the command line, and the id that `publish`

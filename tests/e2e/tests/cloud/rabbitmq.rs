@@ -174,6 +174,11 @@ fn c_12_without_a_destination_the_dead_letter_exchange_gets_the_message() {
 
     let dropped = format!("{queue}.dropped");
     host.wait_until(TIMEOUT, "the rejected message", || depth(&dropped) == 1);
+
+    assert!(env.command("check", &[]).ok().stdout.contains("discarded"));
+    let rehearsal = env.command("check", &["--connect"]).ok().stdout;
+    assert!(rehearsal.contains(&format!("then the queue {dropped}")), "{rehearsal}");
+    assert!(!rehearsal.contains("discarded"), "{rehearsal}");
 }
 
 fn the_status_and_a_scan_say_that_the_limit_is_unverified() {

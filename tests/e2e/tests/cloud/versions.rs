@@ -278,6 +278,11 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     let [early, late, other] = [(); 3].map(|()| machine(&url, ""));
     other.configure(&config("").replace("acme", "beta"));
 
+    // Other tests need the shared cache.
+    for env in [&early, &late, &other] {
+        fs::remove_file(env.path("state/cache")).unwrap();
+    }
+
     let hosts = [&early, &late].map(start);
     let token = command(&early, &["tokens", "create", "acme/ci", "--role", "read"]).ok().stdout;
     let _ = early.for_handler(ORDERS, &["settings", "set", "REGION", "eu"]).ok();
@@ -287,7 +292,10 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     let _ = command(&other, &["tenants", "erase", "acme"]).ok();
     assert_eq!(other_host.stop(), 0);
 
+    let cached = || fs::read_dir(early.path("state/cache")).unwrap().count();
+    assert_ne!(cached(), 0);
     let early_host = start(&early);
+    assert_eq!(cached(), 0);
     let files = || fs::read_dir(early.path("state/components").join(ORDERS)).unwrap().count();
     early_host.wait_until(TIMEOUT, "the component's removal", || files() == 0);
     assert_eq!(token_status(&early, &token), 401);

@@ -71,6 +71,9 @@ fn the_tokens_of_a_removed_tenant_never_work_again() {
 fn a_later_tenant_gets_nothing_of_an_erased_one() {
     let (with, without) = (config(&["acme", "beta"]), config(&["beta"]));
     let env = TestEnv::new(&with);
+    // Other tests need the shared cache.
+    std::fs::remove_file(env.path("state/cache")).unwrap();
+    let cached = || std::fs::read_dir(env.path("state/cache")).unwrap().count();
     let host = start(&env);
     let erase = || run(&mut env.pumphouse(&["tenants", "erase", "acme"]), "");
     let has_data = || {
@@ -101,7 +104,9 @@ fn a_later_tenant_gets_nothing_of_an_erased_one() {
     });
 
     reload(&env, &host, &without);
+    assert_ne!(cached(), 0);
     let _ = erase().ok();
+    assert_eq!(cached(), 0);
     assert!(erase().stderr.contains("no data"));
     reload(&env, &host, &with);
     assert_eq!(has_data(), [false; 4]);

@@ -4,3 +4,4 @@
 
 mod dependencies;
 mod pages;
+mod style;

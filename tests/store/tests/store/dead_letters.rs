@@ -3,13 +3,13 @@
 use futures_util::future::{join, join_all};
 use pumphouse_contract::copy::names::{HISTORY, RESERVED};
 use pumphouse_contract::store::KeyLock;
-use pumphouse_contract::{HeaderValue, Message, Timestamp};
+use pumphouse_contract::{HeaderValue, Message, RejectionCause, Timestamp};
 use pumphouse_sqlite::SqliteIndex;
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryState, Filter, Index, LOCK_LOST, MAX_RECORDED_BYTES, Owner, Query,
-    Stored, StoredLetter, stored_size,
+    RedriveFailure, Stored, StoredLetter, stored_size,
 };
 use pumphouse_test_brokers::Postgres;
 
@@ -24,6 +24,7 @@ on_every_store!(
     a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
     duplicates_can_be_selected,
+    t_7_a_commit_is_stored_and_no_text_can_forge_it,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
     an_import_keeps_the_most_advanced_state,
@@ -129,12 +130,29 @@ async fn huge_fields_stay_out_of_lists_and_whole_in_their_messages(hosts: Hosts)
     }
 }
 
+async fn t_7_a_commit_is_stored_and_no_text_can_forge_it(hosts: Hosts) {
+    let id = add(&hosts.a, vec![plain("a", 1)]).await.remove(0).id;
+    let (index, lock) = (&hosts.a.dead_letters, job_lock(&hosts.a).await);
+    let text = RejectionCause::Committed("refused".into()).to_string();
+
+    for (failure, is_committed) in [
+        (RedriveFailure::Handler(text), false),
+        (RedriveFailure::Committed("refused".into()), true),
+        (RedriveFailure::Handler("a later failure".into()), true),
+    ] {
+        index.add_failure(&lock, id.clone(), failure).await.unwrap();
+        let letter = index.get(id.clone()).await.unwrap().unwrap();
+        assert_eq!(letter.entry.is_committed, is_committed);
+    }
+}
+
 async fn duplicates_can_be_selected(hosts: Hosts) {
     let letters = vec![plain("a", 1), plain("b", 2), plain("c", 3)];
     let entries = add(&hosts.a, letters).await;
     let (index, lock) = (&hosts.a.dead_letters, job_lock(&hosts.a).await);
-    for (entry, error) in entries.iter().zip([Entry::DUPLICATE, "failed: duplicate key"]) {
-        index.add_failure(&lock, entry.id.clone(), error.into()).await.unwrap();
+    let failures = [RedriveFailure::Duplicate, RedriveFailure::Handler("duplicate".into())];
+    for (entry, failure) in entries.iter().zip(failures) {
+        index.add_failure(&lock, entry.id.clone(), failure).await.unwrap();
     }
 
     let duplicates = query(Filter { duplicates: true, ..Filter::default() });
@@ -402,7 +420,7 @@ async fn postgres_refuses_every_write_of_a_job_whose_lock_has_ended() {
         let id = || plain("a", 1).entry.id;
         let errors = [
             index.add(&lock, None, vec![plain("b", 1)]).await.err(),
-            index.add_failure(&lock, id(), "late".into()).await.err(),
+            index.add_failure(&lock, id(), RedriveFailure::Handler("late".into())).await.err(),
             index.set_state(&lock, vec![id()], Missing).await.err(),
             index.forget(&lock, vec![id()]).await.err(),
             index.set_leased(&lock, "leased".into(), false).await.err(),

@@ -4,7 +4,7 @@ use futures_util::future::join_all;
 use pumphouse_contract::routing::BindingState::Done;
 use pumphouse_contract::store::Change;
 use pumphouse_store::Store;
-use pumphouse_store::dead_letters::{EntryState, StoredLetter};
+use pumphouse_store::dead_letters::{EntryState, RedriveFailure, StoredLetter};
 use pumphouse_store::tokens::Role;
 
 use crate::binding_states::{BILLING, DUE, SHIPPING, load, message, save, states};
@@ -96,7 +96,8 @@ async fn the_index_moves_with_states_errors_and_messages() {
     index.add(&lock, None, (0..600).map(|n| named(&n.to_string())).collect()).await.unwrap();
     index.record(named("own")).await;
     index.import(vec![StoredLetter { message: None, ..named("bare").into() }]).await.unwrap();
-    index.add_failure(&lock, named("own").entry.id, "failed\0again".into()).await.unwrap();
+    let failure = RedriveFailure::Handler("failed\0again".into());
+    index.add_failure(&lock, named("own").entry.id, failure).await.unwrap();
     set_state(&single, &named("1"), EntryState::Resolved).await;
     set_state(&single, &named("2"), EntryState::Removed).await;
     set_state(&single, &named("3"), EntryState::Missing).await;
@@ -118,7 +119,8 @@ async fn the_index_moves_with_states_errors_and_messages() {
         EntryState::Removed
     );
 
-    index.add_failure(&lock, named("own").entry.id, "failed\0twice".into()).await.unwrap();
+    let failure = RedriveFailure::Handler("failed\0twice".into());
+    index.add_failure(&lock, named("own").entry.id, failure).await.unwrap();
     let entry = index.get("own".into()).await.unwrap().unwrap().entry;
     assert_eq!((entry.redrives, entry.redrive_error.as_deref()), (2, Some("failed\0twice")));
 }

@@ -474,7 +474,7 @@ fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result
         size: row.get::<_, u32>(9)? as usize,
         published_at: Timestamp(from_sql(row.get(3)?)),
         count,
-        first_received_at: first.filter(|_| count > 0).map(from_sql).map(Timestamp),
+        first_received_at: if count > 0 { first.map(from_sql).map(Timestamp) } else { None },
         remaining_delay: until.zip(length).map(|(until, length)| {
             Duration::from_millis(from_sql(until).saturating_sub(now.0).min(from_sql(length)))
         }),

@@ -270,6 +270,7 @@ fn rejection() -> RejectionMetadata {
         original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 3,
+        cause: None,
         kept: 8,
     }
 }

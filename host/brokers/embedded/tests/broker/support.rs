@@ -249,6 +249,7 @@ pub(crate) fn rejected(message: &Message, source: &str, description: &str) -> Ou
         original_timestamp: None,
         rejected_by: "orders/acme/orders@abc".into(),
         deliveries: 1,
+        cause: None,
         kept: 8,
     };
     let deduplication_id = Some(message.id.clone());

@@ -162,7 +162,9 @@ impl Cursor {
         wait: Duration,
         timeout: Duration,
     ) -> Result<Vec<(i32, Record)>, Error> {
-        self.failure.clone().map_or(Ok(()), Err)?;
+        if let Some(error) = &self.failure {
+            return Err(error.clone());
+        }
         let (start, mut records) = (Instant::now(), Vec::new());
         let mut last_progress = start;
 
@@ -256,7 +258,11 @@ impl Cursor {
         let commit = if removals.iter().any(Option::is_some) { self.commit() } else { Ok(()) };
         removals
             .into_iter()
-            .map(|it| it.map_or(Ok(()), |removal| removal.and(commit.clone())))
+            .map(|removal| match removal {
+                Some(Ok(_)) => commit.clone(),
+                Some(Err(error)) => Err(error),
+                None => Ok(()),
+            })
             .collect()
     }
 }

@@ -139,14 +139,19 @@ impl GroupSource {
 
             let (is_member, next_available) = {
                 let state = shared.state.lock();
-                state.error().map_or(Ok((state.is_member, state.next_available())), Err)?
+                if let Some(error) = state.error() {
+                    return Err(error);
+                }
+                (state.is_member, state.next_available())
             };
             // The host is ready after its first receive. With `start = "latest"`, records that are
             // published before it has joined are skipped.
             let end = if is_member { wait_end } else { deadline };
             if Instant::now() >= end {
-                let joining = || Error::unavailable("still joining the consumer group");
-                return is_member.then(Vec::new).ok_or_else(joining);
+                if !is_member {
+                    return Err(Error::unavailable("still joining the consumer group"));
+                }
+                return Ok(Vec::new());
             }
 
             let due = next_available
@@ -182,7 +187,9 @@ async fn deliver(
                     }
                 }
             });
-            failure = failure.or((error.kind != ErrorKind::Gone).then_some(error));
+            if failure.is_none() && error.kind != ErrorKind::Gone {
+                failure = Some(error);
+            }
             continue;
         }
 
@@ -191,7 +198,10 @@ async fn deliver(
             record.into_delivery(count, lease, data.to_receipt())
         }));
     }
-    failure.filter(|_| deliveries.is_empty()).map_or(Ok(deliveries), Err)
+    match failure {
+        Some(error) if deliveries.is_empty() => Err(error),
+        _ => Ok(deliveries),
+    }
 }
 
 async fn confirm(shared: &Shared, commit: PendingCommit, deadline: Instant) -> Result<(), Error> {

@@ -309,9 +309,10 @@ impl Window {
     }
 
     pub(super) fn remove(&mut self, id: DeliveryId) {
-        let is_current = self.head_of(id).is_some();
-        let head = is_current.then(|| self.heads.remove(&id.offset)).flatten();
-        let Some(Head { record, key, .. }) = head else { return };
+        if self.head_of(id).is_none() {
+            return;
+        }
+        let Some(Head { record, key, .. }) = self.heads.remove(&id.offset) else { return };
         self.records -= 1;
         self.bytes -= record.size();
 
@@ -340,7 +341,10 @@ impl Window {
 
     /// When the next lease or delay ends.
     pub(super) fn next_available(&self) -> Option<Mono> {
-        self.heads.values().map(|head| head.available_at).min().filter(|_| self.restoring.is_none())
+        if self.restoring.is_some() {
+            return None;
+        }
+        self.heads.values().map(|head| head.available_at).min()
     }
 
     pub(super) fn has_leases(&self, now: Mono) -> bool {

@@ -128,8 +128,10 @@ pub(crate) struct Host {
 
 /// Tries again as a host would, because a busy server may answer too late.
 pub(crate) async fn open<T>(open: impl AsyncFn() -> Result<T, OpenError>) -> Result<T, OpenError> {
-    let attempt =
-        async || Some(open().await).filter(|it| !it.as_ref().is_err_and(|it| it.is_retryable));
+    let attempt = async || match open().await {
+        Err(error) if error.is_retryable => None,
+        result => Some(result),
+    };
     eventually_some("an answer", attempt).await
 }
 

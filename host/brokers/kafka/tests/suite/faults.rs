@@ -266,10 +266,11 @@ async fn a_running_host_notices_a_truncation_even_if_the_new_records_look_the_sa
     send_equal_records(3).await;
     proxies[leader].network().restore().await;
 
-    assert_says(
-        &eventually_some("a loss", async || source.problem().filter(|_| source.lost() > 0)).await,
-        "partition 0 was truncated",
-    );
+    let loss = async || {
+        let problem = source.problem()?;
+        if source.lost() > 0 { Some(problem) } else { None }
+    };
+    assert_says(&eventually_some("a loss", loss).await, "partition 0 was truncated");
     source.set_paused(false);
     take(&*source, 3).await;
     source.close().await;

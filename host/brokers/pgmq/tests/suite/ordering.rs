@@ -109,7 +109,10 @@ async fn s_6_more_deferred_keys_than_a_receive_tries_hide_no_other_key() {
 
         for message in [keyed("1", "free"), outgoing("1")] {
             fixture.sink.publish(message).await.unwrap();
-            let next = async || Some(fixture.receive().await).filter(|it| !it.is_empty());
+            let next = async || {
+                let received = fixture.receive().await;
+                if received.is_empty() { None } else { Some(received) }
+            };
             assert_eq!(bodies(&eventually_some("the free message", next).await), ["1"]);
         }
     }

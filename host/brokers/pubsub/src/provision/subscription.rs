@@ -104,7 +104,10 @@ fn compare_policy(actual: &Subscription, expected: &NativeDeadLetter) -> Option<
     if policy.dead_letter_topic != *topic {
         parts.push(format!("dead_letter_topic is {}, expected {topic}", policy.dead_letter_topic));
     }
-    let parts = Some(parts.join("; ")).filter(|parts| !parts.is_empty())?;
+    if parts.is_empty() {
+        return None;
+    }
+    let parts = parts.join("; ");
     Some(format!("dead-letter policy: {parts}: change `native` or the subscription's policy"))
 }
 
@@ -135,8 +138,10 @@ pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
         retention: to_duration(actual.message_retention_duration)
             .max(to_duration(actual.topic_message_retention_duration)),
         ack_deadline: Duration::from_secs(deadline_seconds(actual)),
-        topic: Some(actual.topic.clone())
-            .filter(|topic| !topic.is_empty() && topic != DELETED_TOPIC),
+        topic: match actual.topic.as_str() {
+            "" | DELETED_TOPIC => None,
+            topic => Some(topic.to_owned()),
+        },
     }
 }
 

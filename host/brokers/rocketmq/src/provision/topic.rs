@@ -47,7 +47,7 @@ pub(super) fn compare(settings: &Value, kind: Kind, permission: Permission) -> V
     let differences = [
         compare_type(settings, kind, permission),
         check_permission(settings, permission),
-        (permission == Permission::Read).then(|| check_unread_queues(settings)).flatten(),
+        if permission == Permission::Read { check_unread_queues(settings) } else { None },
     ];
     differences.into_iter().flatten().collect()
 }

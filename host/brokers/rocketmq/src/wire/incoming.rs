@@ -80,7 +80,7 @@ pub(crate) fn undecodable_delivery(
 fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
     let text = frame.properties.get(FIRST_POP_TIME)?;
     let is_set = kind == Kind::Normal && frame.reconsume_times > 0;
-    is_set.then(|| text.parse().ok()).flatten().map(Timestamp)
+    if is_set { text.parse().ok().map(Timestamp) } else { None }
 }
 
 /// Decodes a message. If its body can't be decoded, the body stays as received, and the second

@@ -103,5 +103,8 @@ fn encode_placeholder(attribute: &mut Value) {
 fn decode(message: SqsMessage, envelope: Envelope) -> Result<Delivery, TextError> {
     let lease = Lease::from(Mono::default(), Duration::ZERO);
     let delivery = to_delivery(message, lease, envelope);
-    delivery.undecodable.as_ref().map(TextError::new).map_or(Ok(delivery), Err)
+    match &delivery.undecodable {
+        Some(error) => Err(TextError::new(error)),
+        None => Ok(delivery),
+    }
 }

@@ -21,14 +21,13 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         if handler.grants.aws_role.is_some() && brokers::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.into());
         }
-        let HandlerConfig { component: Some(component), grants, limits, .. } = handler else {
+        let HandlerConfig { component: Some(component), limits, .. } = handler else {
             return Ok([].into());
         };
-        pumphouse_sandbox::check_component(component, grants.wasi_async, limits.memory)
-            .map_err(TextError::new)
+        pumphouse_sandbox::check_component(component, limits.memory).map_err(TextError::new)
     });
 
-    let (findings, config) = match result {
+    let (mut findings, config) = match result {
         Ok(loaded) => (loaded.warnings, Some(loaded.config)),
         Err(findings) => (findings, None),
     };
@@ -36,6 +35,7 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         Some(config) if arguments.connect => Rehearsal::run(config)?,
         _ => Rehearsal::default(),
     };
+    findings.retain(|finding| !rehearsal.disproves(finding));
     let exit = if config.is_some() { rehearsal.exit() } else { Exit::Configuration };
     let settings = config.as_ref().map(EffectiveSettings::new);
     let settings = settings.unwrap_or_default();
@@ -69,7 +69,11 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
 
     let errors = (findings.errors() + rehearsal.errors()) as u64;
     let warnings = (findings.warnings() + rehearsal.warnings()) as u64;
-    print(format!("{}, {}", count(errors, "error"), count(warnings, "warning")));
+    let totals = format!("{}, {}", count(errors, "error"), count(warnings, "warning"));
+    match rehearsal.unreachable() {
+        0 => print(totals),
+        unreachable => print(format!("{totals}, {unreachable} unreachable")),
+    }
     Ok(exit)
 }
 

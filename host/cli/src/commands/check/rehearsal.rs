@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use anyhow::Result;
 use pumphouse_config::{Config, EffectiveSubscription};
+use pumphouse_contract::Rule;
 use pumphouse_reader::units::format_duration;
+use pumphouse_reader::{Code, Diagnostic, join};
 use pumphouse_runtime::{Inspection, NoteKind, rehearse};
 use serde_json::{Value, json};
 
@@ -29,9 +31,9 @@ impl Rehearsal {
 
     /// Tells a mistake from an outage, so that a pipeline knows whether to try again.
     pub(super) fn exit(&self) -> Exit {
-        if self.count(NoteKind::Error) > 0 {
+        if self.errors() > 0 {
             Exit::Configuration
-        } else if self.count(NoteKind::Unreachable) > 0 {
+        } else if self.unreachable() > 0 {
             Exit::Failed
         } else {
             Exit::Done
@@ -39,7 +41,11 @@ impl Rehearsal {
     }
 
     pub(super) fn errors(&self) -> usize {
-        self.count(NoteKind::Error) + self.count(NoteKind::Unreachable)
+        self.count(NoteKind::Error)
+    }
+
+    pub(super) fn unreachable(&self) -> usize {
+        self.count(NoteKind::Unreachable)
     }
 
     pub(super) fn warnings(&self) -> usize {
@@ -48,6 +54,17 @@ impl Rehearsal {
 
     fn count(&self, kind: NoteKind) -> usize {
         self.0.values().flat_map(|it| &it.notes).filter(|note| note.kind == kind).count()
+    }
+
+    /// Whether a finding says that rejected messages are discarded, although the broker moves them.
+    pub(super) fn disproves(&self, finding: &Diagnostic) -> bool {
+        if finding.code != Code::Rule(Rule::F5) {
+            return false;
+        }
+        self.0.iter().any(|(name, inspection)| {
+            finding.key == join("subscriptions", name)
+                && inspection.source.as_ref().is_some_and(|it| it.routes_rejections_to.is_some())
+        })
     }
 
     pub(super) fn describe(&self, effective: &EffectiveSubscription<'_>) -> Option<String> {

@@ -34,7 +34,10 @@ pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
 
     runtime.block_on(async {
-        let connections = config.as_ref().filter(|_| arguments.commit).map(Connections::new);
+        let connections = match &config {
+            Some(config) if arguments.commit => Some(Connections::new(config)),
+            _ => None,
+        };
         let exit = call_each(arguments, config.as_ref(), connections.as_ref(), messages).await;
 
         // Also after an error, because some clients have threads.
@@ -64,7 +67,7 @@ async fn call_each(
     let host = config.map(|config| &config.host);
     let (_sandbox, loaded) = load_component(&arguments.component, spec, host).await?;
     let version = loaded.version();
-    let sinks = effects.destinations.as_deref().filter(|_| connections.is_some());
+    let sinks = if connections.is_some() { effects.destinations.as_deref() } else { None };
 
     let mut exit = Exit::Done;
     let has_several = messages.len() > 1;
@@ -198,7 +201,6 @@ fn spec_from_options(arguments: &Invoke, messages: &[SavedMessage]) -> Result<Ha
             config: (!settings.is_empty()).then_some(settings),
             secrets: secrets(&arguments.secrets)?,
             http: http(arguments)?,
-            wasi_async: arguments.wasi_async,
             ..Grants::default()
         },
         lambda_trigger: messages.first().map(|saved| saved.trigger).unwrap_or_default(),

@@ -122,7 +122,10 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
     });
 
     let mistakes = report.finish();
-    case.flatten().filter(|_| mistakes.is_empty()).ok_or(mistakes)
+    match case.flatten() {
+        Some(case) if mistakes.is_empty() => Ok(case),
+        _ => Err(mistakes),
+    }
 }
 
 fn read_message(table: &Table<'_>) -> SavedMessage {

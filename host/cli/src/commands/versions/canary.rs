@@ -82,9 +82,10 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
             bail!("a host can't load the canary\n{}\n{continues}", describe(&behind));
         }
 
-        let is_failing =
-            client.get("/status").is_ok_and(|status| active.is_failing(&status, handler));
-        if is_failing && !warned_failing {
+        if !warned_failing
+            && let Ok(status) = client.get("/status")
+            && active.is_failing(&status, handler)
+        {
             warned_failing = true;
             spinner.suspend(|| note(format!("warning: {ACTIVE_VERSION_FAILS}")));
         }

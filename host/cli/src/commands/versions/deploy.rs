@@ -30,11 +30,13 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let history: History = client.get(&path)?;
 
     note(format!("deploying {handler} to {}", client.url()));
-    let build = || {
-        refuse_other_entry(arguments.handler.host.config.path())?;
-        build_component(&Build::default())
+    let file = match &arguments.file {
+        Some(file) => file.clone(),
+        None => {
+            refuse_other_entry(arguments.handler.host.config.path())?;
+            build_component(&Build::default())?
+        }
     };
-    let file = arguments.file.clone().map_or_else(build, Ok)?;
     let component = read(&file)?;
 
     let path = format!("{path}?{}", query(&Digest::of(&component), arguments));

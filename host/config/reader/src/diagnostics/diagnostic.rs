@@ -196,6 +196,11 @@ impl Diagnostics {
         self.items.iter()
     }
 
+    /// Keeps only the diagnostics for which `keep` returns true.
+    pub fn retain(&mut self, keep: impl FnMut(&Diagnostic) -> bool) {
+        self.items.retain(keep);
+    }
+
     /// Whether there are no errors or warnings.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -35,7 +35,10 @@ impl FakeState {
     }
 
     fn read(&self) -> Result<(), StoreError> {
-        self.write().or_else(|error| self.is_readable.lock().unwrap().then_some(()).ok_or(error))
+        match self.write() {
+            Err(_) if *self.is_readable.lock().unwrap() => Ok(()),
+            result => result,
+        }
     }
 }
 

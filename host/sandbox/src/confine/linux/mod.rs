@@ -7,6 +7,7 @@ use std::os::fd::RawFd;
 use std::{fs, io};
 
 use landlock::{ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetStatus, Scope};
+use pumphouse_contract::isolation::ConfinementPart;
 use rustix::thread::{CapabilitySet, CapabilitySets, set_capabilities};
 use wasmtime::PoolingAllocationConfig;
 
@@ -15,13 +16,13 @@ use crate::os::OPEN_FILES;
 
 /// These apply to the calling thread and to those that it starts later.
 pub(super) const FIRST_STEPS: &[Step] = &[
-    ("closing inherited files", close_inherited_files),
-    ("oom_score_adj", die_first_without_memory),
-    ("dropping capabilities", drop_capabilities),
-    ("Landlock", apply_landlock),
+    (ConfinementPart::InheritedFiles, close_inherited_files),
+    (ConfinementPart::OomScore, die_first_without_memory),
+    (ConfinementPart::Capabilities, drop_capabilities),
+    (ConfinementPart::Landlock, apply_landlock),
 ];
 
-pub(super) const LAST_STEPS: &[Step] = &[("seccomp", seccomp::apply)];
+pub(super) const LAST_STEPS: &[Step] = &[(ConfinementPart::Seccomp, seccomp::apply)];
 
 /// The host may have got descriptors from its own parent that stay open in every child.
 #[expect(unsafe_code, reason = "closes descriptors that have no owner")]

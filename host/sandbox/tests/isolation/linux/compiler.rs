@@ -15,8 +15,7 @@ const FEATURES: WasmFeatures = WasmFeatures::WASM2
     .union(WasmFeatures::EXTENDED_CONST)
     .union(WasmFeatures::EXCEPTIONS)
     .union(WasmFeatures::MULTI_MEMORY)
-    .union(WasmFeatures::COMPONENT_MODEL)
-    .union(WasmFeatures::CM_ASYNC);
+    .union(WasmFeatures::COMPONENT_MODEL);
 
 const SPIN: &str = "(loop $again (br $again))";
 
@@ -33,7 +32,6 @@ pub(super) fn main() -> ExitCode {
     config
         .cranelift_opt_level(OptLevel::None)
         .epoch_interruption(true)
-        .concurrency_support(false)
         .parallel_compilation(false)
         .wasm_features(FEATURES.complement(), false)
         .native_unwind_info(false);

@@ -5,9 +5,10 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::net::UnixListener;
 
 use libtest_mimic::Trial;
+use pumphouse_sandbox::{HandlerSpec, SandboxError, SandboxSettings};
 use rustix::io::{FdFlags, fcntl_dupfd_cloexec, fcntl_setfd};
 
-use super::common::no_deadline;
+use super::common::{component, handler_with, no_deadline, read_wat};
 use super::host::{Host, listen, local_rule, settings};
 use super::system_calls::Targets;
 
@@ -19,6 +20,7 @@ pub(super) fn trials() -> Vec<Trial> {
         no_attempt_works_in_a_confined_worker,
         every_attempt_works_without_confinement,
         seccomp_alone_stops_every_attempt,
+        no_worker_starts_without_seccomp_if_it_is_required,
         landlock_alone_protects_files_and_memory,
         a_worker_inherits_nothing_and_can_not_change_passed_files,
     ]
@@ -55,7 +57,7 @@ async fn try_without(refused_calls: &[i64]) -> Attempts {
     let report = attacker.attack(&format!("system-calls {targets}")).await;
     let lines =
         |start| report.lines().filter_map(|it| Some(it.strip_prefix(start)?.to_owned())).collect();
-    let missing = missing.iter().map(|part| part.split_once(':').unwrap().0.to_owned()).collect();
+    let missing = missing.iter().map(|it| it.part.to_string()).collect();
     Attempts { missing, worked: lines("can "), failed: lines("can't ") }
 }
 
@@ -75,6 +77,18 @@ async fn seccomp_alone_stops_every_attempt() {
     let Attempts { missing, worked, .. } = try_without(&[LANDLOCK]).await;
     assert_eq!(missing, ["Landlock"]);
     assert!(worked.is_empty(), "{worked:?}");
+}
+
+async fn no_worker_starts_without_seccomp_if_it_is_required() {
+    let without =
+        |call| Host::with(SandboxSettings { requires_seccomp: true, ..settings(&[call]) });
+    without(LANDLOCK).sandbox.check_isolation().await.unwrap();
+
+    let sandbox = without(SECCOMP).sandbox;
+    assert!(matches!(sandbox.check_isolation().await, Err(SandboxError::NoSeccomp(_))));
+    let file = component(&handler_with(&read_wat("handlers/ack.wat")));
+    let error = sandbox.load(HandlerSpec::new("acme/ack", &*file)).await.unwrap_err();
+    assert!(error.to_string().contains("requires seccomp"), "{error}");
 }
 
 /// Newer kernels deny more.

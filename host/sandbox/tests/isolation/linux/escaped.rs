@@ -125,7 +125,7 @@ impl Attacker {
             ["huge-list"] => {
                 self.report_reply(publish_headers(call, vec![Default::default(); 1_001]))
             }
-            ["second-ready"] => self.send(&Event::Ready(Bounded::default())),
+            ["second-ready"] => self.send(&Event::Ready(Bounded(Vec::new()))),
             ["answer-for-a-version"] => self.finish(version, answer(Outcome::Ack)),
             ["creation-for-a-call"] => self.send(&Event::Created(call, Ok(()))),
 

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use pumphouse_contract::copy::{clean, is_dead_letter, names, shorten};
-use pumphouse_contract::decide::{COMMITTED_ERROR_PREFIX, RejectionCause, UNDECODABLE_MARKER};
+use pumphouse_contract::copy::{CauseCode, clean, is_dead_letter, names, shorten};
 use pumphouse_contract::names::hash;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::routing::is_all_handlers;
-use pumphouse_contract::{FaultKind, Message, Reason, Timestamp};
+use pumphouse_contract::{Message, Reason, Timestamp};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
@@ -62,6 +61,16 @@ pub struct Entry {
     /// The API shows only waiting and missing dead letters.
     #[serde(skip)]
     pub state: EntryState,
+    /// Whether its delivery or one of its redrives has committed a transaction (T-6).
+    #[serde(skip)]
+    pub is_committed: bool,
+    /// Whether a source couldn't decode the message. Its body is then not the one that the
+    /// sender meant.
+    #[serde(skip)]
+    pub is_undecodable: bool,
+    /// Whether its last redrive found it to be a duplicate.
+    #[serde(skip)]
+    pub is_duplicate: bool,
 }
 
 /// What has happened to a dead letter. The index stores the numbers.
@@ -79,31 +88,25 @@ pub enum EntryState {
     Missing = 3,
 }
 
-impl Entry {
-    /// The `redrive_error` of a duplicate. The index stores it. A handler can't forge it, because
-    /// the host puts its own words before a handler's error.
-    pub const DUPLICATE: &str = "duplicate";
+/// Why a handler didn't acknowledge a redriven message.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RedriveFailure {
+    /// The handler failed, deferred or rejected.
+    Handler(String),
+    /// The handler's transaction is committed, but not all its messages were published (T-6).
+    Committed(String),
+    /// The handler has handled another message with the same `deduplicate.key`.
+    Duplicate,
+}
 
-    /// Whether its delivery or its last redrive has committed a transaction (T-6).
+impl RedriveFailure {
+    /// The entry's `redrive_error`.
     #[must_use]
-    pub fn is_committed(&self) -> bool {
-        // Only the start counts, because a handler's error may quote its message.
-        let start =
-            RejectionCause::Fault(FaultKind::Host, COMMITTED_ERROR_PREFIX.to_owned()).to_string();
-        let redrive_error = self.redrive_error.as_deref().unwrap_or_default();
-        let redrive_error = match redrive_error.split_once(": ") {
-            // A redrive to several handlers names the one that failed.
-            Some((handler, error)) if !handler.contains(' ') => error,
-            _ => redrive_error,
-        };
-        self.error.starts_with(&start) || redrive_error.starts_with(&start)
-    }
-
-    /// Whether a source couldn't decode the message. Its body is then not the one that the
-    /// sender meant.
-    #[must_use]
-    pub fn is_undecodable(&self) -> bool {
-        self.error.starts_with(UNDECODABLE_MARKER)
+    pub fn text(&self) -> &str {
+        match self {
+            Self::Handler(text) | Self::Committed(text) => text,
+            Self::Duplicate => "duplicate",
+        }
     }
 }
 
@@ -150,6 +153,7 @@ impl DeadLetter {
         let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
         let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
         let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
+        let cause = metadata(names::REJECTION_CAUSE).unwrap_or_default();
         let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
         let no_description = if subscription.is_some() { "" } else { NO_METADATA };
 
@@ -174,6 +178,9 @@ impl DeadLetter {
             redrive_error: None,
             moved_from,
             state: EntryState::Waiting,
+            is_committed: cause == CauseCode::Committed.wire_name(),
+            is_undecodable: cause == CauseCode::Undecodable.wire_name(),
+            is_duplicate: false,
         };
         Self { entry, message, is_own: false }
     }
@@ -383,7 +390,7 @@ impl Filter {
             && (handler.is_none() || *handler == entry.handler)
             && (reason.is_none() || *reason == entry.reason)
             && text.as_ref().is_none_or(|text| entry.error.contains(text))
-            && (!duplicates || entry.redrive_error.as_deref() == Some(Entry::DUPLICATE))
+            && (!duplicates || entry.is_duplicate)
             && since.is_none_or(|since| entry.rejected_at >= since)
             && until.is_none_or(|until| entry.rejected_at <= until)
             && group.as_ref().is_none_or(|group| *group == entry.group_id())

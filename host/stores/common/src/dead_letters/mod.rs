@@ -15,7 +15,7 @@ mod storage;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner};
+pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner, RedriveFailure};
 pub use group::{Group, common_cause};
 pub use job::{
     DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
@@ -121,7 +121,7 @@ pub trait Index: Send + Sync {
         &'a self,
         lock: &'a KeyLock,
         id: String,
-        error: String,
+        failure: RedriveFailure,
     ) -> StoreResult<'a, ()>;
 
     /// Records whether this host may hold leases in a destination. Returns the previous value.

@@ -13,7 +13,7 @@ use crate::parameter::{Parameter, Scalar, Typed, as_bytes, to_bigint};
 const COLUMNS: &str = "
     id, state, destination, group_id, cause_hash, rejected_at, message_id, subscription, handler,
     version, reason, error, attempts, ordering_key, redrives, first_error, redrive_error,
-    moved_from, share, size, envelope, body";
+    moved_from, is_committed, is_undecodable, is_duplicate, share, size, envelope, body";
 
 /// An entry keeps its first message. Its state goes only from missing to waiting, and from both to
 /// resolved or removed.
@@ -24,6 +24,9 @@ const ON_CONFLICT: &str = "
             THEN excluded.state ELSE known.state END,
         redrives = greatest(known.redrives, excluded.redrives),
         redrive_error = coalesce(known.redrive_error, excluded.redrive_error),
+        is_committed = known.is_committed OR excluded.is_committed,
+        is_duplicate = CASE WHEN known.redrive_error IS NULL
+            THEN excluded.is_duplicate ELSE known.is_duplicate END,
         share = coalesce(known.share, excluded.share),
         size = coalesce(known.size, excluded.size),
         envelope = coalesce(known.envelope, excluded.envelope),
@@ -60,6 +63,9 @@ pub(super) async fn insert(
         column(letters, |it| as_bytes(&it.entry.first_error)),
         column(letters, |it| as_bytes(&it.entry.redrive_error)),
         column(letters, |it| as_bytes(&it.entry.moved_from)),
+        column(letters, |it| it.entry.is_committed),
+        column(letters, |it| it.entry.is_undecodable),
+        column(letters, |it| it.entry.is_duplicate),
         column(letters, |it| share(it, &job_share)),
         column(letters, |it| it.message.as_ref().map(stored_size)),
         column(letters, |it| it.message.as_ref().map(envelope::encode)),

@@ -19,8 +19,8 @@ use std::time::Duration;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query, Stored,
-    StoredLetter, is_job_share, job_share, room_in_share, stored_size,
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query,
+    RedriveFailure, Stored, StoredLetter, is_job_share, job_share, room_in_share, stored_size,
 };
 use tokio::time::{sleep, timeout};
 
@@ -55,7 +55,8 @@ const FORGET: &str = "
 
 const ADD_FAILURE: &str = "
     UPDATE pumphouse.dead_letters
-    SET redrives = least(redrives + 1, 4294967295), redrive_error = $2
+    SET redrives = least(redrives + 1, 4294967295), redrive_error = $2,
+        is_committed = is_committed OR $3, is_duplicate = $4
     WHERE id = $1 AND EXISTS (TABLE held)";
 
 const ADD_LEASED: &str = "
@@ -131,7 +132,7 @@ impl Index for PostgresIndex {
             let mut added = Vec::new();
             for DeadLetter { entry, message, .. } in letters {
                 let room = room_in_share(MAX_JOB_BYTES, own, own + others);
-                let message = Some(message).filter(|message| stored_size(message) <= room);
+                let message = if stored_size(&message) <= room { Some(message) } else { None };
                 own += message.as_ref().map_or(0, stored_size);
                 added.push(StoredLetter { entry, message, is_own: false });
             }
@@ -226,11 +227,16 @@ impl Index for PostgresIndex {
         &'a self,
         lock: &'a KeyLock,
         id: String,
-        error: String,
+        failure: RedriveFailure,
     ) -> StoreResult<'a, ()> {
+        let is_committed = matches!(failure, RedriveFailure::Committed(_));
+        let is_duplicate = failure == RedriveFailure::Duplicate;
         Box::pin(async move {
-            let (id, error) = (id.as_bytes(), error.as_bytes());
-            write_if_held(self.caught_up().await, lock, ADD_FAILURE, &[&id, &error]).await.map(drop)
+            let (id, error) = (id.as_bytes(), failure.text().as_bytes());
+            let database = self.caught_up().await;
+            write_if_held(database, lock, ADD_FAILURE, &[&id, &error, &is_committed, &is_duplicate])
+                .await
+                .map(drop)
         })
     }
 

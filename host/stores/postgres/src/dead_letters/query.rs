@@ -14,7 +14,8 @@ use crate::parameter::{Parameter, all_as_bytes, as_bytes, to_bigint};
 
 const ENTRY_COLUMNS: &str = "
     id, destination, message_id, subscription, handler, version, reason, error, attempts,
-    rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state";
+    rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state,
+    is_committed, is_undecodable, is_duplicate";
 
 /// The conditions of a [`Query`]. PostgreSQL drops those that aren't set before it chooses a plan.
 const MATCHES: &str = "
@@ -29,7 +30,7 @@ const MATCHES: &str = "
     AND ($9 IS NULL OR rejected_at >= $9)
     AND ($10 IS NULL OR rejected_at <= $10)
     AND ($11 IS NULL OR destination = ANY ($11) AND (handler IS NULL OR position($12 IN handler) = 1))
-    AND ($13 IS NULL OR redrive_error = $13)";
+    AND (NOT $13 OR is_duplicate)";
 
 const SELECT_COUNTS: &str = "
     SELECT destination, state, count(*), min(rejected_at) AS oldest FROM pumphouse.dead_letters
@@ -159,12 +160,11 @@ async fn run<'a>(
     let times = [since, until].map(|time| time.map(|time| to_bigint(time.0)));
     let destinations = owner.as_ref().map(|owner| Vec::from_iter(&owner.destinations));
     let prefix = owner.as_ref().map(|owner| owner.handler_prefix().into_bytes());
-    let redrive_error = duplicates.then_some(Entry::DUPLICATE.as_bytes());
 
     let mut parameters: Vec<Parameter<'_>> = vec![missing, configured, &ids];
     parameters.extend(texts.iter().map(|text| text as Parameter<'_>));
     parameters.extend(times.iter().map(|time| time as Parameter<'_>));
-    parameters.extend_from_slice(&[&destinations, &prefix, &redrive_error]);
+    parameters.extend_from_slice(&[&destinations, &prefix, duplicates]);
     parameters.extend_from_slice(others);
     database.query(statement, &parameters).await
 }
@@ -189,6 +189,9 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         redrive_error: read_optional_text(row, "redrive_error")?,
         moved_from: read_optional_text(row, "moved_from")?,
         state: EntryState::from_number(row.get("state")?),
+        is_committed: row.get("is_committed")?,
+        is_undecodable: row.get("is_undecodable")?,
+        is_duplicate: row.get("is_duplicate")?,
     })
 }
 

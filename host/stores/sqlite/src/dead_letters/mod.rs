@@ -11,8 +11,8 @@ use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::store::{KeyLock, StoreResult};
 use pumphouse_disk::Schema;
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query, Stored,
-    StoredLetter, job_share, room_in_share, stored_size,
+    DeadLetter, Entry, EntryCount, EntryState, Group, Index, MAX_RECORDED_BYTES, Query,
+    RedriveFailure, Stored, StoredLetter, job_share, room_in_share, stored_size,
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, Result, params};
 use tokio::sync::{mpsc, oneshot};
@@ -39,7 +39,7 @@ const SETTINGS: &str = "
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
     PRAGMA foreign_keys = ON;";
 
-const SCHEMA: Schema = Schema { application_id: 0, version: 4, tables: include_str!("schema.sql") };
+const SCHEMA: Schema = Schema { application_id: 0, version: 5, tables: include_str!("schema.sql") };
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
@@ -70,8 +70,10 @@ const SET_STATE: &str = "UPDATE entries SET state = ? WHERE id = ?";
 
 const DELETE_ENTRY: &str = "DELETE FROM entries WHERE id = ?";
 
-const ADD_FAILURE: &str =
-    "UPDATE entries SET redrives = min(redrives + 1, 0xffffffff), redrive_error = ? WHERE id = ?";
+const ADD_FAILURE: &str = "
+    UPDATE entries SET redrives = min(redrives + 1, 0xffffffff), redrive_error = ?,
+        is_committed = is_committed OR ?, is_duplicate = ?
+    WHERE id = ?";
 
 type Request = Box<dyn FnOnce(&mut Database) + Send>;
 
@@ -286,11 +288,22 @@ impl Index for SqliteIndex {
     }
 
     fn erase_deleted(&self) -> StoreResult<'_, ()> {
-        self.request(|database| database.connection.as_ref().map_or(Ok(()), truncate_log))
+        self.request(|database| match &database.connection {
+            Some(connection) => truncate_log(connection),
+            None => Ok(()),
+        })
     }
 
-    fn add_failure<'a>(&'a self, _: &'a KeyLock, id: String, error: String) -> StoreResult<'a, ()> {
-        self.transaction(|sql| sql.prepare_cached(ADD_FAILURE)?.execute([error, id]).map(drop))
+    fn add_failure<'a>(
+        &'a self,
+        _: &'a KeyLock,
+        id: String,
+        failure: RedriveFailure,
+    ) -> StoreResult<'a, ()> {
+        let is_committed = matches!(failure, RedriveFailure::Committed(_));
+        let is_duplicate = failure == RedriveFailure::Duplicate;
+        let fields = (failure.text().to_owned(), is_committed, is_duplicate, id);
+        self.transaction(move |sql| sql.prepare_cached(ADD_FAILURE)?.execute(fields).map(drop))
     }
 
     fn set_leased<'a>(
@@ -341,7 +354,10 @@ impl Database {
     /// Runs `work` in a transaction. Closes the file after an error, because an operator may delete
     /// or repair it.
     fn transaction<T>(&mut self, work: impl FnOnce(&Connection) -> Result<T>) -> Result<T> {
-        let mut connection = self.connection.take().map_or_else(|| open_file(&self.path), Ok)?;
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => open_file(&self.path)?,
+        };
         let result = self.commit(&mut connection, work);
         // Closing a temporary database would delete it.
         self.connection =

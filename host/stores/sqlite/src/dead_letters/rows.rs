@@ -21,12 +21,15 @@ const SELECT_HAS_MESSAGE: &str =
 /// removed.
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
-        rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash)
-    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+        rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash,
+        is_committed, is_undecodable, is_duplicate)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
     ON CONFLICT (id) DO UPDATE SET
         seen_at = unixepoch(),
         state = iif(state IN (0, 3) AND excluded.state != 3, excluded.state, state),
         redrives = max(redrives, excluded.redrives),
+        is_committed = is_committed OR excluded.is_committed,
+        is_duplicate = iif(redrive_error IS NULL, excluded.is_duplicate, is_duplicate),
         redrive_error = coalesce(redrive_error, excluded.redrive_error)
     RETURNING *";
 
@@ -75,6 +78,9 @@ pub(super) fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
         entry.state as u8,
         entry.group_id(),
         entry.cause_hash(),
+        entry.is_committed,
+        entry.is_undecodable,
+        entry.is_duplicate,
     ];
     sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
 }
@@ -137,6 +143,9 @@ pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
         redrive_error: row.get(14)?,
         moved_from: row.get(15)?,
         state: EntryState::from_number(row.get(16)?),
+        is_committed: row.get(20)?,
+        is_undecodable: row.get(21)?,
+        is_duplicate: row.get(22)?,
     })
 }
 

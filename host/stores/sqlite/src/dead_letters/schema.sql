@@ -22,7 +22,10 @@ CREATE TABLE entries (
     seen_at INTEGER NOT NULL DEFAULT (unixepoch()),
     -- `Entry::group_id` and `Entry::cause_hash`.
     group_id TEXT NOT NULL,
-    cause_hash INTEGER NOT NULL
+    cause_hash INTEGER NOT NULL,
+    is_committed INTEGER NOT NULL,
+    is_undecodable INTEGER NOT NULL,
+    is_duplicate INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX entries_by_time ON entries (rejected_at) WHERE state != 2;
 CREATE INDEX entries_by_message ON entries (message_id);

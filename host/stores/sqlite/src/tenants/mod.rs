@@ -69,8 +69,10 @@ impl TenantDatabase {
             let mut open = self.connection.clone().lock_owned().await;
             let path = self.path.clone();
             let work = move || -> Result<T> {
-                let mut connection =
-                    open.take().map_or_else(|| connect(&path, SETTINGS, &SCHEMA), Ok)?;
+                let mut connection = match open.take() {
+                    Some(connection) => connection,
+                    None => connect(&path, SETTINGS, &SCHEMA)?,
+                };
                 let answer = request(&mut connection)?;
                 *open = Some(connection);
                 Ok(answer)

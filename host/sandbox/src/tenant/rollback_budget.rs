@@ -1,0 +1,27 @@
+//! Limits the processor time that a tenant's rollbacks get at normal priority.
+
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// Enough for several rollbacks of a large component.
+const MAX_BURST: Duration = Duration::from_secs(5);
+/// After the burst, a tenant gets a fiftieth of one processor.
+const REFILL_FACTOR: u32 = 50;
+
+#[derive(Debug, Default)]
+pub(crate) struct RollbackBudget {
+    full_at: Mutex<Option<Instant>>,
+}
+
+impl RollbackBudget {
+    pub(crate) fn is_available(&self) -> bool {
+        self.full_at.lock().is_none_or(|time| time < Instant::now() + MAX_BURST * REFILL_FACTOR)
+    }
+
+    pub(crate) fn spend(&self, cpu: Duration) {
+        let now = Instant::now();
+        let mut full_at = self.full_at.lock();
+        *full_at = Some(full_at.unwrap_or(now).max(now) + cpu * REFILL_FACTOR);
+    }
+}

@@ -1,0 +1,64 @@
+//! Components that consist of several components.
+
+use futures_util::future::join_all;
+use pumphouse_contract::FaultKind;
+use pumphouse_sandbox::{
+    HandlerSpec, InstancePolicy, Limits, Sandbox, SandboxSettings, check_component,
+};
+use tempfile::TempPath;
+
+use crate::common::{self, call, component, description, fault};
+
+/// Each part has one page of memory.
+const TEN_PARTS: &str = include_str!("composed.wat");
+
+fn with_more_memories(count: usize, pages: u32) -> TempPath {
+    let start = TEN_PARTS.trim_end().strip_suffix(')').unwrap();
+    let instances = "(core instance (instantiate $more))".repeat(count);
+    component(&format!("{start} (core module $more (memory {pages})) {instances})"))
+}
+
+#[tokio::test]
+async fn a_call_passes_through_nine_middleware_components() {
+    let file = component(TEN_PARTS);
+    check_component(&file, u64::MAX).unwrap();
+    let handler = common::load("composed", &file, Limits::default()).await.unwrap();
+    assert_eq!(description(&call(&handler, "order").await), "order+++++++++");
+}
+
+#[tokio::test]
+async fn all_parts_share_the_memory_limit() {
+    let file = with_more_memories(2, 4);
+    let limits = Limits { memory: 1 << 20, ..Limits::default() };
+    let handler = common::load("composed-large", &file, limits).await.unwrap();
+    let fault = fault(&handler, "order").await;
+    assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
+}
+
+#[tokio::test]
+async fn too_many_memories_are_refused_with_their_limit() {
+    let file = with_more_memories(7, 1);
+    let error = common::load("composed-many", &file, Limits::default()).await.unwrap_err();
+    let error = error.to_string();
+    assert!(error.contains("memories") && error.contains("maximum of 16"), "{error}");
+    assert!(!error.contains("limits.memory"), "{error}");
+}
+
+#[tokio::test]
+async fn instances_with_many_memories_do_not_fail_other_calls() {
+    let settings =
+        SandboxSettings { max_instances: 2, max_heavy_instances: 2, ..common::settings() };
+    let sandbox = Sandbox::new(settings).unwrap();
+    let file = with_more_memories(6, 1);
+
+    // Reused instances keep their memories, so the first two handlers fill the pool.
+    let mut handlers = Vec::new();
+    for name in ["first", "second", "third"] {
+        let spec =
+            HandlerSpec { instances: Some(InstancePolicy::Reused), ..common::spec(name, &file) };
+        handlers.push(sandbox.load(spec).await.unwrap());
+    }
+    for report in join_all(handlers.iter().map(|handler| call(handler, "order"))).await {
+        assert_eq!(description(&report), "order+++++++++");
+    }
+}
