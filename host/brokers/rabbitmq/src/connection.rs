@@ -55,8 +55,9 @@ impl Rabbitmq {
         // report if it's missing.
         if let Some(native) = source.native_dead_letter() {
             let reader: &SourceSpec = native.reader.endpoint.settings()?;
-            if let Ok(moved) = management::get_queue(&self.client, &reader.queue).await {
-                info.warnings.extend(Box::pin(self.check_dead_letters(&moved, reader)).await);
+            if let Ok(dead_letters) = management::get_queue(&self.client, &reader.queue).await {
+                info.warnings
+                    .extend(Box::pin(self.check_dead_letters(&dead_letters, reader)).await);
             }
         }
         Ok((Some(queue), info))

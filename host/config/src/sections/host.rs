@@ -43,7 +43,7 @@ pub struct Host {
     pub max_instances: usize,
     /// Where handlers run.
     pub isolation: Isolation,
-    /// Whether the file says `isolation = "process"`. The default also runs without seccomp.
+    /// Whether the file says `isolation = "process"`. Otherwise, missing seccomp is only a warning.
     pub requires_seccomp: bool,
     /// `http.ca_file`.
     pub http_ca_file: Option<PathBuf>,

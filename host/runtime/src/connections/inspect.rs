@@ -92,8 +92,8 @@ impl Inspector {
         Self { connections, subscription, phase, source: None, destinations: HashMap::new() }
     }
 
-    /// Starts with what opening the subscription has shown. On the embedded broker, and with
-    /// `provision = "assume"`, that is all that it will ever know.
+    /// Starts with what opening the subscription has shown. Embedded queues, and those with
+    /// `provision = "assume"`, are never read again.
     pub(crate) fn after_opening(
         connections: &Connections,
         subscription: &Subscription,
@@ -129,7 +129,7 @@ impl Inspector {
             Err(failures) => {
                 // An old warning, such as one about an alarm, would distract from the error.
                 if let Some(old) = &mut self.source
-                    && failures.iter().any(|note| note.kind == NoteKind::Error)
+                    && has_error(&failures)
                 {
                     old.warnings.clear();
                 }
@@ -145,7 +145,12 @@ impl Inspector {
         for sink in self.subscription.outputs() {
             match self.connections.inspect_sink(sink, self.phase, max_age).await {
                 Ok(info) => _ = self.destinations.insert(sink.clone(), info),
-                Err(more) => failures.extend(more),
+                Err(more) => {
+                    if has_error(&more) {
+                        self.destinations.remove(sink);
+                    }
+                    failures.extend(more);
+                }
             }
         }
         failures
@@ -182,6 +187,10 @@ impl Inspector {
         findings.retain(|finding| !known.contains(finding));
         findings
     }
+}
+
+fn has_error(notes: &[Note]) -> bool {
+    notes.iter().any(|note| note.kind == NoteKind::Error)
 }
 
 /// Whether the operator has told the host not to read the settings.

@@ -197,8 +197,8 @@ impl DiskCache {
         })
     }
 
-    /// The name of a component's files, without the suffix. It starts with a hash of the tenant,
-    /// and ends with its latest erasure. The second part of the component's name has both.
+    /// The name of a component's files, without the suffix. `KIND/TENANT@ERASURE/NAME` becomes
+    /// `TENANT_HASH-HASH@ERASURE`.
     fn key(&self, component: &str) -> String {
         let namespace = component.split('/').nth(1).unwrap_or_default();
         let hash = sha256(format!("{FORMAT}/{}/{component}", self.engine));

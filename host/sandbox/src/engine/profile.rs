@@ -130,7 +130,7 @@ impl PoolSizes {
 struct Requirements {
     /// Size of code and data in bytes, without names and debugging information.
     bytes: usize,
-    /// The share of the largest module in `bytes`.
+    /// Size of the largest module's code and data.
     max_module_bytes: usize,
     core_instances: u64,
     tables: u64,

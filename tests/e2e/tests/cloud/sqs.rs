@@ -423,11 +423,14 @@ fn a_shared_dead_letter_queue_is_checked_once() {
         );
     }
     let env = new_env("", &config);
-    let _host = env.start();
+    let host = env.start();
 
     let queues = SOURCES + 1;
-    // Each queue is looked up, created, and looked up again.
-    assert_eq!(sqs.proxy.count("GetQueueUrl"), 2 * queues);
+    // Each queue is looked up, created, and looked up again. One more lookup is for the warnings
+    // about the dead-letter queue.
+    let lookups = || sqs.proxy.count("GetQueueUrl");
+    host.wait_until(TIMEOUT, "the check of the dead-letter queue", || lookups() > 2 * queues);
+    assert_eq!(lookups(), 2 * queues + 1);
     assert_eq!(sqs.proxy.count("CreateQueue"), queues);
     // The host also requests the depth of the dead-letter queue every few seconds. A check for each
     // source would double the number.

@@ -22,9 +22,9 @@ pub(super) const MAX_DELAY: Duration = Duration::from_mins(15);
 /// Protects the management API from a subscription with many retries.
 const MIN_READ_INTERVAL: Duration = Duration::from_millis(200);
 /// How long returning messages wait for a slow management API.
-const MAX_CONFIRM_TIME: Duration = Duration::from_secs(5);
+const MAX_REFRESH_TIME: Duration = Duration::from_secs(5);
 /// Leaves a consumer that stops enough time to return its messages.
-const MAX_CONFIRM_TIME_AT_STOP: Duration = Duration::from_secs(1);
+const MAX_REFRESH_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
 /// What a queue's settings mean for its consumer.
 #[derive(Clone, PartialEq, Eq)]
@@ -33,8 +33,8 @@ pub(super) struct Constraints {
     pub(super) are_known: bool,
     pub(super) kind: Kind,
     pub(super) limit: Limit,
-    /// Whether a delivery limit, now or from a later policy, leaves a message nowhere to go.
-    pub(super) can_lose_returns: bool,
+    /// Whether any delivery limit would drop messages, because no dead-letter queue is known.
+    pub(super) drops_at_limit: bool,
     /// How long the host may keep a deferred message.
     pub(super) max_delay: Duration,
     pub(super) republishes: bool,
@@ -54,7 +54,7 @@ impl Constraints {
             are_known: known.is_some(),
             kind: queue.kind,
             limit: Limit::of(queue, spec),
-            can_lose_returns: queue.kind == Kind::Quorum && limit::moves_to(queue, spec).is_none(),
+            drops_at_limit: queue.kind == Kind::Quorum && limit::moves_to(queue, spec).is_none(),
             max_delay: queue.consumer_timeout.map_or(MAX_DELAY, |it| MAX_DELAY.min(it / 2)),
             republishes: known.is_some_and(|queue| limit::republishes(queue, spec)),
             leaves_on_pause: queue.has_single_consumer && !needs_consumer,
@@ -164,20 +164,26 @@ impl Monitor {
 
     /// Reads the policy just before messages return, because a new limit would drop them then. If
     /// the management API is down or slow, the known limit stays, so that retries go on.
-    pub(super) async fn confirm_limit(
+    pub(super) async fn refresh_limit(
         &self,
         client: &Client,
         spec: &SourceSpec,
         stopping: &CancellationToken,
     ) {
         let can_read = client.settings.management_port.is_some() && self.problem().is_none();
-        if !can_read || !self.constraints().can_lose_returns {
+        if !can_read || !self.constraints().drops_at_limit {
             return;
         }
 
-        let mut read = Box::pin(timeout(MAX_CONFIRM_TIME, self.read_policy(client, spec)));
+        let mut read = Box::pin(async {
+            if timeout(MAX_REFRESH_TIME, self.read_policy(client, spec)).await.is_err() {
+                // No further message waits until a regular read has succeeded.
+                let problem = "can't read the policy through `management_port`: no answer in time";
+                *self.problem.lock() = Some(problem.to_owned());
+            }
+        });
         if stopping.run_until_cancelled(&mut read).await.is_none() {
-            let _ = timeout(MAX_CONFIRM_TIME_AT_STOP, read).await;
+            let _ = timeout(MAX_REFRESH_TIME_AT_STOP, read).await;
         }
     }
 

@@ -76,7 +76,7 @@ impl Consumer {
         let Shared { spec, monitor, client, .. } = &*self.shared;
         let surplus = self.session.take_surplus().await?;
         if !surplus.is_empty() {
-            monitor.confirm_limit(client, spec, &self.stopping).await;
+            monitor.refresh_limit(client, spec, &self.stopping).await;
         }
         let (constraints, mut released) = (monitor.constraints(), Vec::new());
 
@@ -102,17 +102,17 @@ impl Consumer {
     async fn return_all(&self, mut messages: Vec<Held>) -> Result<(), Error> {
         let Shared { spec, monitor, client, .. } = &*self.shared;
         if !messages.is_empty() {
-            monitor.confirm_limit(client, spec, &self.stopping).await;
+            monitor.refresh_limit(client, spec, &self.stopping).await;
         }
-        let Constraints { limit, can_lose_returns, .. } = monitor.constraints();
+        let Constraints { limit, drops_at_limit, .. } = monitor.constraints();
 
-        let must_stay = |message: &mut Held| can_lose_returns && message.would_be_dropped(limit);
+        let must_stay = |message: &mut Held| drops_at_limit && message.would_be_dropped(limit);
         let kept = Vec::from_iter(messages.extract_if(.., must_stay));
         if !kept.is_empty() {
             tracing::error!(
                 queue = spec.queue,
                 messages = kept.len(),
-                "messages are over the queue's new delivery limit; raise it before this host disconnects, or RabbitMQ drops them"
+                "messages are over the queue's new delivery limit; raise it now, or RabbitMQ drops them at its consumer timeout or when this host disconnects"
             );
         }
         for message in kept {
