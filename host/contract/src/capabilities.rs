@@ -29,11 +29,6 @@ pub struct Capabilities {
     pub receive_batch: usize,
     /// The maximum number of settlements in one request.
     pub settle_batch: usize,
-    /// How long a settlement waits for others, to share a request. Zero if batches save nothing.
-    pub settle_linger: Duration,
-    /// How long a receive for less than a full batch waits for handlers to finish. Zero if receives
-    /// are cheap.
-    pub receive_linger: Duration,
     /// The maximum wait of one receive.
     pub max_wait: Duration,
     /// The maximum delay of a release.

@@ -224,6 +224,8 @@ pub struct CallReport {
     pub result: Result<Outcome, Fault>,
     /// The resources that the call used.
     pub usage: CallUsage,
+    /// How long the call waited for its component, an instance and processors.
+    pub waited: Duration,
     /// The last lines that the handler logged or printed. Empty if its logging is off.
     pub output: Vec<String>,
     /// How long the handler wants its subscription to start no calls. Within the limits of
@@ -235,13 +237,19 @@ impl CallReport {
     /// An answer without measured usage.
     #[must_use]
     pub fn outcome(outcome: Outcome) -> Self {
-        Self { result: Ok(outcome), usage: CallUsage::default(), output: Vec::new(), hold: None }
+        Self {
+            result: Ok(outcome),
+            usage: CallUsage::default(),
+            waited: Duration::ZERO,
+            output: Vec::new(),
+            hold: None,
+        }
     }
 
     /// A fault without measured usage.
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
-        Self { result: Err(fault), usage: CallUsage::default(), output: Vec::new(), hold: None }
+        Self { result: Err(fault), ..Self::outcome(Outcome::Ack) }
     }
 }
 

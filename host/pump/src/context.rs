@@ -8,6 +8,7 @@ use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
 use tokio_util::task::TaskTracker;
 
+use crate::batching::Batching;
 use crate::binding::Binding;
 use crate::carryover::Carryover;
 use crate::health::Health;
@@ -35,6 +36,7 @@ pub(crate) struct Context {
     pub(crate) limits: Arc<Limits>,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
+    pub(crate) batching: Arc<Batching>,
     pub(crate) health: Arc<Health>,
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) signals: Signals,
@@ -49,7 +51,7 @@ impl Context {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));
         let health = Arc::new(Health::new(subscription.name.clone(), subscription.clock.mono()));
-        let progress = Arc::new(Progress::default());
+        let batching = Arc::new(Batching::default());
         let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));
 
         let bind = |settings| {
@@ -59,12 +61,13 @@ impl Context {
         Self {
             bindings: subscription.bindings.iter().map(bind).collect(),
             unmatched: Recorder::new(&recorder, None),
-            leases: start_lease_table(&subscription, progress.clone()),
+            leases: start_lease_table(&subscription, batching.clone()),
             recorder,
             subscription,
             limits,
             receives: Receives::default(),
-            progress,
+            progress: Arc::default(),
+            batching,
             health,
             carryover,
             signals: Signals::new(),
@@ -100,7 +103,7 @@ impl Context {
     }
 }
 
-fn start_lease_table(subscription: &Subscription, progress: Arc<Progress>) -> Arc<LeaseTable> {
+fn start_lease_table(subscription: &Subscription, batching: Arc<Batching>) -> Arc<LeaseTable> {
     let Subscription { source, clock, settings, .. } = subscription;
     let settings = LeaseSettings {
         length: settings.lease.renewable_length(),
@@ -110,5 +113,5 @@ fn start_lease_table(subscription: &Subscription, progress: Arc<Progress>) -> Ar
         delay_after_refusal: Duration::MAX,
         max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
     };
-    LeaseTable::start_with_progress(source.clone(), clock.clone(), settings, progress)
+    LeaseTable::start_with_batching(source.clone(), clock.clone(), settings, batching)
 }

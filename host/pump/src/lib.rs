@@ -51,6 +51,7 @@
 //! - `leases`, `lanes`, `limits`, `effects` and the rest: mechanisms that call none of the above,
 //!   except for the log and the counters in `record`.
 
+mod batching;
 mod binding;
 mod carryover;
 mod clock;

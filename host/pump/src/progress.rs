@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,9 +17,6 @@ struct Started {
 pub(crate) struct Progress {
     /// Ids increase, so the first entry is the oldest.
     started: Mutex<BTreeMap<u64, Started>>,
-    /// The number of messages that will probably be settled soon. Other settlements wait briefly
-    /// for them, to share a request.
-    expected_settlements: AtomicUsize,
 }
 
 impl Progress {
@@ -30,16 +26,6 @@ impl Progress {
         let id = started.last_key_value().map_or(0, |(last, _)| last + 1);
         started.insert(id, Started { message: message.clone(), at: now });
         InProgress { progress: self, id }
-    }
-
-    /// Announces a settlement that will come soon, until the guard is withdrawn or dropped.
-    pub(crate) fn expect_settlement(self: &Arc<Self>) -> ExpectedSettlement {
-        self.expected_settlements.fetch_add(1, Ordering::AcqRel);
-        ExpectedSettlement { progress: self.clone(), is_withdrawn: AtomicBool::new(false) }
-    }
-
-    pub(crate) fn expected_settlements(&self) -> usize {
-        self.expected_settlements.load(Ordering::Acquire)
     }
 
     pub(crate) fn in_flight(&self) -> usize {
@@ -67,28 +53,6 @@ impl Drop for InProgress<'_> {
     }
 }
 
-/// A settlement that will probably come soon, so that it is worth waiting for.
-#[derive(Debug)]
-pub(crate) struct ExpectedSettlement {
-    progress: Arc<Progress>,
-    is_withdrawn: AtomicBool,
-}
-
-impl ExpectedSettlement {
-    /// Other settlements no longer wait for this message.
-    pub(crate) fn withdraw(&self) {
-        if !self.is_withdrawn.swap(true, Ordering::Relaxed) {
-            self.progress.expected_settlements.fetch_sub(1, Ordering::AcqRel);
-        }
-    }
-}
-
-impl Drop for ExpectedSettlement {
-    fn drop(&mut self) {
-        self.withdraw();
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,16 +70,5 @@ mod tests {
         drop(second);
         assert_eq!(progress.in_flight(), 0);
         assert_eq!(progress.oldest(at(5)), None);
-    }
-
-    #[test]
-    fn a_settlement_can_be_expected_before_its_message_is_in_progress() {
-        let progress = Arc::new(Progress::default());
-        let (first, second) = (progress.expect_settlement(), progress.expect_settlement());
-        assert_eq!((progress.in_flight(), progress.expected_settlements()), (0, 2));
-        drop(first);
-        assert_eq!(progress.expected_settlements(), 1);
-        drop(second);
-        assert_eq!(progress.expected_settlements(), 0);
     }
 }

@@ -29,7 +29,7 @@ pub fn worker(data: &[u8]) {
     }
 }
 
-fn check_report(CallReport { result, usage, output, hold }: CallReport) {
+fn check_report(CallReport { result, usage, output, hold, .. }: CallReport) {
     assert!(usage.cpu <= ELAPSED && usage.instantiation <= ELAPSED, "{usage:?}");
     let counts = [usage.memory_peak, usage.host_calls, usage.bytes_in, usage.bytes_out];
     assert!(counts.iter().all(|count| *count <= MAX_COUNT), "{usage:?}");

@@ -24,8 +24,6 @@ pub const CAPABILITIES: Capabilities = Capabilities {
     system: "pumphouse",
     receive_batch: MAX_BATCH,
     settle_batch: MAX_BATCH,
-    settle_linger: Duration::ZERO,
-    receive_linger: Duration::ZERO,
     max_wait: MAX_WAIT,
     max_delay: MAX_DELAY,
     delay_counts_from_receive: false,

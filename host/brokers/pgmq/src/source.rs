@@ -45,8 +45,6 @@ impl Order {
             system: SYSTEM,
             receive_batch: MAX_BATCH,
             settle_batch: MAX_BATCH,
-            settle_linger: Duration::from_millis(2),
-            receive_linger: Duration::ZERO,
             max_wait: Duration::from_secs(20),
             max_delay: MAX_DELAY,
             delay_counts_from_receive: false,

@@ -13,9 +13,6 @@ const MAX_RECEIVE_BATCH: usize = 100;
 /// The maximum wait of a pull. The service itself ends one after about 90 s.
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
-/// How long settlements and small receives wait for others to share a request.
-const LINGER: Duration = Duration::from_millis(5);
-
 /// OpenTelemetry's `messaging.system`.
 pub(crate) const SYSTEM: &str = "gcp_pubsub";
 
@@ -26,8 +23,6 @@ pub const fn capabilities(mode: Mode, ordered: bool) -> Capabilities {
         system: SYSTEM,
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: MAX_BATCH,
-        settle_linger: LINGER,
-        receive_linger: LINGER,
         max_wait: MAX_WAIT,
         max_delay: MAX_DELAY,
         delay_counts_from_receive: false,

@@ -11,10 +11,6 @@ pub(crate) const MAX_RECEIVE_BATCH: usize = 32;
 /// each one.
 pub(crate) const MAX_SETTLE_BATCH: usize = 32;
 
-/// How long a receive waits for more handlers to become free. Popping many messages costs the
-/// broker little more than popping few.
-const LINGER: Duration = Duration::from_millis(5);
-
 /// Short, because a pop can't be cancelled and a shutdown waits for it.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(3);
 
@@ -31,8 +27,6 @@ pub const fn capabilities(kind: Kind) -> Capabilities {
         system: SYSTEM,
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: MAX_SETTLE_BATCH,
-        settle_linger: Duration::ZERO,
-        receive_linger: LINGER,
         max_wait: MAX_WAIT,
         max_delay: MAX_DELAY,
         delay_counts_from_receive: false,

@@ -21,9 +21,6 @@ use crate::{Envelope, QueueProperties, SourceSpec, Sqs};
 
 const MAX_WAIT: Duration = Duration::from_secs(20);
 
-/// How long settlements and small receives wait for others to share a request.
-const LINGER: Duration = Duration::from_millis(5);
-
 /// The system attributes that deliveries and Lambda's event need.
 const SYSTEM_ATTRIBUTES: [MessageSystemAttributeName; 9] = [
     MessageSystemAttributeName::ApproximateReceiveCount,
@@ -163,8 +160,6 @@ pub const CAPABILITIES: Capabilities = Capabilities {
     system: "aws_sqs",
     receive_batch: MAX_BATCH,
     settle_batch: MAX_BATCH,
-    settle_linger: LINGER,
-    receive_linger: LINGER,
     max_wait: MAX_WAIT,
     max_delay: MAX_LEASE,
     delay_counts_from_receive: true,

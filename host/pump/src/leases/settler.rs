@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use pumphouse_contract::ports::{SettleError, SettleFailure, Settlement, Source};
+use pumphouse_contract::ports::{Ordering, SettleError, SettleFailure, Settlement, Source};
 use pumphouse_contract::{Clock, Mono};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
@@ -13,7 +13,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::keeper::LeaseSettings;
-use crate::progress::Progress;
+use crate::batching::Batching;
 
 /// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
 /// pump receives less.
@@ -56,10 +56,10 @@ impl SettleQueue {
         source: Arc<dyn Source>,
         clock: Arc<dyn Clock>,
         settings: LeaseSettings,
-        progress: Arc<Progress>,
+        batching: Arc<Batching>,
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_QUEUED);
-        let settler = Arc::new(Settler { source, clock, settings, progress });
+        let settler = Arc::new(Settler { source, clock, settings, batching });
         Self { sender, settler: settler.clone(), task: tokio::spawn(settler.run(queue)) }
     }
 
@@ -116,7 +116,7 @@ struct Settler {
     source: Arc<dyn Source>,
     clock: Arc<dyn Clock>,
     settings: LeaseSettings,
-    progress: Arc<Progress>,
+    batching: Arc<Batching>,
 }
 
 impl Settler {
@@ -136,35 +136,42 @@ impl Settler {
         }
     }
 
-    /// Collects a batch. Waits briefly for more settlements, if some are expected.
+    /// Collects a batch. Lingers while more settlements are expected.
     async fn collect(&self, first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
-        let capabilities = *self.source.capabilities();
-        let until = Instant::now() + capabilities.settle_linger;
-        let mut batch = Vec::with_capacity(capabilities.settle_batch.min(64));
+        let max = self.source.capabilities().settle_batch;
+        let linger = self.linger();
+        let until = Instant::now() + linger;
+        let mut batch = Vec::with_capacity(max.min(64));
         batch.push(first);
 
-        // Yield, so that finished calls are collected together. If `settle_linger` is set, the wait
-        // below collects them. Yielding here too would cut the throughput on SQS by a tenth.
-        if capabilities.settle_linger.is_zero() {
+        // Yield, so that finished calls are collected together. Otherwise the wait below collects
+        // them. Doing both would cut the throughput on SQS by a tenth.
+        if linger.is_zero() {
             yield_now().await;
         }
 
-        while batch.len() < capabilities.settle_batch {
+        while batch.len() < max {
             if let Ok(next) = queue.try_recv() {
                 batch.push(next);
-            } else if capabilities.settle_linger.is_zero()
-                || self.progress.expected_settlements() == 0
-            {
+            } else if linger.is_zero() || self.batching.expected_settlements() == 0 {
                 break;
             } else {
                 match timeout_at(until, queue.recv()).await {
                     Ok(Some(next)) => batch.push(next),
                     Ok(None) | Err(_) => break,
                 }
-                yield_now().await;
             }
         }
         batch
+    }
+
+    fn linger(&self) -> Duration {
+        // An ordered source delivers the next message of a key only after this settlement.
+        let is_ordered = self.source.capabilities().ordering == Ordering::Key;
+        if is_ordered && !self.batching.has_backlog() {
+            return Duration::ZERO;
+        }
+        self.batching.linger()
     }
 
     /// Settles a batch. Retries what may still succeed.

@@ -19,13 +19,13 @@ use tokio::time::sleep;
 
 use self::reject::Rejected;
 use self::schedule::Schedule;
+use crate::batching::ExpectedSettlement;
 use crate::binding::{Attempt, Binding};
 use crate::context::Context;
 use crate::incoming::Incoming;
 use crate::lanes::{Place, Unfinished};
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
-use crate::progress::ExpectedSettlement;
 use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
 use crate::record::log::{self, FirstTime};
@@ -49,7 +49,7 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
     // A settlement waits briefly for others that are expected soon, so that they can share one
     // request to the broker. So announce all of them before any task starts.
     let expected: Vec<_> =
-        deliveries.iter().map(|_| context.progress.expect_settlement()).collect();
+        deliveries.iter().map(|_| context.batching.expect_settlement()).collect();
 
     for ((delivery, slot), expected) in deliveries.into_iter().zip(slots).zip(expected) {
         // Join the queue of its ordering key (its *lane*) now, because tasks start in any order.
@@ -110,7 +110,7 @@ impl Processor<'_> {
             // also be released in their order.
             self.expected_settlement.withdraw();
             place.wait_for_turn().await;
-            self.expected_settlement = self.context.progress.expect_settlement();
+            self.expected_settlement = self.context.batching.expect_settlement();
         }
 
         // If an earlier message may come back, release this one too, to keep their order.
@@ -185,7 +185,11 @@ impl Processor<'_> {
     /// Lets the binding decide. If a pause, a shutdown, a lost lease or a long outage *recalls* the
     /// message first, decides to release it.
     async fn decide(&self, binding: &Binding, attempt: &mut Attempt<'_>) -> Decision {
+        let began = self.context.now();
         if let Ok(decision) = binding.handle(attempt).await {
+            let waited =
+                attempt.record.call.as_ref().map_or(Duration::ZERO, |call| call.report.waited);
+            self.context.batching.record_message(self.context.now().since(began), waited);
             return decision;
         }
 

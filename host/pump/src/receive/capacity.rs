@@ -41,8 +41,6 @@ pub(crate) struct Capacity {
     /// One permit for each message that the subscription may process at the same time.
     own: Arc<Semaphore>,
     max_batch: usize,
-    /// How long a receive for less than a full batch waits for more slots.
-    linger: Duration,
     /// Whether received messages can wait for a slot, because their leases can be extended.
     extends_lease: bool,
     room_lock: Arc<Mutex<()>>,
@@ -64,7 +62,6 @@ impl Capacity {
             } else {
                 capabilities.receive_batch.max(1)
             },
-            linger: capabilities.receive_linger,
             extends_lease: capabilities.extends_lease,
             room_lock: Arc::default(),
             collect_lock: Mutex::default(),
@@ -84,8 +81,8 @@ impl Capacity {
     /// Waits until the handler can start a message. Reserves a slot for it, and for each further
     /// message that one receive can return and the handler can start. Cancel-safe.
     pub(crate) async fn reserve(&self) -> Reservation {
-        let may_linger = !self.linger.is_zero() && !self.is_connecting();
-        let _collecting = if may_linger { Some(self.collect_lock.lock().await) } else { None };
+        let _collecting =
+            if self.is_connecting() { None } else { Some(self.collect_lock.lock().await) };
 
         let own = acquire(&self.own).await;
         let (room, room_lock) = self.wait_for_room().await;
@@ -136,26 +133,34 @@ impl Capacity {
         least
     }
 
-    /// Adds free slots, up to `max`. If receives are expensive, waits briefly for more.
+    /// Adds free slots, up to `max`, and lingers for more.
     async fn fill(&self, slots: &mut Vec<Slot>, max: usize) {
         self.add_free(slots, max);
-
-        let until = Instant::now() + self.linger;
-        while slots.len() < max {
+        if slots.len() < max {
             // Yield, so that finished calls are collected together.
             yield_now().await;
             self.add_free(slots, max);
-
-            let may_wait =
-                !self.linger.is_zero() && self.context.progress.expected_settlements() > 0;
-            if slots.len() >= max || !may_wait {
-                break;
-            }
-
-            let Ok(own) = timeout_at(until, acquire(&self.own)).await else { break };
-            let Some(shared) = self.limits().try_acquire_shared() else { break };
-            slots.push(Slot::new(own, Some(shared)));
         }
+
+        let batching = &self.context.batching;
+        let linger = batching.linger();
+        if linger.is_zero() || !batching.has_backlog() {
+            return;
+        }
+
+        // Stop when half of the slots are free. The other half keeps the processors busy until the
+        // broker answers.
+        let until = Instant::now() + linger;
+        while slots.len() < max && slots.len() < batching.expected_settlements() {
+            let Ok(slot) = timeout_at(until, self.wait_for_slot()).await else { break };
+            slots.push(slot);
+            self.add_free(slots, max);
+        }
+    }
+
+    async fn wait_for_slot(&self) -> Slot {
+        let own = acquire(&self.own).await;
+        Slot::new(own, Some(self.limits().acquire_shared().await))
     }
 
     fn add_free(&self, slots: &mut Vec<Slot>, max: usize) {

@@ -157,6 +157,7 @@ impl Receiver {
             observer.record(Event::ReceiveFailed { kind: error.label(), took });
         })?;
         limits.expect_calls(deliveries.len());
+        self.context.batching.record_receive(request.max, deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(clock.mono());
         Ok(deliveries)

@@ -5,6 +5,7 @@
 mod common;
 
 mod activity;
+mod batching;
 mod binding;
 mod canary;
 mod capacity;

@@ -23,8 +23,6 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     system: "tiny",
     receive_batch: 10,
     settle_batch: 10,
-    settle_linger: Duration::ZERO,
-    receive_linger: Duration::ZERO,
     max_wait: Duration::from_secs(20),
     max_delay: Duration::from_hours(12),
     delay_counts_from_receive: false,

@@ -44,8 +44,6 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     system: SYSTEM,
     receive_batch: 64,
     settle_batch: 256,
-    settle_linger: Duration::ZERO,
-    receive_linger: Duration::ZERO,
     max_wait: Duration::from_secs(20),
     max_delay: MAX_DELAY,
     delay_counts_from_receive: false,

@@ -40,8 +40,6 @@ pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabili
         system: SYSTEM,
         receive_batch: MAX_BATCH,
         settle_batch: MAX_BATCH,
-        settle_linger: Duration::ZERO,
-        receive_linger: Duration::ZERO,
         max_wait: Duration::from_secs(20),
         max_delay,
         delay_counts_from_receive: false,

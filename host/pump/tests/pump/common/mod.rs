@@ -45,6 +45,8 @@ pub struct FakeHandler {
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
     /// The hold that comes with each deferral.
     pub hold: Option<Duration>,
+    /// The wait for a processor that each call reports.
+    pub waited: Duration,
     /// `may_start_late` of the last call.
     pub may_start_late: Arc<Mutex<Option<bool>>>,
 }
@@ -60,6 +62,7 @@ impl FakeHandler {
             behaviour: Arc::new(move |id, count| Box::pin(behaviour(id, count))),
             calls: Arc::default(),
             hold: None,
+            waited: Duration::ZERO,
             may_start_late: Arc::default(),
         }
     }
@@ -96,7 +99,11 @@ impl Version for FakeHandler {
             *handler.may_start_late.lock().unwrap() = Some(invocation.may_start_late);
             let ended = (handler.behaviour)(id, invocation.count.0).await;
             let hold = if matches!(ended, Ok(Outcome::Defer(_))) { handler.hold } else { None };
-            CallReport { hold, ..ended.map_or_else(CallReport::fault, CallReport::outcome) }
+            CallReport {
+                hold,
+                waited: handler.waited,
+                ..ended.map_or_else(CallReport::fault, CallReport::outcome)
+            }
         };
         Box::pin(std::future::ready(Ok(Box::new(call) as Box<dyn Call>)))
     }

@@ -19,8 +19,6 @@ pub const CAPABILITIES: Capabilities = Capabilities {
     system: "fake",
     receive_batch: 10,
     settle_batch: 10,
-    settle_linger: Duration::from_millis(5),
-    receive_linger: Duration::from_millis(5),
     max_wait: Duration::from_secs(20),
     max_delay: Duration::from_secs(43_200),
     delay_counts_from_receive: true,
@@ -52,6 +50,7 @@ pub struct FakeSource {
     settle_failures: Mutex<BTreeMap<String, VecDeque<SettleFailure>>>,
     /// All settlements: the message id, the action, and whether it succeeded.
     pub settled: Mutex<Vec<(String, Action, bool)>>,
+    pub settle_requests: Mutex<usize>,
     /// The message id of each delivery that was marked as rejected, and its number, from 1.
     pub marked_rejected: Mutex<Vec<(String, u32)>>,
     /// The time between a settlement and its confirmation.
@@ -87,6 +86,7 @@ impl FakeSource {
             arrived: Arc::default(),
             settle_failures: Mutex::default(),
             settled: Mutex::default(),
+            settle_requests: Mutex::default(),
             marked_rejected: Mutex::default(),
             settle_delay: Mutex::default(),
             close_delay: Mutex::default(),
@@ -353,6 +353,7 @@ impl Source for FakeSource {
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
+        *self.settle_requests.lock().unwrap() += 1;
         Box::pin(async move {
             let answers = batch.into_iter().map(|one| self.settle_one(one)).collect();
             let late = *self.settle_delay.lock().unwrap();

@@ -44,7 +44,15 @@ impl Stopwatch {
             return wall_time;
         }
         // The thread may have been preempted.
-        wall_time.min(thread_cpu_time().saturating_sub(self.cpu_before))
+        self.read_clock()
+    }
+
+    /// The processor time since the start, without the time that the thread was preempted. Needs one
+    /// system call, whose result the thread's next stopwatch can start from.
+    pub fn read_clock(&self) -> Duration {
+        let (now, cpu) = (Instant::now(), thread_cpu_time());
+        LAST_SAMPLE.set(Some((now, cpu)));
+        cpu.saturating_sub(self.cpu_before).min(now - self.started)
     }
 }
 

@@ -48,19 +48,13 @@ impl UsageRecorder {
     }
 
     /// Records a call that ended.
-    pub(crate) fn record_call(
-        &self,
-        report: &CallReport,
-        waited: Duration,
-        log: LogUsage,
-        now: Instant,
-    ) {
+    pub(crate) fn record_call(&self, report: &CallReport, log: LogUsage, now: Instant) {
         let mut state = self.state.lock();
         state.rotate(now);
         state.memory_peaks.current = state.memory_peaks.current.max(report.usage.memory_peak);
         let usage = &mut state.usage;
         usage.add(report);
-        usage.waited += waited;
+        usage.waited += report.waited;
         usage.log_lines += log.lines;
         usage.log_bytes += log.bytes;
         usage.log_dropped += log.dropped;
@@ -140,12 +134,7 @@ mod tests {
         assert_eq!(state.memory_peaks, MemoryPeaks::default());
         let recorder = UsageRecorder::new();
         for peak in [3, 7, 5] {
-            recorder.record_call(
-                &report(peak),
-                Duration::ZERO,
-                LogUsage::default(),
-                Instant::now(),
-            );
+            recorder.record_call(&report(peak), LogUsage::default(), Instant::now());
         }
         assert_eq!(
             (recorder.snapshot().memory_peak, recorder.snapshot().memory_recent_peak),

@@ -351,7 +351,8 @@ pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
         bytes_out: answer.usage.bytes_out.min(MAX_COUNT),
     };
     let hold = answer.hold.map(|hold| hold.clamp(MIN_HOLD, MAX_HOLD));
-    CallReport { result, usage, output: escape_lines(&answer.output), hold }
+    let waited = answer.waited.min(elapsed);
+    CallReport { result, usage, waited, output: escape_lines(&answer.output), hold }
 }
 
 fn escape_lines(lines: &Lines) -> Vec<String> {

@@ -102,8 +102,6 @@ pub(crate) struct GuestCall<'a> {
 /// The result of one call.
 pub(crate) struct FinishedCall {
     pub(crate) report: CallReport,
-    /// How long the call waited for its component, an instance and processors.
-    pub(crate) waited: Duration,
     /// Whether it waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
 }
@@ -174,15 +172,16 @@ impl RemoteCode {
         match self.try_run(&call, reused, memory, created).await {
             Ok((answer, instance)) => {
                 let elapsed = created.elapsed();
-                let (waited, is_late) = (answer.waited.min(elapsed), answer.is_late);
+                let is_late = answer.is_late;
                 let mut report = check_answer(*answer, elapsed);
                 if !call.version.spec.grants.logging {
                     report.output.clear();
                 }
-                (FinishedCall { report, waited, is_late }, instance)
+                (FinishedCall { report, is_late }, instance)
             }
             Err(fault) => {
-                (FinishedCall { report: CallReport::fault(fault), waited, is_late: true }, None)
+                let report = CallReport { waited, ..CallReport::fault(fault) };
+                (FinishedCall { report, is_late: true }, None)
             }
         }
     }

@@ -11,12 +11,13 @@ use parking_lot::Mutex;
 use pumphouse_protocol::common::{ThreadError, spawn_thread};
 use wasmtime::{Engine, EngineWeak};
 
-/// How long a guest runs before it yields its thread.
-const TICK: Duration = Duration::from_millis(1);
+/// How often a running guest is interrupted. Each tick wakes the thread, and takes a processor away
+/// from a guest.
+const TICK: Duration = Duration::from_millis(5);
 
 /// Ticks without a computing guest before the thread sleeps. Waking it costs a call some
 /// microseconds, but every worker has such a thread, so it must not tick for long.
-const IDLE_TICKS: u32 = 4;
+const IDLE_TICKS: u32 = 2;
 
 /// The ticking thread. Dropping this stops it.
 pub(crate) struct Ticker {

@@ -89,11 +89,17 @@ fn report(
     guest.log.finish();
     let usage =
         CallUsage { instantiation: instantiation_time.unwrap_or_default(), ..guest.usage() };
-    CallReport { result, usage, output: guest.log.take_output(), hold: guest.hold }
+    CallReport {
+        result,
+        usage,
+        waited: meter.waited,
+        output: guest.log.take_output(),
+        hold: guest.hold,
+    }
 }
 
 fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) -> Answer {
-    let CallReport { result, usage, output, hold } = report;
+    let CallReport { result, usage, waited, output, hold } = report;
     let result = result.map_err(|Fault { kind, detail, backtrace, last_logs }| FaultData {
         kind,
         detail,
@@ -102,6 +108,6 @@ fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) 
     });
 
     let output = Bounded::truncated(output);
-    let (waited, is_late) = (slicer.meter.waited, slicer.is_late);
+    let is_late = slicer.is_late;
     Answer { result, usage, output, hold, waited, is_late, keeps_instance }
 }

@@ -16,7 +16,7 @@ use super::log::{GuestLog, LogSink};
 use super::requests::UNCOUNTED_REQUEST_BYTES;
 use super::services::Services;
 use crate::files::FileSystem;
-use crate::schedule::record_yield;
+use crate::schedule::{is_slice_over, record_yield};
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MAX_HANDLES: usize = 1_024;
@@ -164,6 +164,11 @@ impl Guest {
             || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
+    /// The limits on this memory are enforced only when the guest yields.
+    fn needs_memory_check(&self) -> bool {
+        self.limiter.memory.exceeds_allowance() || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
+    }
+
     /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.
     pub(crate) fn into_store(mut self, engine: &Engine) -> Store<Self> {
         self.limiter.engine = Some(engine.clone());
@@ -174,8 +179,12 @@ impl Guest {
 
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {
-            if Instant::now() >= store.data().deadline {
+            let (guest, now) = (store.data(), Instant::now());
+            if now >= guest.deadline {
                 return Err(DeadlinePassed.into());
+            }
+            if !is_slice_over(now) && !guest.needs_memory_check() {
+                return Ok(UpdateDeadline::Continue(1));
             }
             record_yield();
             // Use Tokio's yield: wasmtime's wakes the task immediately, before timers and I/O are

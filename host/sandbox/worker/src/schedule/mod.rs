@@ -6,4 +6,6 @@ mod time_slicer;
 
 pub(crate) use reports::{ComputingCalls, WaitingCalls};
 pub(crate) use run_queue::{LimitedBy, RunQueue};
-pub(crate) use time_slicer::{Meter, Overrun, TimeSlicer, block_for_guest, record_yield};
+pub(crate) use time_slicer::{
+    Meter, Overrun, TimeSlicer, block_for_guest, is_slice_over, record_yield,
+};

@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::settings::Limits;
-use pumphouse_protocol::common::{Stopwatch, thread_cpu_time};
+use pumphouse_protocol::common::Stopwatch;
 use tokio::time::timeout_at;
 
 use super::reports::{ComputingCalls, ComputingGuard, WaitingCalls};
@@ -21,9 +21,19 @@ const LATE_DIVISOR: u32 = 10;
 /// keep other calls waiting. Starting an interpreter usually takes less.
 const LONG_CALL: Duration = Duration::from_millis(250);
 
+/// A guest ignores ticks until it has had its thread for this long. Most calls end or wait for I/O
+/// before that, and so never yield.
+const MIN_SLICE: Duration = Duration::from_millis(2);
+
 thread_local! {
+    static SLICE_START: Cell<Option<Instant>> = const { Cell::new(None) };
     static YIELDED: Cell<bool> = const { Cell::new(false) };
     static BLOCKED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// Whether the guest on this thread has run long enough to let others run.
+pub(crate) fn is_slice_over(now: Instant) -> bool {
+    SLICE_START.get().is_none_or(|start| now >= start + MIN_SLICE)
 }
 
 /// Records that the guest on this thread yields, but could go on immediately.
@@ -218,7 +228,6 @@ pub(crate) struct Meter {
     /// Why the call last had to wait for a processor.
     pub(crate) limited_by: Option<LimitedBy>,
     ready_since: Option<Instant>,
-    was_polled: bool,
 }
 
 /// The result of polling a guest once.
@@ -255,18 +264,12 @@ impl Meter {
         cx: &mut Context<'_>,
     ) -> PollResult<F::Output> {
         self.stop_waiting();
-        // Most calls end in their first poll, and the stopwatch saves them system calls. Later polls
-        // are measured exactly, so that the stopwatch's errors don't add up.
         let stopwatch = Stopwatch::start();
-        let cpu_before = self.was_polled.then(thread_cpu_time);
-        self.was_polled = true;
+        SLICE_START.set(Some(Instant::now()));
         YIELDED.set(false);
         BLOCKED.set(Duration::ZERO);
         let output = future.poll(cx);
-        let used = match cpu_before {
-            Some(before) => thread_cpu_time().saturating_sub(before),
-            None => stopwatch.elapsed(),
-        };
+        let used = stopwatch.read_clock();
 
         self.cpu += used;
         self.waited += stopwatch.time_preempted(used + BLOCKED.get());
@@ -279,6 +282,7 @@ impl Meter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use pumphouse_protocol::common::thread_cpu_time;
     use std::pin::pin;
 
     async fn run<F: Future>(meter: &mut Meter, future: F) -> F::Output {
@@ -345,6 +349,19 @@ mod tests {
         tokio::join!(guest, async { std::thread::sleep(Duration::from_millis(20)) });
         assert!(meter.waited >= Duration::from_millis(20), "{meter:?}");
         assert!(meter.cpu < Duration::from_millis(20), "{meter:?}");
+    }
+
+    #[tokio::test]
+    async fn a_guest_gets_a_new_slice_after_it_has_waited() {
+        let guest = async {
+            compute();
+            let before_the_wait = Instant::now();
+            assert!(is_slice_over(before_the_wait));
+
+            tokio::task::yield_now().await;
+            assert!(!is_slice_over(before_the_wait));
+        };
+        run(&mut Meter::default(), guest).await;
     }
 
     #[test]

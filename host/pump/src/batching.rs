@@ -1,0 +1,108 @@
+//! Decides how long a receive or a settlement *lingers*: waits for others, to share one request to
+//! the broker. The rule is the same for all brokers. See docs/adr/0095.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+const MAX_LINGER: Duration = Duration::from_millis(20);
+
+/// If the processors are free, a request lingers for a tenth of the time that a message takes.
+const DURATION_DIVISOR: u32 = 10;
+
+/// The averages follow roughly this many recent messages.
+const AVERAGED_MESSAGES: u32 = 16;
+
+/// What one pump knows about its recent and its running messages.
+#[derive(Debug, Default)]
+pub(crate) struct Batching {
+    /// `None` before the first message has finished.
+    average: Mutex<Option<Timing>>,
+    /// The number of messages that will probably be settled soon.
+    expected_settlements: AtomicUsize,
+    has_backlog: AtomicBool,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Timing {
+    /// From the start of a message's processing to its decision.
+    duration: Duration,
+    /// The part of it that its call has waited for a processor or an instance.
+    waited: Duration,
+}
+
+impl Batching {
+    /// How long a request may linger from now.
+    ///
+    /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
+    /// other message is likely to finish in that time.
+    pub(crate) fn linger(&self) -> Duration {
+        let Some(Timing { duration, waited }) = *self.average.lock() else { return Duration::ZERO };
+        let linger = MAX_LINGER.min(waited + duration / DURATION_DIVISOR);
+
+        let running = u32::try_from(self.expected_settlements()).unwrap_or(u32::MAX);
+        match duration.checked_div(running) {
+            Some(time_between_settlements) if time_between_settlements <= linger => linger,
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// Whether the last receive has got all the messages that it asked for. If not, the handler has
+    /// free slots, and a request that the next message depends on must not linger.
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.has_backlog.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn record_receive(&self, requested: usize, received: usize) {
+        self.has_backlog.store(received >= requested, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_message(&self, duration: Duration, waited: Duration) {
+        // A compromised worker can report any wait.
+        let waited = waited.min(duration);
+        let mut average = self.average.lock();
+        let old = average.unwrap_or(Timing { duration, waited });
+        *average = Some(Timing {
+            duration: update_average(old.duration, duration),
+            waited: update_average(old.waited, waited),
+        });
+    }
+
+    /// Announces a settlement that will come soon, until the guard is withdrawn or dropped.
+    pub(crate) fn expect_settlement(self: &Arc<Self>) -> ExpectedSettlement {
+        self.expected_settlements.fetch_add(1, Ordering::AcqRel);
+        ExpectedSettlement { batching: self.clone(), is_withdrawn: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn expected_settlements(&self) -> usize {
+        self.expected_settlements.load(Ordering::Acquire)
+    }
+}
+
+fn update_average(average: Duration, sample: Duration) -> Duration {
+    (average * (AVERAGED_MESSAGES - 1) + sample) / AVERAGED_MESSAGES
+}
+
+/// A settlement that will probably come soon, so that it is worth waiting for.
+#[derive(Debug)]
+pub(crate) struct ExpectedSettlement {
+    batching: Arc<Batching>,
+    is_withdrawn: AtomicBool,
+}
+
+impl ExpectedSettlement {
+    /// Other requests no longer wait for this message.
+    pub(crate) fn withdraw(&self) {
+        if !self.is_withdrawn.swap(true, Ordering::Relaxed) {
+            self.batching.expected_settlements.fetch_sub(1, Ordering::AcqRel);
+        }
+    }
+}
+
+impl Drop for ExpectedSettlement {
+    fn drop(&mut self) {
+        self.withdraw();
+    }
+}
