@@ -139,21 +139,22 @@ _Noreturn void ph_crash(const char *file, int line, const char *cause) {
 }
 
 #ifdef __wasm__
-#define ADVICE(grant) "add `" grant "` to the handler's configuration"
+/* The host adds the advice. */
+#define MISSING(kind, name) ph_format("no " kind " \"%s\"", name)
 #else
-#define ADVICE(grant) "in tests, set the environment variable %s"
+#define MISSING(kind, name) ph_format("no " kind " \"%s\"; in tests, set the environment variable %s", name, name)
 #endif
 
 const char *ph_setting_at(const char *file, int line, const char *name) {
     const char *value = ph_find_setting(name);
     if (value != NULL) return value;
-    ph_crash(file, line, ph_format("no setting \"%s\"; " ADVICE("grants.settings.%s = \"VALUE\""), name, name));
+    ph_crash(file, line, MISSING("setting", name));
 }
 
 const char *ph_secret_at(const char *file, int line, const char *name) {
     const char *value = ph_find_secret(name);
     if (value != NULL) return value;
-    ph_crash(file, line, ph_format("no secret \"%s\"; " ADVICE("grants.secrets.%s = { env = \"VARIABLE\" }"), name, name));
+    ph_crash(file, line, MISSING("secret", name));
 }
 
 static size_t request_size(const ph_request *request) {

@@ -34,15 +34,16 @@ export function reject(description = "") {
 export function secret(key) {
   throwIfBuilding();
   const value = secrets.get(String(key).toWellFormed());
-  return value ?? missing(`secret "${key}"`, `grants.secrets.${key} = { env = "VARIABLE" }`);
+  return value ?? missing(`secret "${key}"`);
 }
 
 export function setting(key, fallback) {
   throwIfBuilding();
   const value = settings.get(String(key).toWellFormed()) ?? fallback;
-  return value === undefined ? missing(`setting "${key}"`, `grants.settings.${key} = "VALUE"`) : value;
+  return value === undefined ? missing(`setting "${key}"`) : value;
 }
 
-function missing(what, line) {
-  throw new Error(`no ${what}: add \`${line}\` to the handler's configuration`);
+// The host adds the advice.
+function missing(what) {
+  throw new Error(`no ${what}`);
 }

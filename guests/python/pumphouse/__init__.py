@@ -151,8 +151,7 @@ def secret(name: str, default: Any = _REQUIRED) -> str:
     """Returns a secret from `grants.secrets`. In tests, returns the environment variable with this name."""
     value = _host.secret(str(name))
     if value is None and default is _REQUIRED:
-        advice = _host.advice(name, 'grants.secrets.%s = { env = "VARIABLE" }' % name)
-        raise LookupError(f"no secret {name!r}; {advice}")
+        raise LookupError(f"no secret {name!r}{_host.advice(name)}")
     return default if value is None else value
 
 
@@ -160,8 +159,7 @@ def setting(name: str, default: Any = _REQUIRED) -> str:
     """Returns a setting from `grants.settings`. In tests, returns the environment variable with this name."""
     value = _host.setting(str(name))
     if value is None and default is _REQUIRED:
-        advice = _host.advice(name, 'grants.settings.%s = "VALUE"' % name)
-        raise LookupError(f"no setting {name!r}; {advice}")
+        raise LookupError(f"no setting {name!r}{_host.advice(name)}")
     return default if value is None else value
 
 
@@ -323,8 +321,8 @@ class _TestHost:
     secret = setting = staticmethod(os.getenv)
     hold = staticmethod(holds_for_test.append)
 
-    def advice(self, name, grant):
-        return "in tests, set the environment variable %s" % name
+    def advice(self, name):
+        return "; in tests, set the environment variable %s" % name
 
     def fetch(self, method, url, headers, body, timeout):
         raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")

@@ -94,7 +94,9 @@ def advice(error: BaseException, frames) -> str:
         return f"; {explanation}"
     # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
-        return f'; add `grants.settings.{error.args[0]} = "VALUE"` to the handler\'s configuration, or a secret'
+        # The host doesn't see lookups of variables. After this one, it adds how to set the value.
+        pumphouse.setting(to_text(error.args[0]), None)
+        return "; no setting or secret has this name"
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):
         return "; it has " + ", ".join(name for name in dir(error.obj) if not name.startswith("_"))
     if isinstance(error, FileNotFoundError) and not str(error.filename).startswith("/tmp/"):

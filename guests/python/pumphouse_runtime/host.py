@@ -30,8 +30,9 @@ class Host:
     fetch = staticmethod(fetch)
     report_commit = staticmethod(sql.report_commit)
 
-    def advice(self, name, grant):
-        return f"add `{grant}` to the handler's configuration"
+    def advice(self, name):
+        # The host adds the advice for a missing value.
+        return ""
 
     def setting(self, name):
         try:

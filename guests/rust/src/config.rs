@@ -15,7 +15,8 @@ use crate::Failure;
 pub fn setting(key: &str) -> Result<String, Failure> {
     let missing = || {
         if cfg!(target_family = "wasm") {
-            format!("the setting is missing; add `grants.settings.{key} = \"value\"`")
+            // The host adds the advice.
+            format!("no setting {key:?}")
         } else {
             format!("the setting is missing; call `config::set_for_test({key:?}, \"value\")`")
         }

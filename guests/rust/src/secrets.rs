@@ -15,7 +15,8 @@ use crate::Failure;
 pub fn secret(key: &str) -> Result<String, Failure> {
     Ok(get(key).ok_or_else(|| {
         if cfg!(target_family = "wasm") {
-            format!("the secret is missing; add `grants.secrets.{key} = {{ env = \"VARIABLE\" }}`")
+            // The host adds the advice.
+            format!("no secret {key:?}")
         } else {
             format!("the secret is missing; call `secrets::set_for_test({key:?}, \"value\")`")
         }

@@ -19,7 +19,7 @@ pub mod names {
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a dead letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
-    /// A [`CauseCode`](super::CauseCode). Most dead letters have none.
+    /// A [`CauseCode`](super::CauseCode). A handler's own rejection has none.
     pub const REJECTION_CAUSE: &str = "rejectionCause";
     /// The handler's description, or the host's. Omitted if it's empty.
     pub const REJECTION_MESSAGE: &str = "rejectionMessage";
@@ -142,23 +142,45 @@ impl Outgoing {
     }
 }
 
-/// A cause of a rejection that can make a redrive unsafe (D-5). A handler chooses the reason and
-/// the description of its rejection, but can't set this.
+/// A cause of a rejection that matters for redrives (D-5) or for grouping. A handler chooses the
+/// reason and the description of its rejection, but can't set this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CauseCode {
     /// The handler's transaction is committed, so a redrive must not repeat it (T-7).
     Committed,
     /// The source couldn't decode the message, so its body needs correcting.
     Undecodable,
+    /// The call failed. The fault's own text starts at this byte of the description.
+    Fault(u32),
 }
 
 impl CauseCode {
-    /// The value of `rejectionCause`.
+    /// Reads the value of `rejectionCause`.
     #[must_use]
-    pub fn wire_name(self) -> &'static str {
+    pub fn parse(value: &str) -> Option<Self> {
+        match value {
+            "Committed" => Some(Self::Committed),
+            "Undecodable" => Some(Self::Undecodable),
+            _ => value.strip_prefix("Fault:")?.parse().ok().map(Self::Fault),
+        }
+    }
+
+    fn wire_value(self) -> String {
         match self {
-            Self::Committed => "Committed",
-            Self::Undecodable => "Undecodable",
+            Self::Committed => "Committed".to_owned(),
+            Self::Undecodable => "Undecodable".to_owned(),
+            Self::Fault(offset) => format!("Fault:{offset}"),
+        }
+    }
+
+    /// The byte at which the fault's own text starts in the description. `None` without a fault.
+    #[must_use]
+    pub fn fault_offset(self) -> Option<u32> {
+        match self {
+            // All such descriptions start alike, so the header needs no offset.
+            Self::Committed => RejectionCause::Committed(String::new()).fault_offset(),
+            Self::Undecodable => None,
+            Self::Fault(offset) => Some(offset),
         }
     }
 }
@@ -207,8 +229,13 @@ impl RejectionMetadata {
         ];
 
         if let Some(cause) = self.cause {
-            // Only the reason matters more, because it identifies a dead letter.
-            pairs.insert(1, (names::REJECTION_CAUSE, cause.wire_name().to_owned()));
+            let position = match cause {
+                // Only the reason matters more, because it identifies a dead letter.
+                CauseCode::Committed | CauseCode::Undecodable => 1,
+                // Right before the description, which it explains.
+                CauseCode::Fault(_) => 4,
+            };
+            pairs.insert(position, (names::REJECTION_CAUSE, cause.wire_value()));
         }
         pairs.extend(self.original_timestamp.map(|at| (names::ORIGINAL_TIMESTAMP, at.rfc3339())));
         pairs.truncate(self.kept);
@@ -340,7 +367,7 @@ pub fn to_dead_letter(
     let code = match cause {
         RejectionCause::Committed(_) => Some(CauseCode::Committed),
         RejectionCause::Undecodable(_) => Some(CauseCode::Undecodable),
-        _ => None,
+        _ => cause.fault_offset().map(CauseCode::Fault),
     };
     Outgoing {
         headers,

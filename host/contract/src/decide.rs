@@ -116,18 +116,22 @@ pub enum RejectionCause {
 pub const COMMITTED_ERROR_PREFIX: &str =
     "the transaction is committed, but not all messages were published: ";
 
+const STORED_COUNT_NOTE: &str = "; the count is the one stored in this dead letter: remove its rejection metadata to start counting again";
+
 impl RejectionCause {
-    /// Finds the fault's own text in the text of a cause. `None` if the cause has no fault.
-    ///
-    /// A dead letter that is read from its broker has only this text (C-11). The result groups
-    /// dead letters with the same fault, and no delivery depends on it.
-    pub fn fault_in(text: &str) -> Option<&str> {
-        let prefixes = ["max_deliveries reached: ", "retry.window is over: ", "handler failed ("];
-        let is_from_host = prefixes.iter().any(|prefix| text.starts_with(prefix));
-        if !is_from_host {
-            return None;
-        }
-        text.split_once("): ").map(|(_, fault)| fault)
+    /// The byte at which the fault's own text starts in this cause's text. `None` without a fault.
+    pub(crate) fn fault_offset(&self) -> Option<u32> {
+        let bytes_to_end = match self {
+            Self::Budget { fault: Some((_, detail)), is_dead_letter: true, .. } => {
+                detail.len() + STORED_COUNT_NOTE.len()
+            }
+            Self::Budget { fault: Some((_, detail)), .. }
+            | Self::Window { fault: Some((_, detail)), .. }
+            | Self::Fault(_, detail) => detail.len(),
+            Self::Committed(why) => COMMITTED_ERROR_PREFIX.len() + why.len(),
+            _ => return None,
+        };
+        u32::try_from(self.to_string().len() - bytes_to_end).ok()
     }
 }
 
@@ -145,9 +149,7 @@ impl fmt::Display for RejectionCause {
                     None => f.write_str("was deferred")?,
                 }
                 if *is_dead_letter {
-                    f.write_str(
-                        "; the count is the one stored in this dead letter: remove its rejection metadata to start counting again",
-                    )?;
+                    f.write_str(STORED_COUNT_NOTE)?;
                 }
                 Ok(())
             }

@@ -83,7 +83,9 @@ pub use error::{TextError, with_causes};
 pub use findings::{Address, Finding, Rule, Severity, SubscriptionInfo, review};
 pub use lease::{Lease, LeaseBudget};
 pub use message::{Delivery, HeaderValue, Headers, Message, Receipt, is_content_type};
-pub use outcome::{CallReport, CallUsage, Fault, FaultKind, Outcome, Reason, Rejection};
+pub use outcome::{
+    CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome, Reason, Rejection,
+};
 pub use policy::{
     Backoff, Budget, Destination, Destinations, Jitter, JitterSample, OnFault, Policy,
 };

@@ -79,13 +79,30 @@ pub struct Fault {
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
+    /// What the call asked for and didn't get. Only hints depend on it.
+    pub missing_grant: Option<MissingGrant>,
+}
+
+/// The kind of grant that a failed call lacked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MissingGrant {
+    /// A setting or a secret. The fault's text says how to add it on a host.
+    Value,
+    /// Any other grant, or one that may not have caused the fault.
+    Other,
 }
 
 impl Fault {
     /// A fault without backtrace and logs.
     #[must_use]
     pub fn new(kind: FaultKind, detail: impl Into<String>) -> Self {
-        Self { kind, detail: detail.into(), backtrace: Vec::new(), last_logs: Vec::new() }
+        Self {
+            kind,
+            detail: detail.into(),
+            backtrace: Vec::new(),
+            last_logs: Vec::new(),
+            missing_grant: None,
+        }
     }
 
     /// The backtrace, unless its only frame repeats the file and line in `detail`.

@@ -253,10 +253,8 @@ func Log(level Level, text string) {
 	abiLog(uint32(level), 0, 0, line.data, line.len)
 }
 
-const (
-	secretAdvice  = "add `grants.secrets.%s = { env = \"VARIABLE\" }` to the handler's configuration"
-	settingAdvice = "add `grants.settings.%s = \"VALUE\"` to the handler's configuration"
-)
+// The host adds the advice for a missing value.
+func valueAdvice(string) string { return "" }
 
 type abiSetting struct {
 	failed uint8

@@ -8,10 +8,7 @@ import (
 	"time"
 )
 
-const (
-	secretAdvice  = "in tests, set the environment variable %s"
-	settingAdvice = secretAdvice
-)
+func valueAdvice(name string) string { return "; in tests, set the environment variable " + name }
 
 // Log writes a line to standard error during tests.
 func Log(level Level, text string) { fmt.Fprintf(os.Stderr, "%d: %s\n", level, text) }

@@ -11,7 +11,7 @@ import (
 func Secret(name string) string {
 	value, found := LookupSecret(name)
 	if !found {
-		panic(fmt.Sprintf("no secret %q; "+secretAdvice, name, name))
+		panic(fmt.Sprintf("no secret %q%s", name, valueAdvice(name)))
 	}
 	return value
 }
@@ -20,7 +20,7 @@ func Secret(name string) string {
 func Setting(name string) string {
 	value, found := LookupSetting(name)
 	if !found {
-		panic(fmt.Sprintf("no setting %q; "+settingAdvice, name, name))
+		panic(fmt.Sprintf("no setting %q%s", name, valueAdvice(name)))
 	}
 	return value
 }

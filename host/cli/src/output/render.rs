@@ -71,13 +71,6 @@ pub(crate) fn result(CallResult { outcome, fault, hold_ms }: &CallResult) -> Str
     })
 }
 
-/// If an error advises granting a setting or a secret, returns the text before that advice.
-pub(crate) fn before_value_advice(error: &str) -> Option<&str> {
-    let advice = ["add `grants.secrets.", "add `grants.settings."];
-    let (problem, _) = advice.iter().find_map(|start| error.split_once(start))?;
-    Some(problem.trim_end_matches([';', ' ']))
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;

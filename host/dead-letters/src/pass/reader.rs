@@ -162,6 +162,7 @@ impl<'a> Reader<'a> {
         let mut letter = DeadLetter::received(self.destination, message, moved_from, latest);
         if let Some(error) = &delivery.undecodable {
             letter.entry.error = RejectionCause::Undecodable(error.clone()).to_string();
+            letter.entry.fault_offset = None;
             letter.entry.is_undecodable = true;
         }
 

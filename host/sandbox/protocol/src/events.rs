@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
 use pumphouse_contract::ports::Parameter;
-use pumphouse_contract::{CallUsage, FaultKind, Outcome};
+use pumphouse_contract::{CallUsage, FaultKind, MissingGrant, Outcome};
 use serde::{Deserialize, Serialize};
 
 use crate::bounded::Bounded;
@@ -226,6 +226,8 @@ pub struct FaultData {
     pub backtrace: Lines,
     /// What the guest logged last.
     pub last_logs: Lines,
+    /// Selects a hint in `dev`, `test` and `invoke`.
+    pub missing_grant: Option<MissingGrant>,
 }
 
 /// Lines of a backtrace or of a guest's output.

@@ -74,7 +74,7 @@ impl Pool {
         tenants: &TenantRegistry,
     ) -> Arc<Self> {
         let size = settings.pool_sizes().instances(profile);
-        let semaphore = tenants.add_pool(size);
+        let semaphore = tenants.add_pool(size, settings.max_instances);
         Arc::new(Self {
             profile,
             size,

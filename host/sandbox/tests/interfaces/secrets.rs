@@ -61,8 +61,8 @@ async fn a_missing_grant_is_denied_and_logged_once() {
     let (secrets, greeter) = (load("secrets").await, load("greeter").await);
     for _ in 0..2 {
         let detail = fault(&secrets, "length").await.detail;
-        let line =
-            r#"add `grants.secrets.token = { env = "VARIABLE" }` (testing/secrets/src/lib.rs:"#;
+        assert!(detail.contains(r#"no secret "token" (testing/secrets/src/lib.rs:"#), "{detail}");
+        let line = r#"add `grants.secrets.token = { env = "VARIABLE" }`"#;
         assert!(detail.contains(line), "{detail}");
         assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
     }

@@ -24,20 +24,46 @@ fn a_group_has_the_same_error_whatever_ended_the_retries() {
     let (kind, text) = (FaultKind::Error, "no order A-1 (app.py:17)");
     let (budget, fault) = (Budget::Deliveries(3), Some((kind, text.to_owned())));
     let (age, window) = Default::default();
+    let spent = |is_dead_letter| RejectionCause::Budget {
+        deliveries: 3,
+        budget,
+        is_dead_letter,
+        fault: fault.clone(),
+    };
     let entries = [
-        entry(2, "a", RejectionCause::Window { age, window, fault: fault.clone() }),
-        entry(
-            1,
-            "a",
-            RejectionCause::Budget { deliveries: 3, budget, is_dead_letter: false, fault },
-        ),
-        entry(3, "a", RejectionCause::Fault(kind, "no order B-22 (app.py:17)".into())),
-        entry(4, "a", "no order A-1 (app.py:18)"),
-        entry(5, "b", text),
+        entry_after(RejectionCause::Window { age, window, fault: fault.clone() }),
+        entry_after(spent(false)),
+        entry_after(RejectionCause::Fault(kind, "no order B-22 (app.py:17)".into())),
+        entry_after(RejectionCause::Fault(kind, "no order A-1 (app.py:18)".into())),
+        Entry { handler: Some("acme/another".into()), ..entry_after(spent(false)) },
     ];
-    assert_eq!(common_cause(&entries[1].error, &entries[2].error), "no order * (app.py:17)");
+    assert!(entry_after(spent(true)).cause().starts_with(text));
+    assert_eq!(common_cause(entries[1].cause(), entries[2].cause()), "no order * (app.py:17)");
     let filter = Filter { group: Some(entries[0].group_id()), ..Filter::default() };
     assert_eq!(entries.map(|entry| filter.matches(&entry)), [true, true, true, false, false]);
+}
+
+#[test]
+fn a_handler_cannot_pose_as_a_fault() {
+    for cause in [
+        RejectionCause::Fault(FaultKind::Trap, "boom".into()),
+        RejectionCause::Committed("boom".into()),
+    ] {
+        let real = entry_after(cause);
+        for text in [real.error.as_str(), real.cause()] {
+            let forged = entry_after(RejectionCause::Handler(text.to_owned()));
+            assert_eq!(forged.cause(), text);
+            assert_ne!(forged.group_id(), real.group_id(), "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_invalid_fault_offset_is_ignored() {
+    for offset in [1, u32::MAX] {
+        let forged = Entry { fault_offset: Some(offset), ..entry(0, "a", "ä") };
+        assert_eq!(forged.cause(), "ä");
+    }
 }
 
 #[test]

@@ -84,6 +84,7 @@ CREATE TABLE pumphouse.dead_letters (
     version bytea,
     reason bytea,
     error bytea NOT NULL,
+    fault_offset bigint,
     attempts bigint,
     ordering_key bytea,
     redrives bigint NOT NULL,

@@ -27,6 +27,7 @@ on_every_store!(
     t_7_a_commit_is_stored_and_no_text_can_forge_it,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
+    a_group_of_faults_shows_only_their_own_text,
     an_import_keeps_the_most_advanced_state,
     hosts_change_the_same_entries_in_opposite_orders,
     a_destination_is_leased_until_it_is_released,
@@ -283,6 +284,22 @@ async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(h
 
     let missing = Filter { missing: true, ..filter };
     assert_eq!(index.list(query(missing), None, 10).await.unwrap(), []);
+}
+
+async fn a_group_of_faults_shows_only_their_own_text(hosts: Hosts) {
+    let mut letters = Vec::new();
+    for (name, error, offset) in [("a", "failed: order 1", 8), ("b", "failed again: order 2", 14)] {
+        let mut fault = letter("acme", name, 1, error);
+        fault.entry.fault_offset = Some(offset);
+        letters.push(fault);
+    }
+    add(&hosts.a, letters).await;
+
+    let index = &hosts.b.dead_letters;
+    let entries = index.list(query(Filter::default()), None, 10).await.unwrap();
+    assert_eq!(Vec::from_iter(entries.iter().map(Entry::cause)), ["order 1", "order 2"]);
+    let groups = index.groups(query(Filter::default())).await.unwrap();
+    assert_eq!(Vec::from_iter(groups.iter().map(|group| &*group.cause)), ["order *"]);
 }
 
 async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {

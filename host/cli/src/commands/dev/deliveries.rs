@@ -96,7 +96,7 @@ impl Deliveries {
         let Some(mut message) = progress.open.remove(&id) else { return };
 
         let text = describe(decision, &report);
-        screen::outcome(decision, report.result.is_err(), &text, took);
+        screen::outcome(decision, report.result.as_ref().err(), &text, took);
         if let Err(fault) = report.result
             && fault.backtrace != message.backtrace
         {

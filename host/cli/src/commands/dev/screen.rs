@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pumphouse_build::AlreadyReported;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::{Count, Decision};
+use pumphouse_contract::{Count, Decision, Fault, MissingGrant};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use tracing::Level;
@@ -17,7 +17,7 @@ use crate::exit::print;
 use crate::host::is_terminal;
 use crate::local::show::address;
 use crate::local::{DATABASE_HINT, LocalCall};
-use crate::output::render::{before_value_advice, count, first_messages};
+use crate::output::render::{count, first_messages};
 
 const MAX_BODY_BYTES: usize = 100;
 
@@ -137,16 +137,16 @@ pub(super) fn log(level: Level, text: &str) {
 }
 
 /// The last line of a delivery. `text` is already escaped.
-pub(super) fn outcome(decision: &Decision, is_fault: bool, text: &str, took: Duration) {
+pub(super) fn outcome(decision: &Decision, fault: Option<&Fault>, text: &str, took: Duration) {
     let (style, mark) = match decision {
         Decision::Ack => (Style::Green, '✓'),
-        Decision::Release { .. } if !is_fault => (Style::Yellow, '↻'),
+        Decision::Release { .. } if fault.is_none() => (Style::Yellow, '↻'),
         Decision::Release { .. } | Decision::Reject(..) => (Style::Red, '✗'),
     };
     let took = paint(Style::Dim, &format!("{:.1}ms", took.as_secs_f64() * 1000.0));
     print(format!("  {}  {took}", paint(style, &format!("{mark} {text}"))));
 
-    if before_value_advice(text).is_some() {
+    if fault.is_some_and(|fault| fault.missing_grant == Some(MissingGrant::Value)) {
         print(
             "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
         );

@@ -34,7 +34,7 @@ pub(super) fn show(arguments: &Invoke, call: &LocalCall, digest: &str, is_sent: 
         tracing::warn!("{DATABASE_HINT}");
     } else if let Err(fault) = &call.report.result
         && arguments.config.is_none()
-        && fault.detail.contains("grants.")
+        && fault.missing_grant.is_some()
     {
         tracing::warn!("{GRANTS_HINT}");
     }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::{HeaderValue, Request};
 use pumphouse_config::format_duration;
-use pumphouse_contract::{CallReport, Outcome, Outgoing};
+use pumphouse_contract::{CallReport, MissingGrant, Outcome, Outgoing};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
@@ -15,7 +15,7 @@ use crate::output::render;
 /// Maximum number of lines that show the difference between two bodies.
 const MAX_DIFF_LINES: usize = 60;
 
-const VALUES_HINT: &str = "\nhint: tests read no variables or files; add the value to [secrets] or [settings] in the case";
+const VALUES_HINT: &str = "\nhint: that advice is for a host, and tests read no variables or files; add the value to [secrets] or [settings] in the case";
 
 pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<String> {
     let (outcome, reason, error) = match &call.result {
@@ -36,10 +36,9 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     let reason = expected.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
     let part = expected.error_contains.as_ref().map(|part| format!(" with {part:?} in its error"));
     let actual = render::result(&call.into());
-    // The sandbox's advice is for a real host.
-    let (actual, hint) = match render::before_value_advice(&actual) {
-        Some(problem) => (problem, VALUES_HINT),
-        None => (actual.as_str(), ""),
+    let hint = match &call.result {
+        Err(fault) if fault.missing_grant == Some(MissingGrant::Value) => VALUES_HINT,
+        _ => "",
     };
     Some(format!(
         "expected: {}{reason}{}\nactual:   {actual}{}{hint}",

@@ -109,15 +109,18 @@ impl InstanceReservation {
         self.allowance += added;
     }
 
-    /// Takes what the call has used.
+    /// Takes what the call has used. That is only its worker's claim, so it never raises the allowance.
+    /// An instance that has outgrown its allowance asks for more when its next call starts.
     pub(crate) fn end_call(&mut self, used: u64) {
-        self.allowance = (used + MARGIN).min(self.version.limit);
+        let size = used.saturating_add(MARGIN).min(self.version.limit);
+        self.allowance = self.allowance.min(size);
         self.preference = None;
-        self.version.record(self.allowance);
+        self.version.record(size);
     }
 
     /// Adjusts the reservation of an instance that stays for the next call. Much of an interpreter's
-    /// initial memory stays shared, so this reserves the tenant's measured memory per instance.
+    /// initial memory stays shared, so this reserves the tenant's measured memory per instance, up to
+    /// the allowance that the budget has admitted.
     pub(crate) fn keep(&mut self) {
         let VersionBudget { tenant, initial, .. } = &*self.version;
         let min = self.allowance.saturating_sub(initial - initial / CHANGED_DIVISOR);
@@ -199,6 +202,19 @@ mod tests {
         instance.end_call(56 * MIB);
         instance.keep();
         assert_eq!(account(&version).reserved, (2 + 40 + 1) * MIB);
+    }
+
+    #[tokio::test]
+    async fn a_reported_peak_never_raises_a_reservation() {
+        let version = version(1, 512);
+        let mut instance = version.reserve().await;
+        version.tenant.update_and_wake(|account| account.measured = 500 * MIB);
+
+        for claimed in [64 * MIB, 500 * MIB, u64::MAX] {
+            instance.end_call(claimed);
+            instance.keep();
+            assert_eq!((instance.allowance, account(&version).reserved), (64 * MIB, 64 * MIB));
+        }
     }
 
     #[tokio::test(start_paused = true)]

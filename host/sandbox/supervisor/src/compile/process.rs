@@ -78,23 +78,37 @@ pub(super) async fn compile_on_thread(
     worker: Arc<dyn LinkedWorker>,
     compilation: &mut Compilation,
 ) -> Result<(), ComponentError> {
-    let (socket, other_end) = UnixStream::pair().map_err(ComponentError::host)?;
-    socket.set_nonblocking(true).map_err(ComponentError::host)?;
-    let socket = tokio::net::UnixStream::from_std(socket).map_err(ComponentError::host)?;
-
     let component_bytes = compilation.component.len() as u64;
-    let compile = move || {
-        lower_thread_priority();
-        // If this fails, the exchange fails too.
-        let _ = worker.compile(&other_end, component_bytes);
-    };
-    spawn_thread("pumphouse-compile", compile).map_err(ComponentError::host)?;
+    let socket = start_thread(&worker, &compilation.budget, component_bytes).await;
+    let socket = socket.and_then(tokio::net::UnixStream::from_std).map_err(ComponentError::host)?;
 
     let (from_compiler, to_compiler) = socket.into_split();
     match compilation.exchange(to_compiler, from_compiler).await {
         Ok(verdict) => Ok(verdict?),
         Err(error) => Err(explain_output(&error)),
     }
+}
+
+/// Returns the socket to a new compiler. Waits while the system is short of threads or open files.
+async fn start_thread(
+    worker: &Arc<dyn LinkedWorker>,
+    budget: &TenantBudget,
+    component_bytes: u64,
+) -> io::Result<UnixStream> {
+    let attempt = || -> io::Result<UnixStream> {
+        let (socket, other_end) = UnixStream::pair()?;
+        socket.set_nonblocking(true)?;
+
+        let worker = worker.clone();
+        let compile = move || {
+            lower_thread_priority();
+            // If this fails, the exchange fails too.
+            let _ = worker.compile(&other_end, component_bytes);
+        };
+        spawn_thread("pumphouse-compile", compile).map_err(io::Error::other)?;
+        Ok(socket)
+    };
+    budget.retry_while_short(|| ready(attempt()), shortage_in).await
 }
 
 /// The process has ended when this returns.
@@ -215,4 +229,32 @@ fn explain(
         (None, false) => reason,
     };
     CompilerFailure::Crashed(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::no_worker::NoWorker;
+    use pumphouse_protocol::common::ThreadError;
+    use std::pin::pin;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_compiler_thread_waits_while_threads_are_short() {
+        let budget = TenantBudget::with_memory(1 << 30);
+        let refuse = || {
+            let error = ThreadError("other", io::ErrorKind::WouldBlock.into());
+            ready(Err::<(), _>(io::Error::other(error)))
+        };
+        let mut other_work = Box::pin(budget.retry_while_short(refuse, shortage_in));
+        assert!(timeout(SECOND, &mut other_work).await.is_err());
+
+        let worker: Arc<dyn LinkedWorker> = Arc::new(NoWorker);
+        let mut start = pin!(start_thread(&worker, &budget, 0));
+        assert!(timeout(SECOND, &mut start).await.is_err());
+
+        drop(other_work);
+        start.await.unwrap();
+    }
 }

@@ -18,19 +18,31 @@ const DEFAULT_SHARE_DIVISOR: usize = 4;
 #[derive(Debug)]
 pub(crate) struct FairSemaphore {
     capacity: usize,
+    /// `host.max_instances`, which some pools don't reach.
+    max_instances: usize,
     queue: Mutex<FairQueue<Waker>>,
 }
 
 impl FairSemaphore {
-    pub(crate) fn new(capacity: usize) -> Self {
+    pub(crate) fn new(capacity: usize, max_instances: usize) -> Self {
         let queue = Mutex::new(FairQueue::new(capacity));
-        Self { capacity, queue }
+        Self { capacity, max_instances, queue }
     }
 
     /// Adds a tenant or changes its limits.
     pub(crate) fn set_tenant(&self, tenant: usize, limits: &TenantLimits) {
-        let max_slots = limits.instances.unwrap_or(self.capacity / DEFAULT_SHARE_DIVISOR);
+        let max_slots = self.max_slots(limits);
         self.update(|queue| queue.set_tenant(tenant, limits.weight, max_slots));
+    }
+
+    /// Operators choose a tenant's limit as a part of `host.max_instances`. It could fill a smaller
+    /// pool, so it shrinks in proportion, but not below the default share.
+    fn max_slots(&self, limits: &TenantLimits) -> usize {
+        let default_share = self.capacity / DEFAULT_SHARE_DIVISOR;
+        let Some(limit) = limits.instances else { return default_share };
+
+        let scaled = limit.saturating_mul(self.capacity) / self.max_instances;
+        limit.min(scaled.max(default_share))
     }
 
     /// How many of the tenant's calls wait for a slot.
@@ -142,7 +154,7 @@ mod tests {
     }
 
     fn semaphore(tenants: usize, instances: usize) -> Arc<FairSemaphore> {
-        let semaphore = FairSemaphore::new(4);
+        let semaphore = FairSemaphore::new(4, 4);
         let limits = TenantLimits { instances: Some(instances), ..TenantLimits::default() };
         (0..tenants).for_each(|tenant| semaphore.set_tenant(tenant, &limits));
         Arc::new(semaphore)
@@ -173,6 +185,29 @@ mod tests {
         timeout(Duration::from_secs(10), acquire(&mut third)).await.expect("a slot");
         drop(third);
         assert_eq!(calls(&semaphore, 0), (0, 0));
+    }
+
+    #[test]
+    fn a_limit_below_max_instances_fills_no_pool() {
+        for (capacity, max_instances, limit, expected) in [
+            (512, 512, 300, 300),
+            (256, 512, 10, 10),
+            (256, 512, 256, 128),
+            (256, 512, 511, 255),
+            (256, 10_000, 375, 64),
+            (1_500, 10_000, 375, 375),
+            (1_500, 10_000, 5_000, 750),
+        ] {
+            let semaphore = FairSemaphore::new(capacity, max_instances);
+            let limits = TenantLimits { instances: Some(limit), ..TenantLimits::default() };
+            semaphore.set_tenant(0, &limits);
+            semaphore.set_tenant(1, &limits);
+
+            let mut queue = semaphore.queue.lock();
+            while queue.try_acquire(0) {}
+            assert_eq!(queue.held(0), expected, "{limit} of {max_instances}");
+            assert!(queue.try_acquire(1));
+        }
     }
 
     /// Counts a computing call until dropped.

@@ -124,8 +124,8 @@ impl TenantRegistry {
     }
 
     /// Creates the semaphore for an instance pool that all current and future tenants share.
-    pub(crate) fn add_pool(&self, size: usize) -> Arc<FairSemaphore> {
-        let pool = Arc::new(FairSemaphore::new(size));
+    pub(crate) fn add_pool(&self, size: usize, max_instances: usize) -> Arc<FairSemaphore> {
+        let pool = Arc::new(FairSemaphore::new(size, max_instances));
         let mut state = self.state.lock();
         state.tenants.values().for_each(|tenant| pool.set_tenant(tenant.id, &tenant.limits.load()));
         state.pools.push(pool.clone());
@@ -244,7 +244,7 @@ mod tests {
     fn limits_apply_to_pools_that_were_added_before_or_after_the_tenant() {
         let tenants = TenantRegistry::new(Budget::new(None));
         let early = tenants.get_or_create("early");
-        let pool = tenants.add_pool(8);
+        let pool = tenants.add_pool(8, 8);
         let late = tenants.get_or_create("late");
         for tenant in [&early, &late] {
             let available = || {

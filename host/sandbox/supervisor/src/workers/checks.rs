@@ -303,6 +303,7 @@ fn expired_answer() -> FaultData {
         detail: "the tenant's worker sent the answer after the deadline".to_owned(),
         backtrace: Default::default(),
         last_logs: Default::default(),
+        missing_grant: None,
     }
 }
 
@@ -334,11 +335,12 @@ pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
             let description = shorten(&description, MAX_RESULT_BYTES);
             Ok(Outcome::Reject(Rejection { reason, description }))
         }
-        Err(FaultData { kind, detail, backtrace, last_logs }) => Err(Fault {
+        Err(FaultData { kind, detail, backtrace, last_logs, missing_grant }) => Err(Fault {
             kind,
             detail: escape(&detail, MAX_LINE_BYTES),
             backtrace: escape_lines(&backtrace),
             last_logs: escape_lines(&last_logs),
+            missing_grant,
         }),
     };
 

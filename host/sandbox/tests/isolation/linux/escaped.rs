@@ -284,7 +284,13 @@ fn absurd_answer() -> Answer {
     let lines = || Bounded(vec![text.clone(); 4]);
     let (kind, detail) = (FaultKind::Trap, text.clone());
     Answer {
-        result: Err(FaultData { kind, detail, backtrace: lines(), last_logs: lines() }),
+        result: Err(FaultData {
+            kind,
+            detail,
+            backtrace: lines(),
+            last_logs: lines(),
+            missing_grant: None,
+        }),
         usage: CallUsage {
             cpu: Duration::MAX,
             memory_peak: u64::MAX,

@@ -197,7 +197,7 @@ async fn python_explains_typical_mistakes() {
     for (id, advice) in [
         ("import", "add its package to requirements.txt"),
         ("import", &probe.place("import")),
-        ("environment", "'TOKEN'; add `grants.settings.TOKEN = "),
+        ("environment", "; add `grants.settings.TOKEN = "),
         ("file", "those in .gitignore aren't part of a handler"),
         ("attribute", "it has body, "),
     ] {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use wasmtime::component::HasSelf;
 
-use super::{Capability, Versions, toml_key};
-use crate::guest::Guest;
+use super::{Capability, Versions};
 use crate::guest::bindings::wasi::config::store;
+use crate::guest::{Guest, MissingValue};
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["wasi:config/store", "wasi:config/runtime"],
@@ -25,6 +25,9 @@ impl store::Host for Guest {
     fn get(&mut self, key: String) -> wasmtime::Result<Result<Option<String>, store::Error>> {
         let value = self.settings(&key).and_then(|config| config.get(&key).cloned());
         self.bytes_read += value.as_ref().map_or(0, String::len);
+        if value.is_none() {
+            self.record_missing(MissingValue::Setting(key));
+        }
         Ok(Ok(value))
     }
 
@@ -43,7 +46,7 @@ impl Guest {
     fn settings(&self, name: &str) -> Option<&BTreeMap<String, String>> {
         let settings = self.services().spec.grants.config.as_ref();
         if settings.is_none() {
-            let line = format!("grants.settings.{} = \"value\"", toml_key(name));
+            let line = MissingValue::Setting(name.to_owned()).grant();
             self.log.warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
         }
         settings

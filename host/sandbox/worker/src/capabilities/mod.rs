@@ -50,9 +50,3 @@ pub(crate) enum Versions {
     /// The releases of WASI that the engine implements.
     Wasi,
 }
-
-/// Quotes a name if the configuration file requires it.
-fn toml_key(name: &str) -> String {
-    let is_bare = name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_' || c == b'-');
-    if is_bare { name.to_owned() } else { format!("\"{name}\"") }
-}

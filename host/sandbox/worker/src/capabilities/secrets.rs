@@ -2,9 +2,9 @@
 
 use wasmtime::component::HasSelf;
 
-use super::{Capability, Versions, WIT_VERSION, toml_key};
-use crate::guest::Guest;
+use super::{Capability, Versions, WIT_VERSION};
 use crate::guest::bindings::pumphouse::handler::secrets;
+use crate::guest::{Guest, MissingValue};
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:handler/secrets"],
@@ -15,9 +15,10 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl secrets::Host for Guest {
     fn get(&mut self, name: String) -> wasmtime::Result<Option<String>> {
-        let secret = self.services().spec.grants.secrets.get(&name);
+        let secret = self.services().spec.grants.secrets.get(&name).cloned();
         if secret.is_none() {
-            let line = format!("grants.secrets.{} = {{ env = \"VARIABLE\" }}", toml_key(&name));
+            let missing = MissingValue::Secret(name);
+            let line = missing.grant();
             let granted = self.services().spec.grants.secrets.keys();
             let others = if granted.len() == 0 {
                 String::new()
@@ -25,9 +26,9 @@ impl secrets::Host for Guest {
                 format!(", or use one of {granted:?}")
             };
             self.log.warn_missing_grant(&format!("a secret is not granted; add `{line}`{others}"));
+            self.record_missing(missing);
         }
 
-        let secret = secret.cloned();
         self.bytes_read += secret.as_ref().map_or(0, String::len);
         Ok(secret)
     }

@@ -1,12 +1,15 @@
-//! Adds advice to a fault if its text shows a typical mistake.
+//! Adds advice to a fault that shows a typical mistake.
 //!
-//! Host calls can't show these mistakes: standard libraries ask for variables only once, a missing
-//! file is often expected, and Go simulates sockets.
+//! Most advice depends on the errors of the guest's language, because host calls can't show these
+//! mistakes: standard libraries ask for variables only once, a missing file is often expected, and
+//! Go simulates sockets.
 
 use pumphouse_contract::lambda::LambdaTrigger;
-use pumphouse_contract::{Fault, FaultKind};
+use pumphouse_contract::{Fault, FaultKind, MissingGrant};
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::{VersionGrants, VersionSpec};
+
+use crate::guest::MissingValue;
 
 const MAX_NAMES_BYTES: usize = 200;
 
@@ -20,10 +23,8 @@ const MISSING_VARIABLE_OF_UPLOAD: &str =
 const NO_SOCKETS_IN_GO: &str =
     "handlers have no sockets, but net/http works if you build with `pumphouse build`";
 
-/// Errors of the engine and of standard libraries, as they are spelled on WASI.
-const KNOWN_ERRORS: [(&str, &str); 12] = [
-    // C
-    ("trapped: uninitialized element", "look for a function pointer or a FILE that is NULL"),
+/// Errors of standard libraries, as they are spelled on WASI.
+const KNOWN_ERRORS: [(&str, &str); 9] = [
     // C and Go
     (": No such file or directory", MISSING_FILE),
     (": Read-only file system", READ_ONLY),
@@ -36,9 +37,10 @@ const KNOWN_ERRORS: [(&str, &str); 12] = [
     ("Os { code: 44,", MISSING_FILE),
     ("(os error 69)", READ_ONLY),
     ("address information: Non-recoverable error", "handlers have no sockets, so use fetch()"),
-    ("environment variable not found", MISSING_VARIABLE),
-    (": NotPresent (at ", MISSING_VARIABLE),
 ];
+
+/// Rust's errors for a missing variable, with `?` and with `unwrap`.
+const MISSING_VARIABLE_ERRORS: [&str; 2] = ["environment variable not found", ": NotPresent"];
 
 /// WASI has another number for a missing file, so this error was quoted from a server.
 const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
@@ -61,39 +63,56 @@ const MISSING_SNS_RECORD: [&str; 9] = [
 const SET_SNS_TRIGGER: &str =
     "if this is a Lambda function for SNS, its configuration needs `lambda_trigger = \"sns\"`";
 
-pub(super) fn add_advice(mut fault: Fault, spec: &VersionSpec) -> Fault {
+pub(super) fn add_advice(
+    mut fault: Fault,
+    spec: &VersionSpec,
+    missing: Option<&MissingValue>,
+) -> Fault {
     let text = match fault.last_logs.last() {
         Some(line) if fault.kind == FaultKind::Exit => line,
         _ => &fault.detail,
     };
-    let advice = find_advice(text, &spec.grants).or_else(|| advise_trigger(text, spec));
+
+    let mut advice = advise_value(text, spec, missing);
+    if advice.is_some() {
+        fault.missing_grant = Some(MissingGrant::Value);
+    } else {
+        advice = find_advice(text).or_else(|| advise_trigger(text, spec));
+    }
+
     if let Some(advice) = advice {
         fault.detail = format!("{}; {advice}", fault.detail);
-    }
-    if spec.takes_uploads {
-        fault.detail = advise_commands(&fault.detail);
     }
     fault
 }
 
-/// The handlers' libraries advise a line for the configuration. A tenant that uploads can't edit
-/// that, and needs a command instead.
-fn advise_commands(text: &str) -> String {
-    let text = text.replace(MISSING_VARIABLE, MISSING_VARIABLE_OF_UPLOAD);
-    replace_grant(&text).unwrap_or(text)
+/// A tenant that uploads can't edit the configuration, so it gets a command instead.
+fn advise_value(text: &str, spec: &VersionSpec, missing: Option<&MissingValue>) -> Option<String> {
+    // The value may be optional, so it counts as the cause only if the guest's error names it.
+    if let Some(value) = missing
+        && has_quoted(text, value.name())
+    {
+        let advice = if spec.takes_uploads {
+            format!("run `{}`", value.command())
+        } else {
+            format!("add `{}` to the handler's configuration", value.grant())
+        };
+        return match granted_names(&spec.grants) {
+            Some(names) => Some(format!("{advice}; {names}")),
+            None => Some(advice),
+        };
+    }
+
+    if !MISSING_VARIABLE_ERRORS.iter().any(|error| text.contains(error)) {
+        return None;
+    }
+    let advice = if spec.takes_uploads { MISSING_VARIABLE_OF_UPLOAD } else { MISSING_VARIABLE };
+    Some(advice.to_owned())
 }
 
-fn replace_grant(text: &str) -> Option<String> {
-    let (before, rest) = text.split_once("add `grants.")?;
-    let (line, after) = rest.split_once('`')?;
-    let command = match line.split_once(" = ")?.0.split_once('.')? {
-        ("settings", name) => format!("settings set {name} VALUE"),
-        ("secrets", name) => format!("secrets set {name}"),
-        _ => return None,
-    };
-
-    let after = after.strip_prefix(" to the handler's configuration").unwrap_or(after);
-    Some(format!("{before}run `pumphouse {command}`{after}"))
+/// Whether the text has the name between any quotes, which may be escaped.
+fn has_quoted(text: &str, name: &str) -> bool {
+    text.split(['"', '\'', '`', '\\']).any(|part| part == name)
 }
 
 /// Adds why the host refused a request, unless the fault says so. With `wasi:http`, the guest gets
@@ -106,10 +125,7 @@ pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
     fault
 }
 
-fn find_advice(text: &str, grants: &VersionGrants) -> Option<String> {
-    if text.contains("add `grants.secrets.") || text.contains("add `grants.settings.") {
-        return granted_names(grants);
-    }
+fn find_advice(text: &str) -> Option<String> {
     if text.contains(MISSING_FILE_ELSEWHERE) {
         return None;
     }
@@ -146,9 +162,8 @@ mod tests {
             ),
             ("No such file or directory (os error 44)", Some(MISSING_FILE)),
             ("500: No such file or directory (os error 2)", None),
-            ("environment variable not found", Some(MISSING_VARIABLE)),
         ] {
-            assert_eq!(find_advice(text, &VersionGrants::default()).as_deref(), advice, "{text}");
+            assert_eq!(find_advice(text).as_deref(), advice, "{text}");
         }
     }
 
@@ -157,7 +172,7 @@ mod tests {
         let last_logs = vec!["open a.json: No such file or directory".to_owned()];
         let fault = Fault { last_logs, ..Fault::new(FaultKind::Exit, "ended") };
         let spec = VersionSpec::default();
-        assert!(add_advice(fault, &spec).detail.contains(MISSING_FILE));
+        assert!(add_advice(fault, &spec, None).detail.contains(MISSING_FILE));
     }
 
     #[test]
@@ -168,25 +183,40 @@ mod tests {
         ] {
             let fault = Fault::new(FaultKind::Error, text);
             let mut spec = VersionSpec::default();
-            assert!(add_advice(fault.clone(), &spec).detail.ends_with(SET_SNS_TRIGGER), "{text}");
+            assert!(
+                add_advice(fault.clone(), &spec, None).detail.ends_with(SET_SNS_TRIGGER),
+                "{text}"
+            );
 
             spec.lambda_trigger = LambdaTrigger::Sns;
-            assert_eq!(add_advice(fault.clone(), &spec), fault);
+            assert_eq!(add_advice(fault.clone(), &spec, None), fault);
         }
     }
 
     #[test]
-    fn only_grants_that_a_tenant_can_set_become_commands() {
-        let http = "add `grants.http = [{ host = \"example.com\" }]`";
-        for (text, expected) in [
-            (MISSING_VARIABLE, MISSING_VARIABLE_OF_UPLOAD),
-            (
-                "add `grants.settings.a.b = \"VALUE\"` to the handler's configuration (at a.py:3)",
-                "run `pumphouse settings set a.b VALUE` (at a.py:3)",
-            ),
-            (http, http),
+    fn a_missing_value_gets_a_grant_or_a_command() {
+        let missing = MissingValue::Setting("a.b".to_owned());
+        let grant = "add `grants.settings.\"a.b\" = \"value\"` to the handler's configuration";
+        for (text, takes_uploads, advice) in [
+            ("no setting \"a.b\"", false, grant),
+            ("KeyError: 'a.b'", true, "run `pumphouse settings set a.b VALUE`"),
+            ("environment variable not found", false, MISSING_VARIABLE),
+            ("environment variable not found", true, MISSING_VARIABLE_OF_UPLOAD),
         ] {
-            assert_eq!(advise_commands(text), expected);
+            let spec = VersionSpec { takes_uploads, ..VersionSpec::default() };
+            let fault = add_advice(Fault::new(FaultKind::Error, text), &spec, Some(&missing));
+            assert_eq!(fault.detail, format!("{text}; {advice}"));
+            assert_eq!(fault.missing_grant, Some(MissingGrant::Value));
+        }
+    }
+
+    #[test]
+    fn neither_an_optional_value_nor_our_own_words_cause_advice() {
+        let spec = VersionSpec { takes_uploads: true, ..VersionSpec::default() };
+        let optional = MissingValue::Setting("timeout".to_owned());
+        for text in ["timeout after 5s", "no setting 'a'; add `grants.settings.a = 1`"] {
+            let fault = Fault::new(FaultKind::Error, text);
+            assert_eq!(add_advice(fault.clone(), &spec, Some(&optional)), fault);
         }
     }
 }

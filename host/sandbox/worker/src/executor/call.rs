@@ -3,7 +3,7 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome};
+use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome};
 use pumphouse_protocol::{Answer, Bounded, FaultData, Purpose};
 
 use super::advice::{add_advice, add_refusal};
@@ -75,11 +75,16 @@ fn report(
         meter,
         redactor,
         last_logs: guest.log.last_lines(),
+        last_critical: guest.log.last_critical(),
     };
 
     let mut result = match result {
         Ok(answer) => answer.map_err(|error| {
-            let fault = add_advice(context().guest_fault(&error), spec);
+            let mut fault = context().guest_fault(&error);
+            if guest.log.has_missed_grant() {
+                fault.missing_grant = Some(MissingGrant::Other);
+            }
+            let fault = add_advice(fault, spec, guest.missing_value.as_ref());
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }),
         Err(overrun) => Err(context().overrun_fault(overrun)),
@@ -100,12 +105,14 @@ fn report(
 
 fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) -> Answer {
     let CallReport { result, usage, waited, output, hold } = report;
-    let result = result.map_err(|Fault { kind, detail, backtrace, last_logs }| FaultData {
-        kind,
-        detail,
-        backtrace: Bounded::truncated(backtrace),
-        last_logs: Bounded::truncated(last_logs),
-    });
+    let result =
+        result.map_err(|Fault { kind, detail, backtrace, last_logs, missing_grant }| FaultData {
+            kind,
+            detail,
+            backtrace: Bounded::truncated(backtrace),
+            last_logs: Bounded::truncated(last_logs),
+            missing_grant,
+        });
 
     let output = Bounded::truncated(output);
     let is_late = slicer.is_late;

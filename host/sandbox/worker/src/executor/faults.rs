@@ -36,6 +36,8 @@ pub(super) struct FaultContext<'a> {
     pub(super) redactor: &'a Redactor,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
+    /// C can't unwind to return an error, so its library logs a critical line and aborts.
+    pub(super) last_critical: Option<String>,
 }
 
 impl FaultContext<'_> {
@@ -122,17 +124,26 @@ impl FaultContext<'_> {
                 (None, None) if trap == Trap::MemoryOutOfBounds => {
                     explain_invalid_access(error, backtrace)
                 }
-                (None, None) => {
-                    let text = trap.to_string().replace("wasm trap: ", "");
-                    let cause =
-                        go_panic_text(&self.last_logs).or_else(|| critical_text(&self.last_logs));
-                    Fault::new(
-                        FaultKind::Trap,
-                        cause.unwrap_or_else(|| format!("the handler trapped: {text}")),
-                    )
-                }
+                (None, None) => Fault::new(FaultKind::Trap, self.describe_trap(trap)),
             },
         }
+    }
+
+    /// Prefers the cause that the guest reported before it trapped.
+    fn describe_trap(&self, trap: Trap) -> String {
+        if let Some(text) = go_panic_text(&self.last_logs) {
+            return text;
+        }
+        if let Some(text) = &self.last_critical {
+            return shorten(text, MAX_DETAIL_BYTES);
+        }
+
+        let text = trap.to_string().replace("wasm trap: ", "");
+        let advice = match trap {
+            Trap::IndirectCallToNull => "; look for a function pointer or a FILE that is NULL",
+            _ => "",
+        };
+        format!("the handler trapped: {text}{advice}")
     }
 
     /// Explains errors other than traps: errors from host functions, and invalid values from the
@@ -317,12 +328,6 @@ fn go_panic_text(last_lines: &[String]) -> Option<String> {
     Some(format!("{} ({place})", shorten(message, MAX_DETAIL_BYTES - MAX_NAME_BYTES)))
 }
 
-/// C can't unwind to return an error, so its library logs a critical line and aborts.
-fn critical_text(last_lines: &[String]) -> Option<String> {
-    let text = last_lines.iter().rev().find_map(|line| line.strip_prefix("Critical: "))?;
-    Some(shorten(text, MAX_DETAIL_BYTES))
-}
-
 fn backtrace(error: &Error) -> Vec<String> {
     let frames = error.downcast_ref::<WasmBacktrace>().map_or(&[][..], WasmBacktrace::frames);
     frames.iter().map(|frame| function_name(frame.func_name(), frame.func_index())).collect()
@@ -362,8 +367,16 @@ mod tests {
         denied: Option<DeniedGrowth>,
     ) -> Fault {
         let (redactor, last_logs) = (&Redactor::default(), Vec::new());
-        FaultContext { is_instantiated: false, limits, denied, meter, redactor, last_logs }
-            .guest_fault(&error)
+        FaultContext {
+            is_instantiated: false,
+            limits,
+            denied,
+            meter,
+            redactor,
+            last_logs,
+            last_critical: None,
+        }
+        .guest_fault(&error)
     }
 
     fn returned(text: &str, denied: Option<DeniedGrowth>) -> Fault {
@@ -416,6 +429,23 @@ mod tests {
             "order of 4 bytes has no customer (at src/lib.rs:23:5)"
         );
         assert_eq!(panic_text(&last_lines[..1]), None);
+    }
+
+    #[test]
+    fn only_a_line_that_was_logged_as_critical_explains_a_trap() {
+        let mut context = FaultContext {
+            is_instantiated: true,
+            limits: &Limits::default(),
+            denied: None,
+            meter: &Meter::default(),
+            redactor: &Redactor::default(),
+            last_logs: lines(&["Critical: only printed"]),
+            last_critical: None,
+        };
+        assert!(context.describe_trap(Trap::IndirectCallToNull).ends_with("that is NULL"));
+
+        context.last_critical = Some("logged".to_owned());
+        assert_eq!(context.describe_trap(Trap::UnreachableCodeReached), "logged");
     }
 
     #[test]

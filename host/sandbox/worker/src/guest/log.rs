@@ -46,6 +46,8 @@ struct GuestOutput {
     /// All bytes that the guest logged or printed, including dropped ones.
     written_bytes: u64,
     has_reported_commit: bool,
+    has_missed_grant: bool,
+    last_critical: Option<String>,
     sink: Arc<dyn LogSink>,
 }
 
@@ -66,6 +68,10 @@ impl GuestLog {
         let redactor = &self.services.redactor;
         let context = escape(&redactor.redact(context), MAX_TAIL_LINE_BYTES);
         let text = escape(&redactor.redact(text), MAX_LINE_BYTES);
+        if matches!(level, LogLevel::Critical) && context.is_empty() {
+            state.last_critical = Some(text.clone());
+        }
+
         let separator = if context.is_empty() { "" } else { " " };
         state.remember_line(&format!("{level:?}{separator}{context}: {text}"));
         self.write_line(&state, LogEntry::Line { level, context, text });
@@ -74,7 +80,18 @@ impl GuestLog {
     /// Tells the operator that the guest needs a grant.
     pub(crate) fn warn_missing_grant(&self, problem: &str) {
         let problem = escape(&self.services.redactor.redact(problem), MAX_LINE_BYTES);
-        self.state.lock().sink.write(LogEntry::MissingGrant(problem));
+        let mut state = self.state.lock();
+        state.has_missed_grant = true;
+        state.sink.write(LogEntry::MissingGrant(problem));
+    }
+
+    pub(crate) fn has_missed_grant(&self) -> bool {
+        self.state.lock().has_missed_grant
+    }
+
+    /// The last critical line that the guest logged without a context.
+    pub(crate) fn last_critical(&self) -> Option<String> {
+        self.state.lock().last_critical.clone()
     }
 
     /// Notes that the guest takes some of its changes for committed.
@@ -187,6 +204,8 @@ impl GuestOutput {
             partial_lines: Default::default(),
             written_bytes: 0,
             has_reported_commit: false,
+            has_missed_grant: false,
+            last_critical: None,
             sink,
         }
     }

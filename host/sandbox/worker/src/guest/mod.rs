@@ -4,6 +4,7 @@ pub(crate) mod bindings;
 pub(crate) mod environment;
 mod limiter;
 mod log;
+mod missing_value;
 mod redactor;
 mod requests;
 mod role;
@@ -12,6 +13,7 @@ mod state;
 
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, LogSink, Stream};
+pub(crate) use missing_value::MissingValue;
 pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, run_with_requests};
 pub(crate) use role::RoleKeys;

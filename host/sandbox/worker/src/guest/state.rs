@@ -13,6 +13,7 @@ use wasmtime_wasi::WasiCtx;
 
 use super::limiter::Limiter;
 use super::log::{GuestLog, LogSink};
+use super::missing_value::MissingValue;
 use super::requests::UNCOUNTED_REQUEST_BYTES;
 use super::services::Services;
 use crate::files::FileSystem;
@@ -25,6 +26,9 @@ const MAX_ENGINE_HANDLES: usize = 10_000;
 /// The same for a guest that may publish or run SQL: 10 MiB, and room for the list of parameters.
 /// The engine has one limit for all functions, so answers and log lines check their own size.
 const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
+
+/// The name of a missing value doesn't count as the guest's memory, so a longer one isn't kept.
+const MAX_MISSING_NAME_BYTES: usize = 256;
 
 /// An answer or a log line has more than [`MAX_RESULT_BYTES`].
 #[derive(Debug, Clone, Copy, thiserror::Error)]
@@ -64,6 +68,8 @@ pub(crate) struct Guest {
     pub(crate) invocation: Invocation,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
+    /// The last value that the guest didn't find in this call.
+    pub(crate) missing_value: Option<MissingValue>,
 }
 
 impl Guest {
@@ -92,6 +98,7 @@ impl Guest {
             bytes_written: 0,
             invocation: invocation.clone(),
             hold: None,
+            missing_value: None,
         }
     }
 
@@ -108,6 +115,7 @@ impl Guest {
         self.bytes_written = 0;
         self.invocation = invocation.clone();
         self.hold = None;
+        self.missing_value = None;
         self.limiter.reset();
         self.log.reset(log);
     }
@@ -124,6 +132,12 @@ impl Guest {
     pub(crate) fn count_host_call(&mut self) -> &mut Self {
         self.host_calls += 1;
         self
+    }
+
+    pub(crate) fn record_missing(&mut self, value: MissingValue) {
+        if (1..=MAX_MISSING_NAME_BYTES).contains(&value.name().len()) {
+            self.missing_value = Some(value);
+        }
     }
 
     pub(crate) fn services(&self) -> &Services {

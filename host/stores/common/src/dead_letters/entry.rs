@@ -43,6 +43,8 @@ pub struct Entry {
     pub reason: Option<String>,
     /// Why it was rejected.
     pub error: String,
+    /// If a call failed, the byte of `error` at which the fault's own text starts.
+    pub fault_offset: Option<u32>,
     /// The number of deliveries before it was rejected.
     #[serde(rename = "deliveries")]
     pub attempts: Option<u32>,
@@ -153,8 +155,13 @@ impl DeadLetter {
         let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
         let wire_reason = metadata(names::REJECTION_REASON).unwrap_or_default();
         let reason = Reason::ALL.into_iter().find(|reason| reason.wire_name() == wire_reason);
-        let cause = metadata(names::REJECTION_CAUSE).unwrap_or_default();
+        let cause = metadata(names::REJECTION_CAUSE).and_then(|value| CauseCode::parse(&value));
         let rejected_at = metadata(names::REJECTION_TIMESTAMP).and_then(|at| Timestamp::parse(&at));
+        let description = metadata(names::REJECTION_MESSAGE);
+        let fault_offset = match (cause, &description) {
+            (Some(cause), Some(_)) => cause.fault_offset(),
+            _ => None,
+        };
         let no_description = if subscription.is_some() { "" } else { NO_METADATA };
 
         let entry = Entry {
@@ -167,7 +174,8 @@ impl DeadLetter {
             handler: handler.map(str::to_owned),
             version: version.map(str::to_owned),
             reason: reason.map(|reason| reason.label().to_owned()),
-            error: metadata(names::REJECTION_MESSAGE).unwrap_or_else(|| no_description.to_owned()),
+            error: description.unwrap_or_else(|| no_description.to_owned()),
+            fault_offset,
             attempts: metadata(names::DELIVERY_COUNT).and_then(|count| count.parse().ok()),
             // Jobs skip dead letters that are newer than they are, so a time in the future would
             // hide this one.
@@ -178,8 +186,8 @@ impl DeadLetter {
             redrive_error: None,
             moved_from,
             state: EntryState::Waiting,
-            is_committed: cause == CauseCode::Committed.wire_name(),
-            is_undecodable: cause == CauseCode::Undecodable.wire_name(),
+            is_committed: cause == Some(CauseCode::Committed),
+            is_undecodable: cause == Some(CauseCode::Undecodable),
             is_duplicate: false,
         };
         Self { entry, message, is_own: false }

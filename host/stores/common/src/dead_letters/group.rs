@@ -1,7 +1,7 @@
 //! Groups dead letters by handler and cause.
 
+use pumphouse_contract::Timestamp;
 use pumphouse_contract::names::hash;
-use pumphouse_contract::{RejectionCause, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -34,7 +34,7 @@ impl Entry {
     /// The first line of the handler's own error, or else of the whole text.
     #[must_use]
     pub fn cause(&self) -> &str {
-        cause_in(&self.error)
+        cause_in(&self.error, self.fault_offset)
     }
 
     /// Lets the index find two different causes in a group without reading the errors.
@@ -50,20 +50,26 @@ impl Entry {
         let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
         let pattern = words.chain(statuses(self.cause())).collect::<Vec<_>>().join(" ");
         let handler = self.handler.as_deref().unwrap_or_default();
-        hash(&[&self.destination, handler, &pattern].map(str::as_bytes), 12)
+        // A handler must not join a group of faults by rejecting with their text.
+        let kind = if self.fault_offset.is_some() { "fault" } else { "" };
+        hash(&[&self.destination, handler, kind, &pattern].map(str::as_bytes), 12)
     }
 }
 
-/// The cause of two errors of one group, with `*` for the words that differ.
+/// Merges two causes of one group, with `*` for the words that differ.
 #[must_use]
-pub fn common_cause(one_error: &str, other_error: &str) -> String {
-    let pairs = cause_in(one_error).split(' ').zip(cause_in(other_error).split(' '));
+pub fn common_cause(one_cause: &str, other_cause: &str) -> String {
+    let pairs = one_cause.split(' ').zip(other_cause.split(' '));
     let words: Vec<_> = pairs.map(|(one, other)| if one == other { one } else { "*" }).collect();
     words.join(" ")
 }
 
-fn cause_in(error: &str) -> &str {
-    RejectionCause::fault_in(error).unwrap_or(error).lines().next().unwrap_or_default()
+/// The [`Entry::cause`] of an entry with these fields.
+#[must_use]
+pub fn cause_in(error: &str, fault_offset: Option<u32>) -> &str {
+    // The offset may be invalid: a sink can shorten the error, and a sender can forge headers.
+    let fault = fault_offset.and_then(|offset| error.get(offset as usize..));
+    fault.unwrap_or(error).lines().next().unwrap_or_default()
 }
 
 /// Whether a word looks like a number, an id or an email address. A location such as

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner, RedriveFailure};
-pub use group::{Group, common_cause};
+pub use group::{Group, cause_in, common_cause};
 pub use job::{
     DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
 };

@@ -13,7 +13,8 @@ use crate::parameter::{Parameter, Scalar, Typed, as_bytes, to_bigint};
 const COLUMNS: &str = "
     id, state, destination, group_id, cause_hash, rejected_at, message_id, subscription, handler,
     version, reason, error, attempts, ordering_key, redrives, first_error, redrive_error,
-    moved_from, is_committed, is_undecodable, is_duplicate, share, size, envelope, body";
+    moved_from, is_committed, is_undecodable, is_duplicate, fault_offset, share, size, envelope,
+    body";
 
 /// An entry keeps its first message. Its state goes only from missing to waiting, and from both to
 /// resolved or removed.
@@ -66,6 +67,7 @@ pub(super) async fn insert(
         column(letters, |it| it.entry.is_committed),
         column(letters, |it| it.entry.is_undecodable),
         column(letters, |it| it.entry.is_duplicate),
+        column(letters, |it| it.entry.fault_offset.map(i64::from)),
         column(letters, |it| share(it, &job_share)),
         column(letters, |it| it.message.as_ref().map(stored_size)),
         column(letters, |it| it.message.as_ref().map(envelope::encode)),

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, common_cause,
-    is_job_share,
+    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, cause_in,
+    common_cause, is_job_share,
 };
 
 use super::envelope;
@@ -15,7 +15,7 @@ use crate::parameter::{Parameter, all_as_bytes, as_bytes, to_bigint};
 const ENTRY_COLUMNS: &str = "
     id, destination, message_id, subscription, handler, version, reason, error, attempts,
     rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state,
-    is_committed, is_undecodable, is_duplicate";
+    is_committed, is_undecodable, is_duplicate, fault_offset";
 
 /// The conditions of a [`Query`]. PostgreSQL drops those that aren't set before it chooses a plan.
 const MATCHES: &str = "
@@ -98,14 +98,14 @@ pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Gro
     // Without `ORDER BY`, PostgreSQL might search the whole table for each small group.
     let example = |hash| {
         format!(
-            "SELECT destination, handler, error FROM pumphouse.dead_letters
+            "SELECT destination, handler, error, fault_offset FROM pumphouse.dead_letters
             WHERE group_id = part.group_id AND cause_hash = {hash} AND state != 2
             ORDER BY state, rejected_at LIMIT 1"
         )
     };
     let (one, other) = (example("min_hash"), example("max_hash"));
     let statement = format!(
-        "SELECT part.*, one.*, other.error AS other_error
+        "SELECT part.*, one.*, other.error AS other_error, other.fault_offset AS other_offset
         FROM (
             SELECT group_id, count(*), min(rejected_at) AS first, max(rejected_at) AS last,
                 min(cause_hash) AS min_hash, max(cause_hash) AS max_hash
@@ -180,6 +180,7 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         version: read_optional_text(row, "version")?,
         reason: read_optional_text(row, "reason")?,
         error: read_text(row, "error")?,
+        fault_offset: read_offset(row, "fault_offset")?,
         attempts: row.get::<Option<i64>>("attempts")?.map(to_u32),
         rejected_at: row.time("rejected_at")?,
         // An older version stored whole keys.
@@ -203,13 +204,21 @@ fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
     Ok(DeadLetter { entry, message, is_own: !is_job_share(&row.get::<String>("share")?) })
 }
 
+fn read_offset(row: &Row<'_>, column: &'static str) -> Result<Option<u32>> {
+    let offset = row.get::<Option<i64>>(column)?;
+    Ok(offset.and_then(|offset| offset.try_into().ok()))
+}
+
 fn read_group(row: &Row<'_>) -> Result<Group> {
+    let (one, other) = (read_text(row, "error")?, read_text(row, "other_error")?);
+    let one = cause_in(&one, read_offset(row, "fault_offset")?);
+    let other = cause_in(&other, read_offset(row, "other_offset")?);
     Ok(Group {
         id: read_text(row, "group_id")?,
         count: row.unsigned("count")?,
         handler: read_optional_text(row, "handler")?,
         destination: row.get("destination")?,
-        cause: common_cause(&read_text(row, "error")?, &read_text(row, "other_error")?),
+        cause: common_cause(one, other),
         first: row.time("first")?,
         last: row.time("last")?,
     })

@@ -1,7 +1,7 @@
 //! Filters, groups and counts entries.
 
 use pumphouse_store::dead_letters::{
-    Entry, EntryCount, EntryState, Filter, Group, Owner, Query, common_cause,
+    Entry, EntryCount, EntryState, Filter, Group, Owner, Query, cause_in, common_cause,
 };
 use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
@@ -51,7 +51,9 @@ pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
         "SELECT *,
             (SELECT handler {FROM_EXAMPLE} = min_hash) AS handler,
             (SELECT error {FROM_EXAMPLE} = min_hash) AS one_error,
-            (SELECT error {FROM_EXAMPLE} = max_hash) AS other_error
+            (SELECT error {FROM_EXAMPLE} = max_hash) AS other_error,
+            (SELECT fault_offset {FROM_EXAMPLE} = min_hash) AS one_offset,
+            (SELECT fault_offset {FROM_EXAMPLE} = max_hash) AS other_offset
         FROM (
             SELECT destination, group_id, count(*) AS count,
                 min(rejected_at) AS first, max(rejected_at) AS last,
@@ -148,12 +150,14 @@ fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String,
 
 fn read_group(row: &Row<'_>) -> Result<Group> {
     let (one, other): (String, String) = (row.get("one_error")?, row.get("other_error")?);
+    let one = cause_in(&one, row.get("one_offset")?);
+    let other = cause_in(&other, row.get("other_offset")?);
     Ok(Group {
         id: row.get("group_id")?,
         count: row.get::<_, i64>("count")?.unsigned_abs(),
         handler: row.get("handler")?,
         destination: row.get("destination")?,
-        cause: common_cause(&one, &other),
+        cause: common_cause(one, other),
         first: from_sql(row.get("first")?),
         last: from_sql(row.get("last")?),
     })

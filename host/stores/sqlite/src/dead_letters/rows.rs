@@ -22,8 +22,8 @@ const SELECT_HAS_MESSAGE: &str =
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
         rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash,
-        is_committed, is_undecodable, is_duplicate)
-    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+        is_committed, is_undecodable, is_duplicate, fault_offset)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
     ON CONFLICT (id) DO UPDATE SET
         seen_at = unixepoch(),
         state = iif(state IN (0, 3) AND excluded.state != 3, excluded.state, state),
@@ -81,6 +81,7 @@ pub(super) fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
         entry.is_committed,
         entry.is_undecodable,
         entry.is_duplicate,
+        entry.fault_offset,
     ];
     sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
 }
@@ -146,6 +147,7 @@ pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
         is_committed: row.get(20)?,
         is_undecodable: row.get(21)?,
         is_duplicate: row.get(22)?,
+        fault_offset: row.get(23)?,
     })
 }
 

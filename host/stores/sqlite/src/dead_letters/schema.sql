@@ -25,7 +25,8 @@ CREATE TABLE entries (
     cause_hash INTEGER NOT NULL,
     is_committed INTEGER NOT NULL,
     is_undecodable INTEGER NOT NULL,
-    is_duplicate INTEGER NOT NULL
+    is_duplicate INTEGER NOT NULL,
+    fault_offset INTEGER
 ) STRICT;
 CREATE INDEX entries_by_time ON entries (rejected_at) WHERE state != 2;
 CREATE INDEX entries_by_message ON entries (message_id);

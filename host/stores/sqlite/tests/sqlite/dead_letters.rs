@@ -38,7 +38,7 @@ async fn an_index_of_another_version_is_refused_and_keeps_its_entries() {
     file.execute_batch("PRAGMA user_version = 3").unwrap();
     assert!(open().counts().await.unwrap_err().text.contains("an older pumphouse"));
 
-    file.execute_batch("PRAGMA user_version = 5").unwrap();
+    file.execute_batch("PRAGMA user_version = 6").unwrap();
     let filter = Filter { group: Some(letters[0].entry.group_id()), ..Filter::default() };
     let query = Query { filter, configured: vec!["sqs dead".into()] };
     assert_eq!(open().groups(query).await.unwrap()[0].count, 2);
