@@ -18,18 +18,21 @@
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
 //! 2. `source` with `rows`, `sink` and `provision` run the statements in the folder `sql`.
-//! 3. `queue` puts a queue's name into a statement, and `pool` runs it.
+//! 3. `queue` puts a queue's name into a statement, and `pool` runs it. `statements` prepares
+//!    the frequent ones, unless `pooler` detects a pooler.
 //! 4. `wire` converts messages to rows and back.
 
 mod broker;
 mod connection;
 mod key_index;
 mod pool;
+mod pooler;
 mod provision;
 mod queue;
 mod rows;
 mod sink;
 mod source;
+mod statements;
 mod wire;
 
 pub use crate::broker::PgmqBroker;

@@ -1,4 +1,4 @@
-//! Runs statements. A session keeps no state between them, so a pooler may switch servers.
+//! Runs statements. Behind a pooler, a session keeps no state between them.
 
 use std::time::Duration;
 
@@ -12,22 +12,28 @@ use pumphouse_postgres::url::MAX_CONNECTION_AGE;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_postgres::error::SqlState;
-use tokio_postgres::types::{FromSql, ToSql, Type};
+use tokio_postgres::types::FromSql;
 use tokio_postgres::{Row, SimpleQueryMessage};
+
+use crate::pooler::is_direct;
+use crate::statements::{Parameter, Planning, StatementCache};
 
 pub(crate) const MAX_CONNECTIONS: usize = 12;
 
 /// The kind of an error says all that callers need, so there is no status.
 pub(crate) type CallError = pumphouse_broker_common::CallError<()>;
 
-/// A statement needs only one round trip if the client says the types of its parameters.
-pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+struct PooledSession {
+    session: Session,
+    logged_in_at: Instant,
+    /// `None` behind a pooler. There, a statement's name could mean another client's statement.
+    statements: Option<StatementCache>,
+}
 
 pub(crate) struct Pool {
     pub(crate) read_url: ReadUrl,
     permits: Semaphore,
-    /// Each with the time of its login.
-    idle: Mutex<Vec<(Session, Instant)>>,
+    idle: Mutex<Vec<PooledSession>>,
 }
 
 impl Pool {
@@ -40,12 +46,14 @@ impl Pool {
     pub(crate) async fn query(
         &self,
         sql: &str,
+        planning: Planning,
         parameters: &[Parameter<'_>],
         timeout: Duration,
     ) -> Result<Vec<Row>, CallError> {
         let _permit = self.permits.acquire().await;
         if let Some(idle) = self.take_idle() {
-            if let Some(rows) = self.query_primary(idle, sql, parameters, timeout).await? {
+            if let Some(rows) = self.query_primary(idle, sql, planning, parameters, timeout).await?
+            {
                 return Ok(rows);
             }
             // After a failover, all open connections lead to the former primary.
@@ -53,35 +61,51 @@ impl Pool {
         }
 
         // Rare paths are boxed so they don't enlarge every call's future.
-        let session = Box::pin(log_in(self.read_url.clone(), timeout)).await;
-        let connection = (session.map_err(login_error)?, Instant::now());
-        let rows = self.query_primary(connection, sql, parameters, timeout).await?;
+        let pooled = Box::pin(self.connect(timeout)).await?;
+        let rows = self.query_primary(pooled, sql, planning, parameters, timeout).await?;
         rows.ok_or_else(|| CallError::unavailable("the database is read-only"))
+    }
+
+    async fn connect(&self, timeout: Duration) -> Result<PooledSession, CallError> {
+        let session = log_in(self.read_url.clone(), timeout).await.map_err(login_error)?;
+        let is_direct = is_direct(&session.client).await.map_err(call_error)?;
+        let statements = is_direct.then(StatementCache::new);
+        Ok(PooledSession { session, logged_in_at: Instant::now(), statements })
     }
 
     /// Returns `None` if the server is read-only. The statement has then changed nothing.
     async fn query_primary(
         &self,
-        (session, logged_in_at): (Session, Instant),
+        mut pooled: PooledSession,
         sql: &str,
+        planning: Planning,
         parameters: &[Parameter<'_>],
         timeout: Duration,
     ) -> Result<Option<Vec<Row>>, CallError> {
         // The server gives up first, so that abandoned statements don't pile up.
         let limit = (timeout * 4 / 5).as_millis().to_string();
-        let begin = include_str!("sql/begin.sql").replace("{limit}", &limit);
-        let (begun, rows, committed) = join3(
-            session.client.simple_query(&begin),
-            session.client.query_typed(sql, parameters),
-            session.client.batch_execute("COMMIT"),
-        )
-        .await;
+        let mut begin = include_str!("sql/begin.sql").replace("{limit}", &limit);
+
+        let client = &pooled.session.client;
+        let statements = pooled.statements.as_mut().filter(|_| planning == Planning::Cached);
+        if statements.is_some() {
+            // Otherwise the server plans again whenever the parameters promise a cheaper plan.
+            begin.push_str("; SET LOCAL plan_cache_mode = force_generic_plan");
+        }
+        let query = async {
+            match statements {
+                Some(statements) => statements.query(client, sql, parameters).await,
+                None => client.query_typed(sql, parameters).await,
+            }
+        };
+        let (begun, rows, committed) =
+            join3(client.simple_query(&begin), query, client.batch_execute("COMMIT")).await;
 
         if begun.map_err(call_error)?.iter().any(says_read_only) {
             return Ok(None);
         }
         if committed.is_ok() {
-            self.idle.lock().push((session, logged_in_at));
+            self.idle.lock().push(pooled);
         }
         rows.and_then(|rows| committed.map(|()| Some(rows))).map_err(call_error)
     }
@@ -92,9 +116,9 @@ impl Pool {
         self.idle.lock().clear();
     }
 
-    fn take_idle(&self) -> Option<(Session, Instant)> {
+    fn take_idle(&self) -> Option<PooledSession> {
         let mut idle = self.idle.lock();
-        idle.retain(|(session, logged_in_at)| {
+        idle.retain(|PooledSession { session, logged_in_at, .. }| {
             !session.client.is_closed() && logged_in_at.elapsed() < MAX_CONNECTION_AGE
         });
         idle.pop()

@@ -10,7 +10,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_postgres::Row;
 
-use crate::pool::{CallError, Parameter, Pool};
+use crate::pool::{CallError, Pool};
+use crate::statements::{Parameter, Planning};
 
 /// pgmq's limit.
 const MAX_NAME_LEN: usize = 47;
@@ -73,6 +74,26 @@ impl Queue {
         parameters: &[Parameter<'_>],
         timeout: Duration,
     ) -> Result<Vec<Row>, CallError> {
+        self.run(template, Planning::EachTime, parameters, timeout).await
+    }
+
+    /// Like `query`, for a statement that runs for each batch. One plan must suit all its parameters.
+    pub(crate) async fn query_prepared(
+        &self,
+        template: &str,
+        parameters: &[Parameter<'_>],
+        timeout: Duration,
+    ) -> Result<Vec<Row>, CallError> {
+        self.run(template, Planning::Cached, parameters, timeout).await
+    }
+
+    async fn run(
+        &self,
+        template: &str,
+        planning: Planning,
+        parameters: &[Parameter<'_>],
+        timeout: Duration,
+    ) -> Result<Vec<Row>, CallError> {
         let sql = template.replace("{queue}", &self.name).replace("{message_id}", MESSAGE_ID);
         let deadline = Instant::now() + timeout;
         let Ok(_permit) = timeout_at(deadline, self.permits.acquire()).await else {
@@ -80,8 +101,8 @@ impl Queue {
         };
 
         loop {
-            let Ok(result) = timeout_at(deadline, self.pool.query(&sql, parameters, timeout)).await
-            else {
+            let query = self.pool.query(&sql, planning, parameters, timeout);
+            let Ok(result) = timeout_at(deadline, query).await else {
                 self.pool.close_idle();
                 return Err(CallError::timed_out(timeout));
             };

@@ -19,8 +19,9 @@ use tokio_postgres::Row;
 use tokio_postgres::types::Type;
 
 use crate::key_index::{self, KeyIndex};
-use crate::pool::{CallError, Parameter, column};
+use crate::pool::{CallError, column};
 use crate::queue::Queue;
+use crate::statements::Parameter;
 use crate::wire::{MAX_BODY_BYTES, MAX_HEADER_BYTES, decode};
 
 pub(crate) const MAX_BATCH: usize = 100;
@@ -29,6 +30,9 @@ const MAX_SMALL_BYTES: usize = 256 << 10;
 /// Enough for everything that a sink accepts. In `jsonb`, the array item `1,` takes 12 bytes.
 const MAX_JSONB_BYTES: usize = 10 * MAX_BODY_BYTES;
 const MAX_DEPTH: usize = 1_000;
+/// A batch prints this much `jsonb` per row without checking it. A level takes 8 bytes, so it can't
+/// exceed `MAX_DEPTH`. The longest number takes 16, so its text can't exceed `MAX_JSONB_BYTES`.
+const MAX_UNCHECKED_BYTES: usize = 8 * MAX_DEPTH;
 
 /// From this delivery on, a large row whose statement runs out of time counts as too large.
 const MAX_SLOW_READS: i32 = 3;
@@ -61,7 +65,7 @@ impl RowReader {
     pub(crate) fn new(is_ordered: bool) -> Self {
         let due =
             if is_ordered { include_str!("sql/heads.sql") } else { include_str!("sql/due.sql") };
-        let print_large = print_sql(MAX_JSONB_BYTES, MAX_BODY_BYTES, MAX_HEADER_BYTES);
+        let print_large = print_sql(0, MAX_JSONB_BYTES, MAX_BODY_BYTES, MAX_HEADER_BYTES);
         Self {
             lease_statement: lease_sql(due),
             key_index: is_ordered.then(KeyIndex::default),
@@ -123,8 +127,9 @@ impl RowReader {
             }
             return rows;
         }
-        let rows =
-            queue.query(&self.lease_statement, &parameters, queue.timeouts.poll_margin).await;
+        let rows = queue
+            .query_prepared(&self.lease_statement, &parameters, queue.timeouts.poll_margin)
+            .await;
         if is_full_search {
             *self.next_full_search.lock() =
                 Instant::now() + started.elapsed() * FULL_SEARCH_PAUSE_FACTOR;
@@ -199,7 +204,7 @@ async fn lease_without_index(
     });
 
     for sql in &*STATEMENTS {
-        let leased = queue.query(sql, parameters, queue.timeouts.poll_margin).await?;
+        let leased = queue.query_prepared(sql, parameters, queue.timeouts.poll_margin).await?;
         if !leased.is_empty() {
             return Ok(leased);
         }
@@ -210,11 +215,17 @@ async fn lease_without_index(
 /// The statement that leases the rows of the query `due`, and prints the small ones.
 fn lease_sql(due: &str) -> String {
     include_str!("sql/receive.sql").replace("{due}", &key_index::expand(due))
-        + &print_sql(MAX_SMALL_BYTES, MAX_SMALL_BYTES, MAX_SMALL_BYTES)
+        + &print_sql(MAX_UNCHECKED_BYTES, MAX_SMALL_BYTES, MAX_SMALL_BYTES, MAX_SMALL_BYTES)
 }
 
-fn print_sql(max_jsonb_bytes: usize, max_body_bytes: usize, max_header_bytes: usize) -> String {
+fn print_sql(
+    max_unchecked_bytes: usize,
+    max_jsonb_bytes: usize,
+    max_body_bytes: usize,
+    max_header_bytes: usize,
+) -> String {
     include_str!("sql/print.sql")
+        .replace("{max_unchecked_bytes}", &max_unchecked_bytes.to_string())
         .replace("{max_jsonb_bytes}", &max_jsonb_bytes.to_string())
         .replace("{max_body_bytes}", &max_body_bytes.to_string())
         .replace("{max_header_bytes}", &max_header_bytes.to_string())

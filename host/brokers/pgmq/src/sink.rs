@@ -121,7 +121,7 @@ impl BatchSender for Queue {
         ];
 
         let sql = include_str!("sql/send.sql");
-        let inserted = self.query(sql, &parameters, self.timeouts.publish).await?;
+        let inserted = self.query_prepared(sql, &parameters, self.timeouts.publish).await?;
         // A trigger can skip rows, and the ids would then confirm the wrong messages. The batcher
         // now sends each one alone, so the others arrive twice.
         if inserted.len() != rows.len() {

@@ -180,7 +180,7 @@ impl PgmqSource {
             (&receipts as _, Type::TEXT_ARRAY),
             (&delays as _, Type::FLOAT8_ARRAY),
         ];
-        let rows = self.queue.query(sql, &parameters, self.queue.timeouts.settle).await?;
+        let rows = self.queue.query_prepared(sql, &parameters, self.queue.timeouts.settle).await?;
 
         // The next message of a key shouldn't wait for the next poll.
         if self.order == Order::ByKey {

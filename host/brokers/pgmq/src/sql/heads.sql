@@ -25,16 +25,17 @@ WITH RECURSIVE measured AS (
     UNION ALL
     -- Each step jumps to the next key in the index, or wraps around to the first. If $3 is true,
     -- it passes all keys that have only delayed messages, and that work has no bound.
+    -- With `OR` instead of `CASE`, a cached plan would read their rows, and not only the index.
     SELECT next.key, start, has_wrapped OR wraps, steps + 1, bytes + coalesce(header_bytes, 0)
     FROM sample, LATERAL (
         (
             SELECT {key_hash} AS key, pg_column_size(headers #> '{}') AS header_bytes, false AS wraps
             FROM pgmq."q_{queue}" WHERE {key_hash} > sample.key
-                AND (NOT $3 OR {eligible_at} <= now()) ORDER BY 1 LIMIT 1
+                AND {eligible_at} <= CASE WHEN $3 THEN now() ELSE 'infinity' END ORDER BY 1 LIMIT 1
         ) UNION ALL (
             SELECT {key_hash}, pg_column_size(headers #> '{}'), true
             FROM pgmq."q_{queue}" WHERE NOT has_wrapped
-                AND (NOT $3 OR {eligible_at} <= now()) ORDER BY 1 LIMIT 1
+                AND {eligible_at} <= CASE WHEN $3 THEN now() ELSE 'infinity' END ORDER BY 1 LIMIT 1
         ) LIMIT 1
     ) AS next
     WHERE steps < 1000 AND bytes < 4 << 20 AND (next.key <= start OR NOT (has_wrapped OR wraps))

@@ -136,3 +136,35 @@ async fn a_large_row_that_keeps_timing_out_is_archived() {
     ack(&*source, &third).await;
     assert_eq!(fixture.select("SELECT count(*) FROM pgmq.a_orders").await, "1");
 }
+
+#[tokio::test]
+async fn ordinary_rows_are_checked_for_huge_numbers_only_after_one_printed_too_long() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    // The check overestimates these numbers. So a checked row needs the statement for large rows,
+    // from which the view hides it.
+    let ordinary = "now(), jsonb_build_array(n, repeat('x', 2000), 1e65536, 1e65536), NULL";
+    let hostile = "('[' || repeat('1e131071,', 9) || '1]')::jsonb";
+    fixture
+        .execute(
+            "ALTER TABLE pgmq.q_orders RENAME TO hidden;
+             CREATE VIEW pgmq.q_orders AS SELECT * FROM pgmq.hidden
+                 WHERE current_query() NOT LIKE '-- Selects one%'",
+        )
+        .await;
+
+    for columns in [
+        format!("{hostile}, NULL"),
+        format!("'1', {hostile}"),
+        format!("'1', jsonb_build_object('pumphouse-body', jsonb_build_object('text', {hostile}))"),
+    ] {
+        fixture.insert(2, ordinary).await;
+        fixture.insert(1, &format!("now(), {columns}")).await;
+        fixture.insert(3, ordinary).await;
+        fixture.insert(1, "now(), '2', NULL").await;
+
+        let received = fixture.receive().await;
+        let bodies = bodies(&received);
+        assert_eq!(bodies.iter().filter(|body| body.starts_with('[')).count(), 2, "{columns}");
+        assert_eq!(bodies.last(), Some(&"2"));
+    }
+}

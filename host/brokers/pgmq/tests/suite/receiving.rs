@@ -8,10 +8,10 @@ use pumphouse_broker_common::{Connection, Provision, Settings};
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement, Source};
 use pumphouse_pgmq::{HoldsDeadLetters, Order};
 use pumphouse_test_brokers::Postgres;
-use pumphouse_test_support::{ack, count, outgoing, request, settle};
+use pumphouse_test_support::{ack, count, eventually_some, outgoing, request, settle};
 use tokio::time::{sleep, timeout};
 
-use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, endpoint, receive};
+use crate::common::{Fixture, HOUR, QUEUE, bodies, connect, endpoint, receive, server};
 
 #[tokio::test]
 async fn a_frozen_host_changes_nothing_after_another_has_taken_its_message() {
@@ -171,4 +171,68 @@ async fn the_depth_of_a_backlog_is_estimated_unless_it_has_dead_letters() {
     let dead_letters = endpoint(QUEUE, Settings::new(HoldsDeadLetters));
     let sink = connect(&fixture.url).open_sink(&dead_letters).await.unwrap();
     assert_eq!(sink.depth().await.unwrap().messages, Some(60_000));
+}
+
+#[tokio::test]
+async fn the_statements_of_a_busy_queue_reuse_their_plans() {
+    let server = server().await;
+    let with_tls = format!("sslmode=require&sslrootcert={}", server.ca_file().display());
+    for (order, parameters) in
+        [(Order::Unordered, "sslmode=disable"), (Order::ByKey, with_tls.as_str())]
+    {
+        let fixture = Fixture::new(order).await;
+        // Only the host's own session can see its statements.
+        fixture
+            .execute(
+                "CREATE TABLE public.reused (statement text);
+                 CREATE FUNCTION note_plans() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+                     INSERT INTO public.reused SELECT statement FROM pg_prepared_statements
+                         WHERE generic_plans > 1 AND custom_plans = 0;
+                     RETURN NULL;
+                 END $$;
+                 CREATE TRIGGER note_plans AFTER DELETE ON pgmq.q_orders
+                     EXECUTE FUNCTION note_plans()",
+            )
+            .await;
+        let pgmq = connect(&format!("{}?{parameters}", fixture.url));
+        let source = pgmq.source(QUEUE, order, Provision::Assume).await.unwrap();
+        let sink = pgmq.sink(QUEUE, Provision::Assume).await.unwrap();
+
+        eventually_some("four reused plans", async || {
+            for _ in 0..3 {
+                sink.publish(outgoing("1")).await.unwrap();
+                let delivery = receive(&*source).await.remove(0);
+                source.extend(delivery.receipt.clone(), HOUR).await.unwrap();
+                ack(&*source, &delivery).await;
+            }
+            let reused = fixture.select("SELECT count(DISTINCT statement) FROM reused").await;
+            (reused == "4").then_some(())
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn the_plan_for_an_empty_table_is_not_kept_for_a_backlog() {
+    let fixture = Fixture::new(Order::ByKey).await;
+    fixture.execute("ALTER TABLE pgmq.q_orders SET (autovacuum_enabled = off)").await;
+    fixture.execute("VACUUM ANALYZE pgmq.q_orders").await;
+    let source =
+        connect(&fixture.url).source(QUEUE, Order::ByKey, Provision::Assume).await.unwrap();
+    for _ in 0..3 {
+        assert!(receive(&*source).await.is_empty());
+    }
+
+    fixture.insert(20_000, "now(), '0', NULL").await;
+    // Plans expire after a second.
+    sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(receive(&*source).await.len(), 100);
+    drop(source);
+
+    // The old plan searches the whole index of keys for each id.
+    let uses_primary_key = "SELECT pg_stat_get_numscans('pgmq.q_orders_pkey'::regclass) >= 100";
+    eventually_some("scans of the primary key", async || {
+        (fixture.select(uses_primary_key).await == "true").then_some(())
+    })
+    .await;
 }

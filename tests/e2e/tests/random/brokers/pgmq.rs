@@ -17,6 +17,10 @@ use crate::sender::{KEY_HEADER, Message};
 
 pub(super) const KIND: BrokerKind = BrokerKind { name: "pgmq", connect };
 
+/// The start of a `text[]` parameter, which publishes and settlements have. The request for a
+/// prepared statement contains no SQL.
+const TEXT_ARRAY: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 25];
+
 struct Pgmq {
     /// The test locks it for each request, and so waits during a crash.
     server: Mutex<Postgres>,
@@ -123,8 +127,7 @@ impl Broker for Pgmq {
 
     fn lose_answers(&self) {
         for route in [&self.main, &self.events] {
-            route.proxy.lose_answers(b"INSERT INTO", 3);
-            route.proxy.lose_answers(b"DELETE FROM", 3);
+            route.proxy.lose_answers(TEXT_ARRAY, 6);
         }
     }
 

@@ -1,0 +1,64 @@
+//! Prepares frequent statements, because planning one can cost more than running it.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures_util::future::join;
+use tokio::time::Instant;
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Error, Row, Statement};
+
+/// A plan for an empty table may read a whole index, and the server keeps it while the table grows.
+const MAX_AGE: Duration = Duration::from_secs(1);
+
+/// Bounds the server's memory for a connection. Busy queues tend to refill the cache first.
+const MAX_PREPARED: usize = 32;
+
+/// A statement needs only one round trip if the client says the types of its parameters.
+pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
+
+/// Whether the server should keep a statement's plan.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Planning {
+    Cached,
+    EachTime,
+}
+
+/// The prepared statements of one connection, by their text.
+pub(crate) struct StatementCache {
+    prepared: HashMap<String, Statement>,
+    created_at: Instant,
+}
+
+impl StatementCache {
+    pub(crate) fn new() -> Self {
+        Self { prepared: HashMap::new(), created_at: Instant::now() }
+    }
+
+    /// Runs a statement. Sends everything in the first poll, so the caller's `COMMIT` can follow.
+    pub(crate) async fn query(
+        &mut self,
+        client: &Client,
+        sql: &str,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Vec<Row>, Error> {
+        if self.created_at.elapsed() > MAX_AGE {
+            *self = Self::new();
+        }
+
+        if let Some(statement) = self.prepared.get(sql) {
+            let values = Vec::from_iter(parameters.iter().map(|(value, _)| *value));
+            return client.query(statement, &values).await;
+        }
+        if self.prepared.len() >= MAX_PREPARED {
+            return client.query_typed(sql, parameters).await;
+        }
+
+        // Only later calls use the prepared statement. Waiting for it would cost a round trip.
+        let types = Vec::from_iter(parameters.iter().map(|(_, kind)| kind.clone()));
+        let (statement, rows) =
+            join(client.prepare_typed(sql, &types), client.query_typed(sql, parameters)).await;
+        self.prepared.insert(sql.to_owned(), statement?);
+        rows
+    }
+}
