@@ -407,6 +407,50 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
     }
 }
 
+/// Creates a component that counts as an interpreter, with a snapshot's address in its code.
+fn with_interpreter(address: u32) -> TempPath {
+    let text = handler_with(&format!(
+        r#"(core module $interpreter (func (export "load") i32.const {address} drop {}))
+        (core instance $started (instantiate $interpreter))
+        (func $load (canon lift (core func $started "load")))
+        (export "pumphouse-load" (func $load))
+        {}"#,
+        "nop ".repeat(500),
+        common::read_wat("handlers/ack.wat")
+    ));
+    let custom_section = with_length(0, &vec![0; 1 << 20]);
+    common::file(&[wat::parse_str(text).unwrap(), custom_section].concat())
+}
+
+#[tokio::test]
+async fn handlers_that_load_concurrently_compile_their_interpreter_once_for_each_tenant() {
+    let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
+    let line = format!(
+        r#"cd {:?}; cat > $$
+        if [ $(wc -c < $$) -eq $4 ]; then echo $$ >> without-functions; fi
+        exec {program:?} "$@" < $$"#,
+        dir.path()
+    );
+    let settings = SandboxSettings {
+        max_instances: 8,
+        cache: Some(dir.path().join("cache")),
+        compile_worker: Some(shell(&line)),
+        ..common::settings()
+    };
+    let sandbox = pumphouse_sandbox::start(settings).unwrap();
+    let compile = async |name: &str, path: &Path| {
+        let handler = sandbox.create(HandlerSpec::new(name, path)).unwrap();
+        handler.prepare_without_start(path).await.unwrap();
+    };
+
+    let [one, two, three] = [1, 2, 3].map(with_interpreter);
+    tokio::join!(compile("a/one", &one), compile("a/two", &two), compile("a/three", &three));
+    compile("b/one", &one).await;
+
+    let compilers = fs::read_to_string(dir.path().join("without-functions")).unwrap();
+    assert_eq!(compilers.lines().count(), 2);
+}
+
 #[tokio::test]
 async fn imports_are_checked_before_compiling() {
     let import = r#"(import "acme:payments/api" (instance $api (export "pay" (func)))) (alias export $api "pay" (func))"#;

@@ -19,13 +19,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::budget::{CompilerPermit, TenantBudget, UnnamedFile};
 use crate::cache::{DiskCache, artifact_key};
-use crate::component::{Fingerprint, file, interpreter_digest, split};
+use crate::component::{Fingerprint, file, split};
 use crate::digest::sha256;
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::settings::{CompileWorker, SandboxSettings};
 use crate::tenant::Tenant;
 use process::Compilation;
-use queue::{MAX_RUNNING_PER_TENANT, RoundRobin};
+use queue::{JobInfo, MAX_RUNNING_PER_TENANT, RoundRobin};
 
 const THREAD_NAME: &str = "pumphouse-compile";
 /// One more than a tenant can occupy. Each worker may use gigabytes of memory.
@@ -54,13 +54,23 @@ struct Shared {
     is_low_priority: AtomicBool,
 }
 
+pub(crate) struct CompileRequest<'a> {
+    /// Names the tenant in the cache.
+    pub(crate) namespace: &'a str,
+    /// Components without an interpreter reuse the compiled functions of the same series.
+    pub(crate) series: &'a str,
+    /// Components with the same interpreter reuse each other's compiled functions.
+    pub(crate) interpreter: Option<&'a str>,
+    pub(crate) path: &'a Path,
+    /// The digest of the code, without the bundled files.
+    pub(crate) digest: &'a str,
+}
+
 struct Job {
     budget: Arc<TenantBudget>,
-    /// Names the tenant in the cache.
-    namespace: String,
     path: PathBuf,
-    /// Jobs with the same name, or the same interpreter, reuse each other's compiled functions.
-    name: String,
+    /// The key of the compiled functions in the cache.
+    functions_key: Arc<str>,
     /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
     /// The artifact's key in the cache.
@@ -114,27 +124,34 @@ impl Compiler {
     pub(crate) async fn compile(
         &self,
         tenant: &Tenant,
-        namespace: &str,
-        name: &str,
-        path: &Path,
-        digest: &str,
+        request: CompileRequest<'_>,
     ) -> Result<CompileOutput, ComponentError> {
-        let (reply, result) = oneshot::channel();
+        let CompileRequest { namespace, series, interpreter, path, digest } = request;
         let key = artifact_key(namespace, digest);
+        // Separate for each tenant, so that the time to compile reveals nothing about the functions
+        // of others.
+        let functions_key: Arc<str> =
+            format!("functions/{namespace}/{}", interpreter.unwrap_or(series)).into();
+
+        let mut info = JobInfo { key: key.clone(), missing_interpreter: None };
+        if interpreter.is_some() && self.0.cache.is_some() && !self.0.is_cached(&functions_key) {
+            info.missing_interpreter = Some(functions_key.clone());
+        }
+
+        let (reply, result) = oneshot::channel();
         let job = Job {
             budget: tenant.budget.clone(),
-            namespace: namespace.into(),
             path: path.into(),
-            name: name.into(),
+            functions_key,
             digest: digest.into(),
             replaces_artifact: self.0.is_cached(&key),
-            key: key.clone(),
+            key,
             cancel: self.0.stop.child_token(),
             reply,
         };
 
         let _cancel_on_drop = job.cancel.clone().drop_guard();
-        if !self.0.queue.lock().push(&tenant.name, key, job) && !self.0.stop.is_cancelled() {
+        if !self.0.queue.lock().push(&tenant.name, info, job) && !self.0.stop.is_cancelled() {
             return Err(ComponentError::CompilerBusy(tenant.name.to_string()));
         }
 
@@ -232,10 +249,6 @@ impl Shared {
             return Err(ComponentError::FileChanged);
         }
 
-        // Separate for each tenant, so that the time to compile reveals nothing about the functions
-        // of others.
-        let name = interpreter_digest(&component).unwrap_or_else(|| job.name.clone());
-        let functions_key = format!("functions/{}/{name}", job.namespace);
         let new_file = || {
             UnnamedFile::new(self.cache_folder.as_deref(), &job.budget)
                 .map_err(ComponentError::host)
@@ -245,7 +258,7 @@ impl Shared {
             previous_functions: self
                 .cache
                 .as_ref()
-                .and_then(|it| it.verified_copy(&functions_key, &job.budget)),
+                .and_then(|it| it.verified_copy(&job.functions_key, &job.budget)),
             functions: if self.cache.is_some() { Some(new_file()?) } else { None },
             budget: job.budget.clone(),
             permit,
@@ -263,8 +276,9 @@ impl Shared {
         drop(compilation.permit);
         if let Some(functions) = &mut compilation.functions
             && functions.size() > 0
+            && self.store(&job.functions_key, functions)
         {
-            self.store(&functions_key, functions);
+            self.queue.lock().mark_interpreter_cached(&job.functions_key);
         }
         let is_cached = self.store(&job.key, &mut compilation.artifact);
         Ok(CompileOutput { artifact: Some(compilation.artifact), is_cached })
@@ -297,10 +311,17 @@ mod tests {
         .unwrap();
         let tenants = crate::tenant::TenantRegistry::new(crate::budget::Budget::new(None));
         let tenant = tenants.owner("acme/orders").tenant.clone();
-        // Reading this file would fail with another error.
-        let compile =
-            || compiler.compile(&tenant, "acme", "orders", Path::new("missing.wasm"), "digest");
-        compiler.0.queue.lock().start(tenant.name.clone(), artifact_key("acme", "digest"));
+        let request = || CompileRequest {
+            namespace: "acme",
+            series: "orders",
+            interpreter: None,
+            // Reading this file would fail with another error.
+            path: Path::new("missing.wasm"),
+            digest: "digest",
+        };
+        let compile = || compiler.compile(&tenant, request());
+        let running = JobInfo { key: artifact_key("acme", "digest"), ..JobInfo::default() };
+        compiler.0.queue.lock().start(tenant.name.clone(), running);
         let (waiting, ()) = tokio::join!(biased; compile(), async { compiler.stop() });
         assert!(matches!(waiting, Err(ComponentError::ShutDown)));
         assert!(matches!(compile().await, Err(ComponentError::ShutDown)));

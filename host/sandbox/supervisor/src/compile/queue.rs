@@ -6,16 +6,33 @@ use std::sync::Arc;
 /// Two, so that a tenant's slow component doesn't delay its other ones.
 pub(super) const MAX_RUNNING_PER_TENANT: usize = 2;
 
-/// Each job has a key. Jobs with the same key run one after another, so that later ones can use the
-/// first one's result.
+/// Decides when a job may start.
+#[derive(Debug, Default)]
+pub(crate) struct JobInfo {
+    /// Jobs with the same key run one after another, so that later ones can use the first one's
+    /// result.
+    pub(crate) key: Arc<str>,
+    /// The key of the job's interpreter, until the cache has its functions. Only one job compiles
+    /// them, and the others wait.
+    pub(crate) missing_interpreter: Option<Arc<str>>,
+}
+
+impl JobInfo {
+    fn waits_for(&self, running: &Self) -> bool {
+        let misses_same_interpreter = self.missing_interpreter.is_some()
+            && self.missing_interpreter == running.missing_interpreter;
+        self.key == running.key || misses_same_interpreter
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct RoundRobin<T> {
     max_per_tenant: usize,
-    waiting: HashMap<Arc<str>, VecDeque<(Arc<str>, T)>>,
+    waiting: HashMap<Arc<str>, VecDeque<(JobInfo, T)>>,
     /// The tenants with waiting jobs, in the order of their turns.
     order: VecDeque<Arc<str>>,
-    /// The tenant of each running job, by key.
-    running: HashMap<Arc<str>, Arc<str>>,
+    /// Each running job, after its tenant.
+    running: Vec<(Arc<str>, JobInfo)>,
 }
 
 impl<T> RoundRobin<T> {
@@ -25,12 +42,12 @@ impl<T> RoundRobin<T> {
             max_per_tenant,
             waiting: HashMap::new(),
             order: VecDeque::new(),
-            running: HashMap::new(),
+            running: Vec::new(),
         }
     }
 
     /// Queues a job. Returns false if too many jobs of the tenant are waiting.
-    pub(crate) fn push(&mut self, tenant: &Arc<str>, key: Arc<str>, job: T) -> bool {
+    pub(crate) fn push(&mut self, tenant: &Arc<str>, info: JobInfo, job: T) -> bool {
         let waiting = self.waiting.entry(tenant.clone()).or_default();
         if waiting.len() >= self.max_per_tenant {
             return false;
@@ -38,7 +55,7 @@ impl<T> RoundRobin<T> {
         if waiting.is_empty() {
             self.order.push_back(tenant.clone());
         }
-        waiting.push_back((key, job));
+        waiting.push_back((info, job));
         true
     }
 
@@ -49,36 +66,49 @@ impl<T> RoundRobin<T> {
             tenants.find_map(|(turn, tenant)| Some((turn, self.find_next(tenant)?)))?;
         let tenant = self.order.remove(turn)?;
         let waiting = self.waiting.get_mut(&tenant)?;
-        let (key, job) = waiting.remove(index)?;
+        let (info, job) = waiting.remove(index)?;
         if waiting.is_empty() {
             self.waiting.remove(&tenant);
         } else {
             self.order.push_back(tenant.clone());
         }
 
-        self.start(tenant, key);
+        self.start(tenant, info);
         Some(job)
     }
 
-    pub(super) fn start(&mut self, tenant: Arc<str>, key: Arc<str>) {
-        self.running.insert(key, tenant);
+    pub(super) fn start(&mut self, tenant: Arc<str>, info: JobInfo) {
+        self.running.push((tenant, info));
     }
 
     pub(crate) fn finish(&mut self, key: &str) {
-        self.running.remove(key);
+        self.running.retain(|(_, info)| &*info.key != key);
+    }
+
+    /// Lets the jobs with this interpreter run concurrently.
+    pub(crate) fn mark_interpreter_cached(&mut self, key: &str) {
+        for (info, _) in self.waiting.values_mut().flatten() {
+            if info.missing_interpreter.as_deref() == Some(key) {
+                info.missing_interpreter = None;
+            }
+        }
     }
 
     pub(crate) fn is_running(&self, key: &str) -> bool {
-        self.running.contains_key(key)
+        self.running.iter().any(|(_, info)| &*info.key == key)
     }
 
     fn find_next(&self, tenant: &Arc<str>) -> Option<usize> {
-        let running = self.running.values().filter(|owner| *owner == tenant).count();
+        let running = self.running.iter().filter(|(owner, _)| owner == tenant).count();
         if running >= MAX_RUNNING_PER_TENANT {
             return None;
         }
 
-        self.waiting.get(tenant)?.iter().position(|(key, _)| !self.is_running(key))
+        self.waiting.get(tenant)?.iter().position(|(info, _)| !self.must_wait(info))
+    }
+
+    fn must_wait(&self, info: &JobInfo) -> bool {
+        self.running.iter().any(|(_, running)| info.waits_for(running))
     }
 }
 
@@ -86,10 +116,14 @@ impl<T> RoundRobin<T> {
 mod tests {
     use super::*;
 
+    fn info(key: &str) -> JobInfo {
+        JobInfo { key: key.into(), ..JobInfo::default() }
+    }
+
     /// The first letter of a job is its tenant.
     fn queue(jobs: &[&'static str]) -> RoundRobin<&'static str> {
         let mut queue = RoundRobin::new(3);
-        jobs.iter().for_each(|job| assert!(queue.push(&job[..1].into(), (*job).into(), *job)));
+        jobs.iter().for_each(|job| assert!(queue.push(&job[..1].into(), info(job), *job)));
         queue
     }
 
@@ -100,11 +134,31 @@ mod tests {
     #[test]
     fn tenants_take_turns_and_each_has_limits() {
         let mut queue = queue(&["a1", "a2", "a3", "b1"]);
-        assert!(!queue.push(&"a".into(), "a4".into(), "a4"));
+        assert!(!queue.push(&"a".into(), info("a4"), "a4"));
         assert_eq!(start_all(&mut queue), ["a1", "b1", "a2"]);
         queue.finish("a2");
         assert_eq!(start_all(&mut queue), ["a3"]);
         assert!(queue.waiting.is_empty() && queue.order.is_empty());
+    }
+
+    #[test]
+    fn jobs_with_the_same_interpreter_run_alone_until_it_is_cached() {
+        let mut queue = RoundRobin::new(5);
+        for job in ["py1", "py2", "py3", "py4", "js1"] {
+            let info = JobInfo { missing_interpreter: Some(job[..2].into()), ..info(job) };
+            assert!(queue.push(&"a".into(), info, job));
+        }
+        assert_eq!(start_all(&mut queue), ["py1", "js1"]);
+
+        // The first job fails, so the next one compiles the interpreter.
+        queue.finish("py1");
+        queue.mark_interpreter_cached("js");
+        queue.finish("js1");
+        assert_eq!(start_all(&mut queue), ["py2"]);
+
+        queue.mark_interpreter_cached("py");
+        queue.finish("py2");
+        assert_eq!(start_all(&mut queue), ["py3", "py4"]);
     }
 
     #[test]

@@ -139,24 +139,30 @@ fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     }
 }
 
-/// Identifies the interpreter of a Python or JavaScript handler, by the digest of the component's
-/// largest code section. Returns `None` for other components.
+/// Identifies the interpreter of a Python or JavaScript handler. Returns `None` for other components.
+///
+/// Hashes the list of functions in the module with the most code. The code itself differs, because
+/// a JavaScript build writes its snapshot's addresses into a function. A wrong match only costs
+/// time: the compiler looks up each function by its content.
 pub(crate) fn interpreter_digest(component: &[u8]) -> Option<String> {
     let mut has_interpreter = false;
-    let mut largest_code = 0..0;
+    let mut max_code_bytes = 0;
+    let (mut module_functions, mut interpreter_functions) = (0..0, 0..0);
     for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
         match payload {
             Payload::ComponentExportSection(exports) => {
                 let mut exports = exports.into_iter().map_while(Result::ok);
                 has_interpreter |= exports.any(|export| export.name.name == LOAD_EXPORT);
             }
-            Payload::CodeSectionStart { range, .. } if range.len() > largest_code.len() => {
-                largest_code = range;
+            Payload::FunctionSection(section) => module_functions = section.range(),
+            Payload::CodeSectionStart { range, .. } if range.len() > max_code_bytes => {
+                max_code_bytes = range.len();
+                interpreter_functions = module_functions.clone();
             }
             _ => {}
         }
     }
-    if has_interpreter { component.get(largest_code).map(sha256) } else { None }
+    if has_interpreter { component.get(interpreter_functions).map(sha256) } else { None }
 }
 
 #[cfg(test)]
@@ -229,19 +235,19 @@ mod tests {
 
     #[test]
     fn handlers_with_the_same_interpreter_have_the_same_digest() {
-        let digest = |export: &str, code: &str, snapshot: &str| {
+        let digest = |export: &str, functions: &str, snapshot: u32| {
             let text = format!(
                 r#"(component
-                  (core module (func nop nop {code}) (data "{snapshot}"))
+                  (core module (func i32.const {snapshot} drop) {functions} (data "{snapshot}"))
                   (core module (func))
                   (export "{export}" (func 0)))"#
             );
             interpreter_digest(&wat::parse_str(text).unwrap())
         };
 
-        let first = digest(LOAD_EXPORT, "nop", "one");
-        assert_eq!(digest(LOAD_EXPORT, "nop", "two"), first);
-        assert_ne!(digest(LOAD_EXPORT, "unreachable", "one"), first);
-        assert_eq!(digest("handle", "nop", "one"), None);
+        let first = digest(LOAD_EXPORT, "", 1);
+        assert_eq!(digest(LOAD_EXPORT, "", 1_000_000), first);
+        assert_ne!(digest(LOAD_EXPORT, "(func)", 1), first);
+        assert_eq!(digest("handle", "", 1), None);
     }
 }

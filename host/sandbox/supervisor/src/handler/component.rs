@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::budget::UnnamedFile;
 use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
-use crate::compile::CompileOutput;
+use crate::compile::{CompileOutput, CompileRequest};
 use crate::component::{Bundle, Fingerprint};
 use crate::errors::ComponentError;
 use crate::pool::Pool;
@@ -90,6 +90,8 @@ pub(super) struct ComponentFile {
     pub(super) digest: Arc<str>,
     /// The digest without the bundled files. Versions with the same code share an artifact.
     pub(super) code_digest: Arc<str>,
+    /// Identifies the interpreter, if the component has one.
+    pub(super) interpreter: Option<Arc<str>>,
     pub(super) bundle: Option<Arc<Bundle>>,
     /// Applies without `reuse_instances`.
     pub(super) default_policy: InstancePolicy,
@@ -267,13 +269,19 @@ impl LazyComponent {
 
     async fn compile_and_load(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
-        let ComponentFile { path, digest, code_digest, bundle, .. } = &self.file;
+        let ComponentFile { path, digest, code_digest, interpreter, bundle, .. } = &self.file;
         let (tenant, namespace) = (&owner.tenant, self.location.lock().namespace.name.clone());
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key());
         let series = self.handler.series();
-        let mut compiling =
-            pin!(resources.compiler.compile(tenant, &namespace, &series, path, code_digest));
+        let request = CompileRequest {
+            namespace: &namespace,
+            series: &series,
+            interpreter: interpreter.as_deref(),
+            path,
+            digest: code_digest,
+        };
+        let mut compiling = pin!(resources.compiler.compile(tenant, request));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,

@@ -10,7 +10,7 @@ use pumphouse_protocol::common::{lower_thread_priority, thread_cpu_time};
 use super::component::{ComponentFile, HandlerContext, LazyComponent};
 use super::version::LoadedVersion;
 use crate::budget::{BufferReservation, UnnamedFile};
-use crate::component::{Bundle, Fingerprint, Requirements, file, split};
+use crate::component::{Bundle, Fingerprint, Requirements, file, interpreter_digest, split};
 use crate::digest::sha256;
 use crate::errors::ComponentError;
 use crate::resources::LoadedComponent;
@@ -182,6 +182,7 @@ fn inspect(
         path: path.into(),
         digest,
         code_digest,
+        interpreter: interpreter_digest(code).map(Arc::from),
         bundle,
         default_policy: requirements.default_policy(),
         initial_memory: requirements.initial_memory(),
