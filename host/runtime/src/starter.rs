@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use pumphouse_dead_letters::IndexingSink;
 use pumphouse_pump::{
     BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
 };
+use pumphouse_sandbox::LoadedHandler;
 use pumphouse_telemetry::Subscription as Labels;
 use tokio::time::timeout;
 
@@ -31,6 +33,8 @@ const OPEN_BACKOFF: Backoff =
 /// How often to check whether the handlers and the pauses are available. It delays the first
 /// message after the first deployment.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How often to check whether messages wait for a handler that isn't compiled yet.
+const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a start waits to learn which handlers have left states in the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.
@@ -76,7 +80,11 @@ impl Starter {
         for (handler, database) in &databases {
             self.wait_for_database(handler, database.as_ref()).await?;
         }
-        self.wait_for_handlers().await?;
+        tokio::select! {
+            biased;
+            ready = self.wait_for_handlers() => ready?,
+            () = self.prioritize_if_messages_wait() => {}
+        }
         let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
         self.warn_if_uncounted(&endpoints);
 
@@ -171,6 +179,33 @@ impl Starter {
             self.report_handlers(&undeployed, &problems);
             self.sleep(POLL_INTERVAL).await?;
         }
+    }
+
+    /// Moves the handlers ahead in the compiler's queue once the source has messages. Never returns,
+    /// and runs next to the wait for the handlers, so a slow broker doesn't delay the start.
+    async fn prioritize_if_messages_wait(&self) {
+        loop {
+            let is_compiling = self.missing_handlers().any(|it| it.status().compiling.is_some());
+            if !is_compiling || self.state.is_paused() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            } else if depths::has_messages(&self.state.config.source, &self.active).await {
+                break;
+            } else {
+                tokio::time::sleep(DEPTH_INTERVAL).await;
+            }
+        }
+
+        for handler in self.missing_handlers() {
+            handler.prioritize_compilation();
+        }
+        pending::<()>().await;
+    }
+
+    /// The subscription's handlers that have no version yet.
+    fn missing_handlers(&self) -> impl Iterator<Item = &Arc<LoadedHandler>> {
+        let handlers =
+            self.state.config.handlers().filter_map(|name| self.active.handlers.get(name));
+        handlers.filter(|handler| handler.current().is_none())
     }
 
     /// A missing first deployment is a problem only if it keeps messages from another handler.

@@ -144,6 +144,15 @@ pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveCo
     }));
 }
 
+/// False if the broker doesn't report the source's depth, or doesn't answer.
+pub(crate) async fn has_messages(source: &SourceConfig, active: &ActiveConfig) -> bool {
+    if !source.endpoint.broker().reports_depth {
+        return false;
+    }
+    let depth = timeout(TIMEOUT, Box::pin(active.connections.depth(source))).await;
+    matches!(depth, Ok(Some(1..)))
+}
+
 /// The number of messages in each subscription's source, if its broker reports it.
 pub(crate) async fn of_sources(
     active: &ActiveConfig,

@@ -123,6 +123,10 @@ impl SubscriptionState {
         }
     }
 
+    pub(crate) fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn set_paused(&self, is_paused: bool) {
         let phase = self.phase.lock();
         self.is_paused.store(is_paused, Ordering::Relaxed);

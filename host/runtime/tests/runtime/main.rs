@@ -15,3 +15,4 @@ mod common;
 mod components;
 mod databases;
 mod readiness;
+mod start;

@@ -64,6 +64,8 @@ pub(crate) struct CompileRequest<'a> {
     pub(crate) path: &'a Path,
     /// The digest of the code, without the bundled files.
     pub(crate) digest: &'a str,
+    /// See [`JobInfo::has_priority`].
+    pub(crate) has_priority: Arc<AtomicBool>,
 }
 
 struct Job {
@@ -126,14 +128,14 @@ impl Compiler {
         tenant: &Tenant,
         request: CompileRequest<'_>,
     ) -> Result<CompileOutput, ComponentError> {
-        let CompileRequest { namespace, series, interpreter, path, digest } = request;
+        let CompileRequest { namespace, series, interpreter, path, digest, has_priority } = request;
         let key = artifact_key(namespace, digest);
         // Separate for each tenant, so that the time to compile reveals nothing about the functions
         // of others.
         let functions_key: Arc<str> =
             format!("functions/{namespace}/{}", interpreter.unwrap_or(series)).into();
 
-        let mut info = JobInfo { key: key.clone(), missing_interpreter: None };
+        let mut info = JobInfo { key: key.clone(), missing_interpreter: None, has_priority };
         if interpreter.is_some() && self.0.cache.is_some() && !self.0.is_cached(&functions_key) {
             info.missing_interpreter = Some(functions_key.clone());
         }
@@ -318,6 +320,7 @@ mod tests {
             // Reading this file would fail with another error.
             path: Path::new("missing.wasm"),
             digest: "digest",
+            has_priority: Arc::default(),
         };
         let compile = || compiler.compile(&tenant, request());
         let running = JobInfo { key: artifact_key("acme", "digest"), ..JobInfo::default() };

@@ -1,7 +1,9 @@
-//! A fair queue: takes one job of each tenant in turn, however many each has.
+//! A fair queue: takes one job of each tenant in turn, however many each has. Jobs that messages
+//! wait for go first.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// Two, so that a tenant's slow component doesn't delay its other ones.
 pub(super) const MAX_RUNNING_PER_TENANT: usize = 2;
@@ -15,6 +17,9 @@ pub(crate) struct JobInfo {
     /// The key of the job's interpreter, until the cache has its functions. Only one job compiles
     /// them, and the others wait.
     pub(crate) missing_interpreter: Option<Arc<str>>,
+    /// May be set while the job waits. Starting the job clears it, so a handler whose components
+    /// keep failing can't stay ahead of other tenants.
+    pub(crate) has_priority: Arc<AtomicBool>,
 }
 
 impl JobInfo {
@@ -61,9 +66,8 @@ impl<T> RoundRobin<T> {
 
     /// Takes the next job that may start. It counts as running until [`RoundRobin::finish`].
     pub(crate) fn pop(&mut self) -> Option<T> {
-        let mut tenants = self.order.iter().enumerate();
-        let (turn, index) =
-            tenants.find_map(|(turn, tenant)| Some((turn, self.find_next(tenant)?)))?;
+        let with_priority = self.find_next(|info| info.has_priority.load(Relaxed));
+        let (turn, index) = with_priority.or_else(|| self.find_next(|_| true))?;
         let tenant = self.order.remove(turn)?;
         let waiting = self.waiting.get_mut(&tenant)?;
         let (info, job) = waiting.remove(index)?;
@@ -73,6 +77,7 @@ impl<T> RoundRobin<T> {
             self.order.push_back(tenant.clone());
         }
 
+        info.has_priority.store(false, Relaxed);
         self.start(tenant, info);
         Some(job)
     }
@@ -98,13 +103,20 @@ impl<T> RoundRobin<T> {
         self.running.iter().any(|(_, info)| &*info.key == key)
     }
 
-    fn find_next(&self, tenant: &Arc<str>) -> Option<usize> {
-        let running = self.running.iter().filter(|(owner, _)| owner == tenant).count();
-        if running >= MAX_RUNNING_PER_TENANT {
-            return None;
-        }
+    /// Returns the tenant's turn and the index of the first matching job that may start.
+    fn find_next(&self, matches: impl Fn(&JobInfo) -> bool) -> Option<(usize, usize)> {
+        for (turn, tenant) in self.order.iter().enumerate() {
+            let running = self.running.iter().filter(|(owner, _)| owner == tenant).count();
+            if running >= MAX_RUNNING_PER_TENANT {
+                continue;
+            }
 
-        self.waiting.get(tenant)?.iter().position(|(info, _)| !self.must_wait(info))
+            let mut jobs = self.waiting.get(tenant)?.iter();
+            if let Some(index) = jobs.position(|(info, _)| matches(info) && !self.must_wait(info)) {
+                return Some((turn, index));
+            }
+        }
+        None
     }
 
     fn must_wait(&self, info: &JobInfo) -> bool {
@@ -159,6 +171,19 @@ mod tests {
         queue.mark_interpreter_cached("py");
         queue.finish("py2");
         assert_eq!(start_all(&mut queue), ["py3", "py4"]);
+    }
+
+    #[test]
+    fn a_handler_with_priority_goes_first_but_only_once() {
+        let mut queue = queue(&["a1", "b1"]);
+        let has_priority = Arc::new(AtomicBool::new(false));
+        for job in ["b2", "b3"] {
+            let info = JobInfo { has_priority: has_priority.clone(), ..info(job) };
+            assert!(queue.push(&"b".into(), info, job));
+        }
+
+        has_priority.store(true, Relaxed);
+        assert_eq!(start_all(&mut queue), ["b2", "a1", "b1"]);
     }
 
     #[test]

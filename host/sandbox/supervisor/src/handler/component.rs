@@ -2,6 +2,7 @@
 
 use std::path::{Path, absolute};
 use std::pin::pin;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -44,6 +45,8 @@ pub(super) struct HandlerContext {
     pub(super) call_limit: Arc<Semaphore>,
     /// The digest of the new version that is being compiled.
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
+    /// Whether its next compilation goes ahead of others.
+    pub(super) has_priority: Arc<AtomicBool>,
     /// Set when the handler is unloaded, so that a late upload can't reach a later tenant's cache.
     pub(super) final_namespace: OnceLock<Namespace>,
 }
@@ -280,6 +283,7 @@ impl LazyComponent {
             interpreter: interpreter.as_deref(),
             path,
             digest: code_digest,
+            has_priority: self.handler.has_priority.clone(),
         };
         let mut compiling = pin!(resources.compiler.compile(tenant, request));
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {

@@ -99,6 +99,7 @@ impl LoadedHandler {
                 role,
                 call_limit,
                 compiling: Mutex::default(),
+                has_priority: Arc::default(),
                 final_namespace: OnceLock::new(),
             }),
             current: ArcSwapOption::empty(),
@@ -187,6 +188,12 @@ impl LoadedHandler {
         file: &Path,
     ) -> Result<PreparedVersion, ComponentError> {
         deploy::from_file(&self.context, file, Priority::Background).await.map(PreparedVersion)
+    }
+
+    /// Moves the handler's waiting or next compilation ahead of others, because messages wait for it.
+    pub fn prioritize_compilation(&self) {
+        self.context.has_priority.store(true, Ordering::Relaxed);
+        tracing::debug!(handler = self.name(), "compilation prioritized");
     }
 
     /// The digest that a version from this file would have. `None` if the file can't be read.
