@@ -33,6 +33,14 @@ impl Output {
         self
     }
 
+    /// The standard output without lines such as `still building (2s)`, which depend on the
+    /// machine's speed. For commands whose standard error is redirected there.
+    #[must_use]
+    pub fn stdout_without_progress(&self) -> String {
+        let is_progress = |line: &str| line.starts_with("still ") && line.ends_with("s)\n");
+        self.stdout.split_inclusive('\n').filter(|line| !is_progress(line)).collect()
+    }
+
     /// The ids in the output of `publish --json`.
     #[must_use]
     pub fn published_ids(&self) -> Vec<String> {

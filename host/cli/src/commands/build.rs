@@ -8,6 +8,7 @@ use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
 use crate::args::{Build, CONFIG_FILE, Wrap};
 use crate::exit::{Exit, note, print};
 use crate::input::read;
+use crate::output::progress::ProgressLines;
 use crate::output::render;
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
@@ -43,7 +44,9 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     };
     let from = entry.as_ref().map(|entry| format!(" from {entry}")).unwrap_or_default();
 
+    let progress = ProgressLines::start("building");
     let Output { path, size } = pumphouse_build::build(entry, arguments.output.clone())?;
+    drop(progress);
     print(format!("created {} ({}){from}", path.display(), render::size(size as u64)));
     Ok(path)
 }

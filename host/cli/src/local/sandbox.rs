@@ -1,7 +1,7 @@
 //! Loads a component on the user's machine, without a host.
 
 use std::path::Path;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
@@ -18,9 +18,6 @@ use crate::{brokers, host};
 /// The cache keeps tenants apart, so all local commands use this name.
 pub(crate) const HANDLER: &str = "invoke/handler";
 
-/// A longer wait needs an explanation.
-const SLOW_LOAD: Duration = Duration::from_secs(3);
-
 /// Loads a component into a new sandbox, with the user's cache of compiled components.
 pub(crate) async fn load_component(
     component: &Path,
@@ -30,18 +27,6 @@ pub(crate) async fn load_component(
     let sandbox = create_sandbox(sandbox_settings(spec.limits.memory, host), None)?;
     let handler = load_into(&sandbox, component, spec).await?;
     Ok((sandbox, handler))
-}
-
-/// Says why loading takes long, but only once in a process.
-pub(crate) async fn explain_if_slow<T>(loading: impl Future<Output = T>, show: fn(&str)) -> T {
-    static EXPLAINED: Once = Once::new();
-
-    let mut loading = std::pin::pin!(loading);
-    if let Ok(result) = tokio::time::timeout(SLOW_LOAD, &mut loading).await {
-        return result;
-    }
-    EXPLAINED.call_once(|| show("compiling; the first time can take a minute"));
-    loading.await
 }
 
 /// Loads a component with the limits and grants of `spec`.

@@ -375,6 +375,11 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
         .await;
     sandbox.load(common::spec("quick", &quick)).await.unwrap();
     assert!(handler.status().compiling.is_some());
+
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_secs(10)).await;
+    tokio::time::resume();
+    eventually("progress", || log.lines_with("test/stuck").concat().contains("in progress")).await;
     sandbox.shutdown();
 }
 

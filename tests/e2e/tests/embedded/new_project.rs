@@ -55,7 +55,7 @@ fn a_new_javascript_project_builds_and_runs() {
     let rebuild = |source: &str| {
         fs::write(env.path("orders/handler.js"), source).unwrap();
         let commands = "pumphouse build 2>&1 && pumphouse invoke orders.wasm message.json 2>&1";
-        shell(&env, env.path("orders"), &format!("{commands} || true")).stdout
+        shell(&env, env.path("orders"), &format!("{commands} || true")).stdout_without_progress()
     };
 
     // A change to the source needs neither a new snapshot nor the compiler.

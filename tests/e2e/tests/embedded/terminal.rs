@@ -101,7 +101,8 @@ impl<'a> Terminal<'a> {
         let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let Output { code, stdout, .. } = self.execute(command, &typed.join("\n"));
+            let output = self.execute(command, &typed.join("\n"));
+            let (code, stdout) = (output.code, output.stdout_without_progress());
             let actual = Vec::from_iter(stdout.trim_end().lines());
             if (code != 0) == must_fail
                 && let Some(ids) = match_all(&expected, &actual, &self.ids, match_line)

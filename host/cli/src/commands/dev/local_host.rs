@@ -20,12 +20,12 @@ use tokio::process::Command;
 use super::admin::Admin;
 use super::deliveries::{Deliveries, QUEUE};
 use super::input::Reply;
-use super::screen;
 use crate::args::Dev;
 use crate::commands::invoke;
 use crate::host;
-use crate::local::sandbox::{HANDLER, explain_if_slow, load_component};
+use crate::local::sandbox::{HANDLER, load_component};
 use crate::local::{LocalEffects, open_database};
+use crate::output::progress::ProgressLines;
 use crate::remote::handler_name::{find_configured, folder_name, read_project_config};
 
 /// One version of the handler, with its queue. Dropping it discards the messages.
@@ -61,8 +61,9 @@ impl LocalHost {
 
         build_component(&component).await?;
         let settings = project.as_ref().map(|config| &config.host);
-        let loading = load_component(&component, spec, settings);
-        let (sandbox, loaded) = explain_if_slow(loading, screen::status).await?;
+        let progress = ProgressLines::start("compiling");
+        let (sandbox, loaded) = load_component(&component, spec, settings).await?;
+        drop(progress);
 
         let deliveries = Deliveries::new(loaded.version(), effects, granted);
         let shown = Arc::new(deliveries.clone());

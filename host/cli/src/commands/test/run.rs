@@ -15,11 +15,9 @@ use super::difference;
 use super::mock::{ExampleKeys, PreparedResponses};
 use crate::args::Test;
 use crate::commands::invoke;
-use crate::exit::note;
-use crate::local::sandbox::{
-    HANDLER, create_sandbox, explain_if_slow, load_into, sandbox_settings,
-};
+use crate::local::sandbox::{HANDLER, create_sandbox, load_into, sandbox_settings};
 use crate::local::{self, LocalEffects};
+use crate::output::progress::ProgressLines;
 use crate::remote::handler_name::read_project_config;
 
 pub(super) struct Runner {
@@ -76,8 +74,8 @@ impl Runner {
         spec.grants.secrets =
             secrets.map(|(name, value)| (name.clone(), SecretText::new(&**value))).collect();
 
-        let loading = load_into(&self.sandbox, &self.component, spec);
-        explain_if_slow(loading, |text| note(text)).await
+        let _progress = ProgressLines::start("compiling");
+        load_into(&self.sandbox, &self.component, spec).await
     }
 
     /// Also returns the differences from what the case expects.

@@ -16,6 +16,7 @@ use crate::commands::build::{build_component, refuse_other_entry};
 use crate::exit::{Exit, note, print, suggest};
 use crate::host;
 use crate::input::read;
+use crate::output::progress::ProgressLines;
 use crate::remote::client::Client;
 use crate::remote::handler_name::connect;
 
@@ -45,9 +46,10 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
         note("compiling on the host; the first time can take a minute");
     }
     let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
+    let lines = ProgressLines::start_if_hidden(&body.spinner, "deploying");
     let entry: HistoryEntry =
         client.post_slowly(&path, "application/octet-stream", size, &mut body)?;
-    drop(body);
+    drop((body, lines));
 
     let (version, number) = (entry.digest.short(), entry.number);
     if arguments.canary.percent.is_some() {
@@ -112,9 +114,10 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         note(format!("rolling back {handler} on {}", client.url()));
     }
     let spinner = spinner(CHECKING);
+    let lines = ProgressLines::start_if_hidden(&spinner, "rolling back");
     let entry: HistoryEntry =
         client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;
-    drop(spinner);
+    drop((spinner, lines));
 
     print(format!(
         "rolled {handler} back to version {} (history entry {})",

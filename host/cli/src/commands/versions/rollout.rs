@@ -4,13 +4,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use indicatif::ProgressBar;
+use indicatif::{ProgressBar, ProgressStyle};
 use pumphouse_admin::{HostRollout, Rollout, RolloutState};
 use pumphouse_store::versions::{ChangeKind, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 use serde::de::DeserializeOwned;
 
 use crate::exit::{Exit, note, print};
+use crate::output::progress::ProgressLines;
 use crate::output::render::count;
 use crate::remote::client::Client;
 use crate::remote::hosts::describe_unconfirmed;
@@ -32,6 +33,7 @@ pub(super) fn wait_for_hosts(
     timeout: Duration,
 ) -> Result<Exit> {
     let (started, spinner) = (Instant::now(), spinner("waiting for the hosts"));
+    let lines = ProgressLines::start_if_hidden(&spinner, "waiting for the hosts");
 
     loop {
         let rollout: Rollout = get_patiently(client, &format!("/v1/handlers/{handler}/rollout"))
@@ -46,7 +48,7 @@ pub(super) fn wait_for_hosts(
         let behind: Vec<_> = hosts.iter().filter(|it| it.state != RolloutState::Running).collect();
         let all = count(hosts.len() as u64, "host");
         if rollout.is_finished() {
-            drop(spinner);
+            drop((spinner, lines));
             print(format!("it runs on {all}"));
             if !silent_hosts.is_empty() {
                 let problem = describe_unconfirmed(silent_hosts);
@@ -93,9 +95,12 @@ pub(super) fn describe(hosts: &[&HostRollout]) -> String {
     hosts.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Shows a message while the command waits, if it runs in a terminal.
+/// Shows a message and the elapsed time while the command waits, if it runs in a terminal.
 pub(super) fn spinner(message: &'static str) -> ProgressBar {
     let spinner = ProgressBar::new_spinner().with_message(message);
+    if let Ok(style) = ProgressStyle::with_template("{spinner} {msg} ({elapsed_precise})") {
+        spinner.set_style(style);
+    }
     spinner.enable_steady_tick(Duration::from_millis(100));
     spinner
 }

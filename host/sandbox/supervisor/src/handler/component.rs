@@ -29,6 +29,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Compilations that take longer are logged.
 const LOG_COMPILATION_AFTER: Duration = Duration::from_secs(1);
+/// How often a running compilation is logged after that.
+const LOG_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// Measured with Python and JavaScript handlers.
 const COMPILED_BYTES_PER_SECOND: u64 = 600_000;
 
@@ -286,6 +288,7 @@ impl LazyComponent {
             has_priority: self.handler.has_priority.clone(),
         };
         let mut compiling = pin!(resources.compiler.compile(tenant, request));
+        let started = Instant::now();
         let output = match timeout(LOG_COMPILATION_AFTER, &mut compiling).await {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,
@@ -300,10 +303,32 @@ impl LazyComponent {
                     estimate = format!("up to {}s if a processor is free", seconds.max(2)),
                     "compiling"
                 );
-                compiling.await?
+                self.log_progress(compiling, started).await?
             }
         };
         self.load_compiled(output).await
+    }
+
+    /// Waits for a slow compilation. Logs nothing while it is queued, because thousands may be.
+    async fn log_progress(
+        &self,
+        mut compiling: impl Future<Output = Result<CompileOutput, ComponentError>> + Unpin,
+        started: Instant,
+    ) -> Result<CompileOutput, ComponentError> {
+        let compiler = &self.handler.resources.compiler;
+        loop {
+            if let Ok(output) = timeout(LOG_PROGRESS_INTERVAL, &mut compiling).await {
+                return output;
+            }
+            if compiler.is_compiling(&self.key()) {
+                tracing::info!(
+                    handler = self.handler.spec.name,
+                    version = short_digest(&self.file.digest),
+                    elapsed_s = started.elapsed().as_secs(),
+                    "compilation in progress"
+                );
+            }
+        }
     }
 
     async fn load_compiled(self: &Arc<Self>, output: CompileOutput) -> LoadResult {
