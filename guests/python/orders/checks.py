@@ -159,11 +159,11 @@ def one_connection_for_many_requests():
     assert send("POST", "/echo", iter([b"a\r\n", LARGE, b"0\r\n\r\n"]))[1] == b"a\r\n" + LARGE + b"0\r\n\r\n"
 
 
-def write_request(method, path, body=None):
+def write_request(method, path, body=None, headers=None):
     import http.client
 
     connection = http.client.HTTPConnection(os.environ["SERVER"], timeout=60)
-    connection.request(method, path, body)
+    connection.request(method, path, body, headers or {})
     return connection
 
 
@@ -205,6 +205,62 @@ def connect_timeout():
         connection.getresponse()
 
 
+def body_sizes():
+    from wit_world.imports import outgoing_handler
+
+    url = f"http://{os.environ['SERVER']}/echo"
+    handle, streamed = outgoing_handler.handle, []
+
+    def record(*args):
+        streamed.append(size)
+        return handle(*args)
+
+    outgoing_handler.handle = record
+    try:
+        for size in (0, 1, 65_535, 65_536, 65_537, 262_144, 262_145):
+            body = LARGE[:size]
+            assert fetch(url, body=body).body == body, size
+            assert fetch(url, body=body, timeout=60).body == body, size
+            for content in (body, [body[:100], body[100:]]):
+                connection = write_request("POST", "/echo", content, {"Content-Length": size})
+                assert connection.getresponse().read() == body, size
+    finally:
+        outgoing_handler.handle = handle
+    assert streamed == [262_145] * 4, streamed
+
+
+def stalled_response():
+    connection = write_request("GET", "/stalled")
+    connection.sock.settimeout(1e9)
+    response = connection.getresponse()
+    assert response.headers.get_all("transfer-encoding") == ["chunked"]
+    assert response.read(5) == b"start"
+
+    connection.sock.settimeout(0.01)
+    with raises(TimeoutError):
+        response.read()
+    with raises(TimeoutError):
+        fetch(f"http://{os.environ['SERVER']}/stalled", timeout=0.05)
+
+
+def header_bytes():
+    url = f"http://{os.environ['SERVER']}/header"
+    for body in (b"", bytes(300_000)):
+        connection = write_request("POST", "/header", body, {"X-Name": "é:ü"})
+        response = connection.getresponse()
+        assert (response.headers["x-name"], response.read()) == ("é:ü", b"\xe9:\xfc")
+
+        # The last byte of "Å" is a line break in Latin-1.
+        response = fetch(url, body=body, headers={"X-Name": "Å:€"})
+        assert response.header("x-name") == response.text() == "Å:€"
+
+        for headers in ({"x-name": "a\nb:c"}, {"x-name:a": "b"}, {"a\nx-name": "b"}):
+            with raises(FetchError, "has an invalid character"):
+                fetch(url, body=body, headers=headers)
+        with raises(FetchError, "can't set the header `host`"):
+            fetch(url, body=body, headers={"Host": "example.com"})
+
+
 def bodies_larger_than_the_memory():
     from urllib.request import urlopen
 
@@ -227,6 +283,8 @@ def network_errors():
         urlopen("https://example.com")
     with raises(URLError, '`{ host = "http://127.0.0.1:1", methods = ["GET"], private = true }`'):
         urlopen("http://127.0.0.1:1")
+    with raises(URLError, "invalid method or URL"):
+        urlopen(f"http://example.com%2F{os.environ['SERVER']}")
     with raises(URLError, "always verifies"):
         urlopen("https://example.com", context=ssl._create_unverified_context())
     with raises(ssl.SSLError, "host.http.ca_file"):
@@ -255,6 +313,9 @@ def handles_are_returned():
         lambda: fail("timed out", urlopen, f"{url}/never", timeout=0.001),
         lambda: fail("incomplete", urlopen, f"{url}/incomplete", timeout=60),
         lambda: fail("not granted", urlopen, "https://example.com", bytes(200_000), timeout=60),
+        lambda: fail("not granted", urlopen, "https://example.com", bytes(300_000), timeout=60),
+        lambda: urlopen(f"{url}/echo", iter([b"streamed"]), timeout=60).read(),
+        lambda: urlopen(f"{url}/stalled", timeout=60).close(),
         lambda: fetch(f"{url}/echo", body=b"text", timeout=60),
         lambda: fail("", fetch, f"{url}/never", timeout=0.001),
         lambda: time.sleep(0.001),

@@ -12,7 +12,10 @@ import errno
 import functools
 from http import HTTPStatus
 
-from .exchange import CONNECTION_HEADERS, Exchange
+from .exchange import FORBIDDEN_HEADERS, Exchange
+
+#: Libraries set these, but the host manages the real connection.
+CONNECTION_HEADERS = frozenset(["connection", "expect", "host", "keep-alive", "te", "transfer-encoding"])
 
 #: "No Content" and "Not Modified".
 STATUSES_WITHOUT_BODY = (204, 304)
@@ -57,7 +60,7 @@ class Connection:
         if self._error:
             raise self._error
         try:
-            return not self.exchange or not self._is_ready_to_start or self.exchange.flush_unless_short()
+            return not self.exchange or not self._is_ready_to_start or self.exchange.flush_or_hold()
         except OSError as error:
             self._fail(error)
 
@@ -151,10 +154,11 @@ class Connection:
 
         authority = self._authority(by_name.get("host"))
         headers = [header for header in headers if header[0] not in CONNECTION_HEADERS]
-        has_body = self._is_chunked or self._bytes_to_send > 0
-        self.exchange = Exchange(method, self.scheme, authority, path, headers, has_body, self._connect_timeout)
+        length = None if self._is_chunked else self._bytes_to_send
+        path = path.partition("#")[0]
+        self.exchange = Exchange(method, self.scheme, authority, path, headers, length, self._connect_timeout)
 
-    def _authority(self, header: bytes | None) -> str:
+    def _authority(self, header: str | None) -> str:
         """Returns the server as a URL names it: `example.com` or `[::1]:8080`.
 
         The request's Host header always gets this value. If the library has set a different `header`, we raise an error
@@ -164,7 +168,7 @@ class Connection:
         with_port = f"{hostname}:{self._port}"
         authority = hostname if self._port == (443 if self.scheme == "https" else 80) else with_port
 
-        if header is not None and header.decode("latin-1").lower().rstrip(".") not in (hostname, with_port):
+        if header is not None and header.lower().rstrip(".") not in (hostname, with_port):
             raise unsupported(f"the header Host must name the server of the URL, {authority}")
         return authority
 
@@ -227,6 +231,9 @@ class Connection:
         lines = [STATUS_LINES.get(status) or b"HTTP/1.1 %d Unknown" % status]
         length = None
         for name, value in headers:
+            # These describe the host's connection, not the one that the library sees.
+            if name in FORBIDDEN_HEADERS:
+                continue
             lines.append(name.encode() + b": " + value)
             if name == "content-length" and value.isdigit():
                 length = int(value)
@@ -241,9 +248,9 @@ class Connection:
 
 
 @functools.lru_cache(64)
-def parse_header(line: bytes) -> tuple[str, bytes]:
+def parse_header(line: bytes) -> tuple[str, str]:
     name, _, value = line.partition(b":")
-    return name.decode("latin-1").lower(), value.strip()
+    return name.decode("latin-1").lower(), value.strip().decode("latin-1")
 
 
 def normalize(host: str | bytes) -> str:

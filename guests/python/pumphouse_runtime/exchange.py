@@ -1,4 +1,7 @@
-"""An exchange is one request and its response, on the host's interface `wasi:http`.
+"""An exchange is one request and its response.
+
+A request whose body is complete and has at most `MAX_WHOLE_BODY` bytes goes to the host *whole*, in one call of
+`pumphouse:requests`. Other requests are *streamed* through `wasi:http`, which needs about thirty calls.
 
 The usual order is `send`, `flush`, `read_head`, and `read_body` until the end. These never block. If one can't continue,
 the caller uses `wait` and tries again.
@@ -14,10 +17,11 @@ Some handlers send a request and don't want its response. Two rules keep such a 
 """
 
 import errno
+import math
 import socket
 
 from componentize_py_types import Err
-from wit_world.imports import monotonic_clock, outgoing_handler, poll, streams
+from wit_world.imports import client, monotonic_clock, outgoing_handler, poll, streams
 from wit_world.imports import wasi_http_types as http
 
 from . import tls
@@ -25,17 +29,26 @@ from . import tls
 READ_BYTES = 64 * 1024
 #: Keeps a timeout within the 64 bits that the host has for nanoseconds.
 MAX_SECONDS = 10**9
+#: The longest timeout and the largest body that `client.start` accepts.
+MAX_MILLISECONDS = 2**31 - 1
+MAX_WHOLE_BODY = 256 * 1024
 
 #: The largest body of a short request. The host can write this much to its socket in one step. A larger upload could
 #: stall halfway and cause a read timeout, although the server doesn't have the whole request.
 MAX_SHORT_BODY = 16 * 1024
-#: In seconds. A tiny timeout could round to zero, and the host would give up before it has sent the request.
-MIN_READ_TIMEOUT = 0.001
 #: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
 UNREAD_TIMEOUT = 0.25
 
-#: The host sets these, and `wasi:http` refuses them.
-CONNECTION_HEADERS = frozenset(["connection", "expect", "host", "keep-alive", "te", "transfer-encoding"])
+#: `wasi:http` refuses these. `client.start` would silently drop most of them, so we refuse them in every request.
+FORBIDDEN_HEADERS = frozenset(
+    ["connection", "host", "http2-settings", "keep-alive", "transfer-encoding", "upgrade"]
+    + ["proxy-authenticate", "proxy-authorization", "proxy-connection"]
+)
+
+#: In a server's name, these would change the meaning of the URL.
+URL_DELIMITERS = frozenset("/?#@")
+#: Doesn't repeat the URL, because it may contain a secret.
+INVALID_REQUEST = "invalid method or URL; look for spaces and other special characters"
 
 SCHEMES = {"http": http.Scheme_Http(), "https": http.Scheme_Https()}
 
@@ -45,85 +58,96 @@ is_host_available = False
 #: The errors of unread requests. No library will see them, so `send_unread` raises them.
 _unseen_errors: list[OSError] = []
 
-#: The exchanges that have handles. The garbage collector doesn't drop those (see handles.py), so `close_all` does.
+#: The exchanges that aren't closed. The garbage collector doesn't drop handles (see handles.py), so `close_all` does.
 _open: set["Exchange"] = set()
 
 
 class Exchange:
-    # Handles, each None until it exists. The host takes over the first two when the request starts.
-    _request = _options = None
-    #: The request's body, and the stream that writes it. None again after the body's end.
+    # Handles, each None until it exists.
+    #: The pollable of a whole request, until its response arrives.
+    _pending = None
+    #: The body of a streamed request, and the stream that writes it. None again after the body's end.
     _request_body = _output = None
-    #: The response that is to come.
-    _future = None
-    #: The response, its body, and the stream that reads it.
-    _response = _response_body = _input = None
+    #: For a streamed request: the response that is to come, the response, and its body.
+    _future = _response = _response_body = None
+    #: The stream that reads the response's body. Stays None if all of that has arrived with the headers.
+    _input = None
 
-    #: The part of the request's body that the host hasn't taken yet.
+    #: The part of a streamed request's body that the host hasn't taken yet.
     _unsent = b""
+    #: The part of the response's body that has arrived with the headers, until it is read.
+    _received = b""
 
+    _is_started = _has_response = False
+    #: Whether a poll has found `_pending` ready. That saves asking the host again.
+    _is_ready = False
     #: Whether the library has written the whole request, but hasn't asked for the response.
     _is_unread = False
-    #: Whether the host measures the time until the response.
-    _has_read_timeout = False
+    #: In seconds. Set if the host measures the time until the response.
+    _read_timeout = None
 
-    def __init__(self, method, scheme, authority, path, headers, has_body, connect_timeout=None):
-        """`headers` are pairs of str and bytes. The request starts with the first `flush`."""
-        self._method, self._server = method, f"{scheme}://{authority}"
-        self._connect_timeout = connect_timeout
-        self.is_body_complete = not has_body
+    def __init__(self, method, scheme, authority, path, headers, length, connect_timeout=None):
+        """`headers` are pairs of a lowercase name and a value, in which each character is one byte.
 
-        try:
-            fields = http.Fields.from_list(headers)
-        except Err as error:
-            is_forbidden = isinstance(error.value, http.HeaderError_Forbidden)
-            problem = "is about the connection, which the host manages" if is_forbidden else "has an invalid character"
-            raise OSError(errno.EINVAL, f"a header for {self._server} {problem}") from None
+        `length` is that of the body, or None if it is unknown. The request starts with the first `flush`.
+        """
+        if not URL_DELIMITERS.isdisjoint(authority):
+            raise OSError(errno.EINVAL, INVALID_REQUEST)
+        self._method, self._scheme, self._authority, self._path = method, scheme, authority, path
+        self._server = f"{scheme}://{authority}"
 
+        for name, value in headers:
+            if name in FORBIDDEN_HEADERS:
+                raise OSError(errno.EINVAL, f"handlers can't set the header `{name}`; remove it")
+            # These separate the headers in `client.start`. The host checks the other characters.
+            if ":" in name or "\n" in name or "\n" in value:
+                raise self._header_error()
+
+        self._headers, self._connect_timeout = headers, connect_timeout
+        self._length = math.inf if length is None else length
+        self._is_body_complete = length == 0
+        #: The body, until the request starts.
+        self._pieces = []
         _open.add(self)
-        request = self._request = http.OutgoingRequest(fields)
-        try:
-            request.set_method(http.Method_Other(method))
-            request.set_scheme(SCHEMES[scheme])
-            request.set_authority(authority)
-            request.set_path_with_query(path)
-        except Err:
-            self.close()
-            # The URL may contain a secret.
-            raise OSError(errno.EINVAL, "invalid method or URL; look for spaces and other special characters") from None
 
-        if has_body:
-            self._request_body = request.body()
-            self._output = self._request_body.write()
-        if connect_timeout:
-            self._options = http.RequestOptions()
-            self._options.set_connect_timeout(to_nanoseconds(connect_timeout))
+    def _header_error(self) -> OSError:
+        return OSError(errno.EINVAL, f"a header for {self._server} has an invalid character")
 
     def send(self, data: bytes, is_last: bool):
         """Adds a part of the body. Drops it if the request has ended early."""
-        # A memoryview lets `_write` cut off pieces without copying the rest each time.
-        self._unsent = memoryview(bytes(self._unsent) + data if self._output and self._unsent else data)
-        self.is_body_complete = is_last
+        self._is_body_complete = is_last
+        if not self._is_started:
+            self._pieces.append(data)
+            if is_last:
+                self._length = sum(map(len, self._pieces))
+        elif self._output:
+            # A memoryview lets `_write` cut off pieces without copying the rest each time.
+            self._unsent = memoryview(bytes(self._unsent) + data)
 
-    def flush_unless_short(self) -> bool:
-        """Like `flush`, but holds a short request back, so that `start_read` can still give it a timeout."""
-        is_accepted = self._is_short_and_unstarted() or self.flush()
-        self._is_unread = is_accepted and self.is_body_complete
+    def flush_or_hold(self) -> bool:
+        """Like `flush`, but holds two kinds of request back.
+
+        A short one waits so that `start_read` can still give it a timeout. One that can go whole waits for the rest of
+        its body, because libraries write files and forms in pieces.
+        """
+        is_collecting = not self._is_body_complete and self._length <= MAX_WHOLE_BODY and self._can_start()
+        is_accepted = is_collecting or self._is_short_and_unstarted() or self.flush()
+        self._is_unread = is_accepted and self._is_body_complete
         return is_accepted
 
+    def _can_start(self) -> bool:
+        return not self._is_started and self in _open
+
     def _is_short_and_unstarted(self) -> bool:
-        is_unstarted = self._request is not None and self in _open
-        return is_unstarted and self.is_body_complete and len(self._unsent) <= MAX_SHORT_BODY
+        return self._can_start() and self._is_body_complete and self._length <= MAX_SHORT_BODY
 
     def start_read(self, timeout: float | None) -> float | None:
         """Notes that the library wants the response. Returns the seconds for `wait`, or None if the host measures them.
         """
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
-            self._options = self._options or http.RequestOptions()
-            self._options.set_first_byte_timeout(to_nanoseconds(max(timeout, MIN_READ_TIMEOUT)))
-            self._has_read_timeout = True
-        return None if self._has_read_timeout and not self._response else timeout
+            self._read_timeout = timeout
+        return None if self._read_timeout and not self._has_response else timeout
 
     def timeout_error(self) -> OSError:
         """Returns the error for a read whose `wait` has timed out.
@@ -131,17 +155,17 @@ class Exchange:
         Our own timer includes the time for connecting. So before the response, we don't know whether the request was
         sent, and must not raise the `TimeoutError` that handlers take as proof of that.
         """
-        if self._response:
+        if self._has_response:
             return TimeoutError("timed out")
         problem = "timed out, and may not have been sent completely"
         return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self._server} {problem}")
 
     def send_and_close(self):
         """Closes the exchange. As a socket would, it first sends an unread request. Only this method blocks."""
-        if self._is_unread and not self._response and self in _open:
+        if self._is_unread and not self._has_response and self in _open:
             self.start_read(UNREAD_TIMEOUT)
             # If the host doesn't measure the time, we wait as long as the library would wait to connect.
-            timeout = None if self._has_read_timeout else self._connect_timeout or None
+            timeout = None if self._read_timeout else self._connect_timeout or None
             try:
                 while self.read_head() is None:
                     if not poll_exchanges([self], timeout):
@@ -157,18 +181,60 @@ class Exchange:
         if self not in _open:
             raise ConnectionAbortedError(errno.ECONNABORTED, "the request was closed, or its message was answered")
 
-        # We write the body before we start the request, so that the headers and a short body leave in one packet.
-        if self._output:
+        if not self._is_started:
+            self._is_started = True
+            body, self._pieces = b"".join(self._pieces), None
+            if self._is_body_complete and len(body) <= MAX_WHOLE_BODY:
+                self._start_whole(body)
+            else:
+                self._start_streamed(body)
+        elif self._output:
             self._write()
-        if self._request:
-            # `handle` takes over both handles, even if it fails. We forget them first, so that `close` doesn't drop
-            # them.
-            request, options, self._request, self._options = self._request, self._options, None, None
-            try:
-                self._future = outgoing_handler.handle(request, options)
-            except Err as error:
-                raise self._fail(error.value) from None
         return not (self._output and self._unsent)
+
+    def _start_whole(self, body: bytes):
+        self._pending = client.start(
+            self._method,
+            self._server + self._path,
+            "".join([f"{name}:{value}\n" for name, value in self._headers]),
+            client.Body_Bytes(body) if body else client.Body_Empty(),
+            to_milliseconds(self._connect_timeout),
+            to_milliseconds(self._read_timeout),
+        )
+
+    def _start_streamed(self, body: bytes):
+        try:
+            fields = http.Fields.from_list([(name, value.encode("latin-1")) for name, value in self._headers])
+        except Err:
+            self.close()
+            raise self._header_error() from None
+
+        request = http.OutgoingRequest(fields)
+        try:
+            request.set_method(http.Method_Other(self._method))
+            request.set_scheme(SCHEMES[self._scheme])
+            request.set_authority(self._authority)
+            request.set_path_with_query(self._path)
+        except Err:
+            drop(request)
+            self.close()
+            raise OSError(errno.EINVAL, INVALID_REQUEST) from None
+
+        # We write before we start the request, so that the headers and the start of the body leave in one packet.
+        self._request_body = request.body()
+        self._output = self._request_body.write()
+        self._unsent = memoryview(body)
+        self._write()
+
+        options = None
+        if self._connect_timeout:
+            options = http.RequestOptions()
+            options.set_connect_timeout(to_nanoseconds(self._connect_timeout))
+        try:
+            # Takes over both handles, even if it fails.
+            self._future = outgoing_handler.handle(request, options)
+        except Err as error:
+            raise self._fail(error.value) from None
 
     def _write(self):
         try:
@@ -179,7 +245,7 @@ class Exchange:
                 self._output.write(bytes(self._unsent[:size]))
                 self._unsent = self._unsent[size:]
 
-            if self.is_body_complete:
+            if self._is_body_complete:
                 drop(self._output)
                 body, self._output, self._request_body = self._request_body, None, None
                 http.OutgoingBody.finish(body, None)
@@ -193,7 +259,29 @@ class Exchange:
 
     def read_head(self) -> tuple[int, list[tuple[str, bytes]]] | None:
         """Returns the response's status and headers, or None if they haven't arrived."""
-        if not self.flush() or (result := self._future.get()) is None:
+        was_started = self._is_started
+        if not self.flush() or not was_started:
+            return None
+        head = self._finish_whole() if self._pending else self._finish_streamed()
+        self._has_response = head is not None
+        return head
+
+    def _finish_whole(self):
+        if not self._is_ready and not self._pending.ready():
+            return None
+        # `finish` takes over the handle, even if it fails. We forget it first, so that `close` doesn't drop it.
+        pending, self._pending = self._pending, None
+        try:
+            response = client.finish(pending)
+        except Err as error:
+            raise self._fail(error.value) from None
+
+        self._received, self._input = response.body, response.rest
+        lines = [line.partition(b":") for line in response.headers.encode("latin-1").splitlines()]
+        return response.status, [(name.decode(), value) for name, _, value in lines]
+
+    def _finish_streamed(self):
+        if (result := self._future.get()) is None:
             return None
         # There are two results, one inside the other. The outer one fails only if we ask twice.
         if isinstance(result.value, Err):
@@ -211,6 +299,13 @@ class Exchange:
     def read_body(self) -> bytes | None:
         """Returns the next part of the response's body, None if it hasn't arrived, or b"" at its end."""
         self.flush()
+        if self._received:
+            data, self._received = self._received, b""
+            return data
+        if not self._input:
+            self.close()
+            return b""
+
         try:
             return self._input.read(READ_BYTES) or None
         except Err as error:
@@ -225,18 +320,27 @@ class Exchange:
         """Returns a pollable: a handle that becomes ready when this exchange can continue.
 
         That is when there is room for more of the request, or else when more of the response has arrived. If there is
-        nothing to wait for, it is ready immediately.
+        nothing to wait for, it is ready immediately. The caller passes it to `unsubscribe` afterwards.
         """
+        if self._pending:
+            return self._pending
         source = self._output if self._output and self._unsent else self._input or self._future
         return source.subscribe() if source else monotonic_clock.subscribe_duration(0)
+
+    def unsubscribe(self, pollable: poll.Pollable, is_ready: bool):
+        if pollable is self._pending:
+            # Dropping it would abort the request.
+            self._is_ready = is_ready
+        else:
+            drop(pollable)
 
     def close(self):
         if self in _open:
             _open.remove(self)
             # The order matters: the host ends the instance if a handle is dropped before those that were made from it.
             drop(self._input, self._response_body, self._response, self._future)
-            drop(self._output, self._request_body, self._request, self._options)
-            self._input = self._future = self._output = None
+            drop(self._output, self._request_body, self._pending)
+            self._input = self._future = self._output = self._pending = None
 
     def _fail(self, code) -> OSError:
         self.close()
@@ -247,7 +351,7 @@ def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
     # A handler may write several requests before it reads a response. If we still held the others back, they would run
     # one after another. We copy `_open`, because the garbage collector may close a `Connection` while we iterate.
-    for other in [other for other in _open.copy() if other._is_unread and other._request]:
+    for other in [other for other in _open.copy() if other._is_unread and not other._is_started]:
         try:
             other.flush()
         except OSError as error:
@@ -259,11 +363,16 @@ def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exc
     pollables = [exchange.subscribe() for exchange in exchanges]
     if seconds is not None:
         pollables.append(monotonic_clock.subscribe_duration(to_nanoseconds(seconds)))
+    ready = []
     try:
         # `poll` returns the indexes of those that are ready. The timer's index is after those of the exchanges.
-        return [exchanges[index] for index in poll.poll(pollables) if index < len(exchanges)]
+        ready = poll.poll(pollables)
+        return [exchanges[index] for index in ready if index < len(exchanges)]
     finally:
-        drop(*pollables)
+        for index, exchange in enumerate(exchanges):
+            exchange.unsubscribe(pollables[index], index in ready)
+        if seconds is not None:
+            drop(pollables[-1])
 
 
 def send_unread():
@@ -292,6 +401,13 @@ def drop(*resources):
 
 def to_nanoseconds(seconds: float) -> int:
     return int(min(max(seconds, 0), MAX_SECONDS) * 1e9)
+
+
+def to_milliseconds(timeout: float | None) -> int:
+    """The host takes 0 as no timeout, so a tiny one must not round to that."""
+    if not timeout:
+        return 0
+    return math.ceil(min(max(timeout * 1000, 1), MAX_MILLISECONDS))
 
 
 def to_error(code, method: str, server: str) -> OSError:
@@ -326,6 +442,8 @@ def looks_private(server: str) -> bool:
 
 #: The host's errors from before anything was sent. Each has the exception's class, its `errno`, and its text.
 CONNECT_ERRORS = {
+    "HttpRequestMethodInvalid": (OSError, errno.EINVAL, f"failed: {INVALID_REQUEST}"),
+    "HttpRequestUriInvalid": (OSError, errno.EINVAL, f"failed: {INVALID_REQUEST}"),
     "HttpRequestDenied": (PermissionError, errno.EACCES, "is not granted; `grants.http` needs a rule like"),
     "DestinationIpProhibited": (
         PermissionError,

@@ -1,4 +1,4 @@
-"""Makes the host's handles cheaper. This is only for speed: a request needs about a dozen.
+"""Makes the host's handles cheaper. This is only for speed: a streamed request needs about a dozen.
 
 componentize-py gives each handle a `weakref.finalize`, so that the garbage collector drops it. We can't rely on that:
 the collector would drop handles too late, and in an order that the host refuses. So exchange.py drops every handle

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::AppendHeaders;
 use axum::routing::{get, post};
 use futures_util::{StreamExt as _, stream};
@@ -45,6 +45,9 @@ checks! {
     executors_work_and_threads_fail_clearly: "threads",
     a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
     requests_that_are_written_first_run_concurrently: "concurrent_requests",
+    only_large_uploads_are_streamed_and_bodies_stay_complete: "body_sizes",
+    a_response_can_be_read_before_its_end: "stalled_response",
+    headers_keep_their_bytes_and_cannot_add_others: "header_bytes",
     bodies_are_streams: "bodies_larger_than_the_memory",
     network_errors_can_be_caught_and_say_what_to_do: "network_errors",
     requests_and_timers_leak_no_handles: "handles_are_returned",
@@ -81,16 +84,24 @@ async fn probe_with_server() -> Probe {
         let failure = stream::once(tokio::task::yield_now()).map(|()| Err("the server failed"));
         Body::from_stream(stream::iter([Ok("start")]).chain(failure))
     };
+    let stalled = async || {
+        Body::from_stream(stream::iter([Ok::<_, Infallible>("start")]).chain(stream::pending()))
+    };
+    let header = async |headers: HeaderMap, _: Bytes| {
+        ([("x-name", headers["x-name"].clone())], headers["x-name"].as_bytes().to_vec())
+    };
     let router = Router::new()
         .route("/cookies", get(cookies))
         .route("/count", post(count))
         .route("/echo", post(async |body: Bytes| body))
         .route("/empty", get(StatusCode::NO_CONTENT))
         .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
+        .route("/header", post(header))
         .route("/incomplete", get(incomplete))
         .route("/never", get(std::future::pending::<()>))
         .route("/note", post(note))
         .route("/pair", get(pair))
+        .route("/stalled", get(stalled))
         .route("/zeros/{mebibytes}", get(zeros))
         .layer(DefaultBodyLimit::disable());
 
@@ -158,15 +169,11 @@ async fn a_connect_timeout_is_not_a_read_timeout() {
 async fn a_response_that_fills_the_memory_is_a_memory_fault() {
     let probe = probe_with_server().await;
     // The MiB that the handler already uses, and those of the response. The first response fits
-    // once, but not with Python's copy. The second doesn't fit at all.
-    for mebibytes in ["0 30", "28 30"] {
+    // once, but not with Python's copy. The others don't fit at all.
+    for mebibytes in ["0 30", "28 30", "0 60"] {
         let fault = probe.fault("download", mebibytes).await;
         assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");
     }
-
-    // The host doesn't even pass this one on, so the handler could catch the error.
-    let fault = probe.fault("download", "0 60").await;
-    assert!(fault.detail.contains("larger than `limits.memory` allows"), "{fault:?}");
 }
 
 #[tokio::test]
