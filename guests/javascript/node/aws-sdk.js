@@ -5,9 +5,8 @@
 import { startTimeout } from "../runtime/event-loop.js";
 import { Exchange } from "../runtime/http/exchange.js";
 import { checkHost, checkName, checkValue } from "../runtime/http/headers.js";
-import { encode } from "../runtime/text.js";
 import { asBuffer } from "./buffer.js";
-import { IncomingMessage, UNESCAPED, createResponse, withoutDefaultPort } from "./http-request.js";
+import { IncomingMessage, UNESCAPED, createResponse, joinUrl, withoutDefaultPort } from "./http-request.js";
 import { ownRequests } from "./http.js";
 import { requireBuiltin } from "./modules.js";
 
@@ -73,7 +72,6 @@ function canFollow(config, { protocol }) {
 
 function send(request, config, { HttpResponse, buildQueryString }) {
   return new Promise((resolve, reject) => {
-    const bytes = typeof request.body === "string" ? encode(request.body) : (request.body ?? new Uint8Array());
     let body, timeout;
 
     function close() {
@@ -87,7 +85,7 @@ function send(request, config, { HttpResponse, buildQueryString }) {
       reject(TIMEOUT_CODES.includes(error.code) ? Object.assign(error, { name: "TimeoutError" }) : error);
     }
 
-    const exchange = new Exchange(describe(request, bytes.length, buildQueryString), {
+    const exchange = new Exchange(describe(request, buildQueryString), {
       onResponse(status, headers) {
         timeout?.refresh();
         body = createResponse(exchange, status, headers, close);
@@ -113,8 +111,6 @@ function send(request, config, { HttpResponse, buildQueryString }) {
     if (Number.isFinite(milliseconds) && milliseconds > 0)
       timeout = startTimeout(() => fail(inactivityError(milliseconds)), milliseconds);
 
-    exchange.write(bytes);
-    exchange.end();
     exchange.start();
   });
 }
@@ -123,7 +119,7 @@ const inactivityError = (milliseconds) =>
   Object.assign(new Error(`the request timed out after ${milliseconds} ms of inactivity`), { name: "TimeoutError" });
 
 /** Returns the request in the form that an Exchange takes. */
-function describe({ method, protocol, hostname, port, path, query, headers }, length, buildQueryString) {
+function describe({ method, protocol, hostname, port, path, query, headers, body }, buildQueryString) {
   const host = withoutDefaultPort(protocol, port ? `${hostname}:${port}` : hostname);
   const search = query ? buildQueryString(query) : "";
 
@@ -131,8 +127,8 @@ function describe({ method, protocol, hostname, port, path, query, headers }, le
   const fields = new Map();
   for (const name in headers) fields.set(checkName(name), checkValue(name, headers[name]));
   if (fields.has("host")) checkHost(fields.get("host"), protocol, host);
-  if (length > 0 && !fields.has("content-length")) fields.set("content-length", String(length));
 
   const target = search ? `${path}?${search}` : path;
-  return { method, protocol, host, path: target, headers: [...fields], hasBody: length > 0 };
+  const url = joinUrl(protocol, host, target);
+  return { method, url, protocol, host, path: target, headers: [...fields], body: body ?? null };
 }

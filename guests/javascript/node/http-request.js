@@ -3,9 +3,9 @@ import EventEmitter from "events";
 
 import { startTimeout } from "../runtime/event-loop.js";
 import { Exchange } from "../runtime/http/exchange.js";
-import { checkHost, checkName, checkValue } from "../runtime/http/headers.js";
+import { checkHost, checkName, checkValue, parseHeaders } from "../runtime/http/headers.js";
 import { STATUS_CODES } from "../runtime/http/status.js";
-import { decodeLatin1 } from "../runtime/text.js";
+import { Upload } from "../runtime/http/upload.js";
 import { asBuffer } from "./buffer.js";
 import { abortError } from "./events.js";
 import Stream from "./stream.js";
@@ -107,7 +107,7 @@ export function createResponse(exchange, statusCode, headers, close) {
     },
   });
   Object.assign(response, { statusCode, statusMessage: STATUS_CODES[statusCode] ?? "" });
-  for (const [name, bytes] of headers) response.addHeader(name, decodeLatin1(bytes));
+  for (const pair of parseHeaders(headers)) response.addHeader(pair[0], pair[1]);
   return response;
 }
 
@@ -116,6 +116,12 @@ export const UNESCAPED = /[^!-\xff]/;
 
 export const withoutDefaultPort = (protocol, authority) =>
   authority.toWellFormed().replace(protocol === "https:" ? /:443$/ : /:80$/, "");
+
+/** Returns undefined if the URL would mean something else. The path `.example.org` would name another host. */
+export function joinUrl(protocol, authority, path) {
+  if (path[0] !== "/" || path.indexOf("#") >= 0 || /[/?#@\\]/.test(authority)) return undefined;
+  return `${protocol === "https:" ? "https" : "http"}://${authority}${path}`;
+}
 
 /** As in Node, it's not a full Writable: it stays open after its end, until the response is complete. */
 export class ClientRequest extends Stream {
@@ -131,6 +137,8 @@ export class ClientRequest extends Stream {
   /** The server as a URL names it, such as `example.com:8080`. */
   #authority;
   #exchange;
+  /** Null if the request has no body. */
+  #upload = null;
   #timeout;
   #onClose;
 
@@ -245,7 +253,7 @@ export class ClientRequest extends Stream {
 
     this.#checkBody(chunk);
     this.#open(true);
-    this.#exchange.write(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk, () => {
+    this.#upload.write(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk, () => {
       this.#timeout?.refresh();
       done?.();
       this.emit("drain");
@@ -269,9 +277,9 @@ export class ClientRequest extends Stream {
       this.writableFinished = true;
       this.emit("finish");
     };
-    if (bytes.length > 0) this.#exchange.write(bytes, finish);
+    if (bytes.length > 0) this.#upload.write(bytes, finish);
     else process.nextTick(finish);
-    this.#exchange.end();
+    this.#upload?.end();
     return this;
   }
 
@@ -290,8 +298,10 @@ export class ClientRequest extends Stream {
     const headers = [];
     for (const [name, { texts }] of this.#headers) for (const text of texts) headers.push([name, text]);
     const { method, protocol, path } = this;
+    const url = joinUrl(protocol, this.#authority, path);
+    if (hasBody) this.#upload = new Upload();
     this.#exchange = new Exchange(
-      { method: method.toWellFormed(), protocol, host: this.#authority, path, headers, hasBody },
+      { method: method.toWellFormed(), url, protocol, host: this.#authority, path, headers, body: this.#upload },
       {
         onResponse: (status, headers) => this.#receive(status, headers),
         onData: (bytes) => {
@@ -306,7 +316,8 @@ export class ClientRequest extends Stream {
         onError: (error) => this.destroy(error),
       },
     );
-    this.#exchange.start();
+    // By then, most clients have written their whole body, which makes the request cheaper.
+    process.nextTick(() => this.#exchange.start());
   }
 
   #receive(statusCode, headers) {

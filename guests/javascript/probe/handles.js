@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const at = (path) => process.env.SERVER_URL + path;
 const post = (path, options) => fetch(at(path), { method: "POST", body: "a", ...options });
+const upload = (path, options) => post(path, { body: ReadableStream.from(["a"]), ...options });
 const put = (path, options) => new Promise((resolve, reject) => http.request(at(path), { method: "PUT", ...options }, resolve).on("error", reject).end("a"));
 
 const mustFail = (promise) => promise.then(() => Promise.reject(new Error("the request didn't fail")), () => {});
@@ -15,14 +16,16 @@ export function occupyHandles(count) {
   for (let opened = 0; opened < count; opened++) fs.openSync("/probe/bundled.json");
 }
 
-/** Sends ten requests. */
+/** Sends thirteen requests. */
 export async function useHandles() {
   await (await post("/echo")).text();
   await (await post("/echo", { signal: AbortSignal.timeout(60_000) })).text();
   await text(await put("/echo"));
+  await (await upload("/echo")).text();
   await sleep(1);
 
   await mustFail(post("/never", { signal: AbortSignal.timeout(1) }));
+  await mustFail(upload("/never", { signal: AbortSignal.timeout(1) }));
   await mustFail(put("/never", { signal: AbortSignal.timeout(1) }));
   await mustFail(fetch(at("/broken")).then((response) => response.text()));
   await mustFail(fetch("http://not-granted.invalid"));
@@ -30,5 +33,6 @@ export async function useHandles() {
   // Nothing reads these.
   await fetch(at("/echo"));
   await fetch(at("/unfinished"));
+  await upload("/unfinished");
   await put("/unfinished");
 }

@@ -43,14 +43,43 @@ async function startOfLargeGzip() {
   for await (const chunk of (await fetch(at("/zeros"))).body) if ((length += chunk.length) > 3_000_000) return "streamed";
 }
 
+/** A response above 64 KiB continues as a stream, and a request above 256 KiB uses wasi:http. */
+async function sizes() {
+  const options = { method: "POST", headers: { "x-note": "content-encoding: é", connection: "keep-alive" } };
+  const texts = [0, 65_535, 65_536, 65_537, 262_144, 262_145].map((length) => "".padEnd(length, "abcdefg"));
+  const results = [];
+  for (const body of [...texts, "中".repeat(87_381), "中".repeat(87_382), "\ud800"]) {
+    const response = await fetch(at("/mirror"), { ...options, body });
+    results.push(response.headers.get("x-length"), response.headers.get("x-note"), (await response.text()) === body.toWellFormed());
+
+    const message = await send("/mirror", options, (request) => request.end(Buffer.from(body)));
+    results.push(message.headers["x-length"], message.headers["x-note"], (await text(message)) === body.toWellFormed());
+  }
+  return [results, (await (await fetch(at("/mirror"))).body.getReader().read()).done];
+}
+
+/** Timers share an alarm. One that an earlier timer has left must neither delay a timeout nor fire it early. */
+async function timeouts() {
+  const wait = (milliseconds) => attempt(() => fetch(at("/never"), { signal: AbortSignal.timeout(milliseconds) }));
+  const results = [];
+  for (const earlier of [3_600_000, 50]) {
+    const timer = setTimeout(() => {}, earlier);
+    await echo(at("/echo"));
+    clearTimeout(timer);
+
+    const start = performance.now();
+    results.push(await wait(200), performance.now() - start > 100);
+  }
+  return results;
+}
+
 async function redirects() {
   const options = { method: "POST", body: "a", headers: { authorization: "secret" } };
   const redirect = (status, to = "/echo") => at(`/redirect?status=${status}&to=${to}`);
   return [
     await echo(redirect(302), options),
     await echo(redirect(307), options),
-    // With a signal, the runtime uses wasi:http for a POST too.
-    await echo(redirect(307), { ...options, signal: new AbortController().signal }),
+    await echo(redirect(307), { ...options, body: "a".repeat(300_000) }),
     await echo(redirect(307, `${process.env.OTHER_URL}/echo`), options),
     [(await fetch(redirect(301))).redirected, (await fetch(redirect(301), { redirect: "manual" })).status],
     await attempt(() => fetch(redirect(301), { redirect: "error" })),
@@ -80,10 +109,17 @@ function send(path, options, start = (request) => request.end()) {
 
 async function nodeClient() {
   const response = await send("/echo", { method: "POST", auth: "a:b" }, (request) => request.end("é"));
+  const twoBytes = { method: "PUT", headers: { "content-length": 2 } };
+  const { port } = new URL(at(""));
   const chunks = [Buffer.alloc(200_000, 1), Buffer.alloc(200_000, 2)];
   return [
     [response.statusCode, response.headers["set-cookie"], await text(response), response.complete],
     await text(await send("/echo", { method: "PUT" }, (request) => Readable.from(chunks).pipe(request))),
+    await text(await send("/echo", { method: "PUT" }, (request) => (request.write("a"), request.end("b")))),
+    await text(await send("/echo", twoBytes, (request) => request.write("ab", () => request.end()))),
+    await text(await send("/echo", twoBytes, (request) => request.write("a", () => request.end("b")))),
+    // The path must not become a part of the server's address.
+    await send("", { port: port.slice(0, -1), path: `${port.at(-1)}/echo`, signal: AbortSignal.timeout(1000) }).then((it) => it.statusCode === 200, () => false),
     (await text(await send("/large", {}))).length,
     await text(await send("/echo", { headers: { host: "127.0.0.1" } })),
     await attempt(() => send("/never", { timeout: 10 }, (request) => request.on("timeout", () => request.destroy()).end())),
@@ -92,4 +128,4 @@ async function nodeClient() {
   ];
 }
 
-export const useHttp = async () => JSON.stringify([await bodies(), await redirects(), await interruptions(), await nodeClient()]);
+export const useHttp = async () => JSON.stringify([await bodies(), await sizes(), await timeouts(), await redirects(), await interruptions(), await nodeClient()]);

@@ -18,6 +18,8 @@ async function answer(request, response) {
       response.setHeader("set-cookie", ["a=1", "b=2"]);
       return response.end(JSON.stringify({ method, body: shown, type: headers["content-type"], authorization: headers.authorization }));
     }
+    case "/mirror":
+      return response.setHeader("x-length", headers["content-length"] ?? "none").setHeader("x-note", headers["x-note"] ?? "").end(body);
     case "/redirect":
       return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url }).end();
     case "/gzip":

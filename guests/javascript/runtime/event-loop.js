@@ -21,14 +21,14 @@ const MAX_SHORT_TIMER_ROUNDS = 20;
 /** Sorted by the time when they are due. */
 let timers = [];
 let lastTimerId = 0;
-/** The host's pollables, each with the function to call when it's ready. */
+/** The host's pollables, each with the other arguments of `watch`. */
 const watchers = new Map();
 /**
- * Small POST requests that haven't started yet. http/shortcut.js can send them faster, but blocks the loop. So they
- * wait here until the handler's code has nothing more to run. The loop then knows whether blocking would delay other
- * work, and calls their `start(mayBlock)`.
+ * A pollable that becomes ready at `alarmDue`, to end a wait for a timer. It outlives its timer and its message. Most
+ * timers are timeouts that never fire, and each is due later than the last, so one alarm serves many of them.
  */
-export const unsentRequests = [];
+let alarm;
+let alarmDue = Infinity;
 /**
  * Objects whose handles or state must not outlive the message. `endMessage` calls their `close`. The session of
  * sql/session.js also has `failWaiting` and `checkAck`.
@@ -62,17 +62,22 @@ export class Timer {
     this.scope = scope.current;
     this.message = currentMessage;
     this.isReferenced = true;
-    this.refresh();
+    this.#insert();
   }
 
   refresh() {
     if (this.isCleared) return this;
     this.#remove();
+    this.#insert();
+    return this;
+  }
+
+  #insert() {
     this.due = now() + this.delay;
     let at = timers.length;
     while (at > 0 && timers[at - 1].due > this.due) at--;
-    timers.splice(at, 0, this);
-    return this;
+    if (at === timers.length) timers.push(this);
+    else timers.splice(at, 0, this);
   }
 
   close() {
@@ -82,7 +87,7 @@ export class Timer {
   }
 
   #remove() {
-    const at = this.due === undefined ? -1 : timers.indexOf(this);
+    const at = timers.indexOf(this);
     if (at >= 0) timers.splice(at, 1);
   }
 
@@ -129,11 +134,20 @@ export function startTimeout(callback, delay) {
   return timer;
 }
 
-/** Calls back once, when the pollable is ready. The caller must `unwatch` it before dropping it. */
-export const watch = (pollable, callback) => void watchers.set(pollable, callback);
-export const unwatch = (pollable) => void watchers.delete(pollable);
+/**
+ * Calls back once, when the pollable is ready. `canBlock` says that the callback can do the waiting. It is then called
+ * early if there is nothing else to wait for, which saves a call of the host.
+ */
+export const watch = (pollable, callback, canBlock) => void watchers.set(pollable, { callback, canBlock });
+
+export function dropPollable(pollable) {
+  watchers.delete(pollable);
+  pollable[Symbol.dispose]();
+}
 
 const belongsToMessage = (timer) => timer.isReferenced && timer.message === currentMessage;
+const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
+const outlivesMessage = (timer) => !timer.isTimeout && !belongsToMessage(timer);
 
 export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
 
@@ -141,7 +155,7 @@ export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage
 export const hasModuleTimers = () =>
   timers.some((timer) => timer.message === LOADING && timer.isReferenced && !timer.repeats);
 
-const hasRequests = () => watchers.size > 0 || unsentRequests.length > 0;
+const hasRequests = () => watchers.size > 0;
 
 /** Whether the message has nothing left to wait for. */
 export const isIdle = () => !hasRequests() && !hasTimers();
@@ -156,9 +170,10 @@ export function runUntil(isDone) {
     if (unhandled.size > 0) throw unhandled.values().next().value;
     if (isDone()) return true;
 
-    if (unsentRequests.length > 0) sendNextRequest();
-    else if (breakDeadlock()) continue;
-    else if (timers.length > 0 || watchers.size > 0) runNextEvent();
+    if (watchers.size === 0 && breakDeadlock()) continue;
+    if (timers.length > 0) waitWithTimer(timers[0]);
+    else if (watchers.size === 1) waitForOnlyWatcher();
+    else if (watchers.size > 1) poll();
     else return false;
   }
 }
@@ -170,44 +185,54 @@ export function runUntil(isDone) {
 const breakDeadlock = () =>
   openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
 
-function sendNextRequest() {
-  // Unlike `hasTimers`, this includes timers with `unref()`. They may be timeouts, which can't fire while we block.
-  const hasOwnTimers = timers.length > 0 && timers.some((timer) => timer.message === currentMessage);
-  const mayBlock = unsentRequests.length === 1 && watchers.size === 0 && !hasOwnTimers;
-  unsentRequests.shift().start(mayBlock);
+function waitForOnlyWatcher() {
+  const pollable = watchers.keys().next().value;
+  const { callback, canBlock } = watchers.get(pollable);
+  watchers.clear();
+  if (!canBlock) pollable.block();
+  callback();
 }
 
-/** Waits until a pollable is ready or the first timer is due, and runs the callbacks. */
-function runNextEvent() {
-  if (timers.length === 0) return poll();
-
-  const timer = timers[0];
-  const wait = Math.max(Math.ceil(timer.due - now()), 0);
-  if (wait > 0 || watchers.size > 0) {
-    // We ask the host even if the timer is already due. Otherwise a busy interval would keep responses from arriving.
-    poll(clock.subscribeDuration(BigInt(wait) * 1_000_000n));
-    runMicrotasks();
+/** Waits until a pollable is ready, but no longer than until the timer is due, and runs the callbacks. */
+function waitWithTimer(timer) {
+  if (alarmDue > timer.due) {
+    const wait = Math.max(Math.ceil(timer.due - now()), 0);
+    // With watchers, we ask the host even if the timer is due. Otherwise a busy interval would keep responses from
+    // arriving.
+    if (wait === 0 && watchers.size === 0) return fire(timers.shift());
+    clearAlarm();
+    alarm = clock.subscribeDuration(BigInt(wait) * 1_000_000n);
+    alarmDue = timer.due;
   }
-  // A callback may have cleared the timer, or started an earlier one.
+  if (!poll(alarm)) return;
+
+  clearAlarm();
+  runMicrotasks();
+  // The alarm may have been for an older timer. And a callback may have cleared this one, or started an earlier one.
   if (timers[0] === timer && timer.due <= now()) fire(timers.shift());
 }
 
-/** Blocks until a pollable is ready, and runs the callbacks. `alarm` is an optional pollable that limits the wait. */
-function poll(alarm) {
-  const pollables = [...watchers.keys()];
-  if (alarm) pollables.push(alarm);
-  // The indexes of the ready pollables. For a single one, `block` does the same as `io.poll` without passing lists.
-  let ready = [0];
-  if (pollables.length === 1) pollables[0].block();
-  else ready = io.poll(pollables);
+function clearAlarm() {
   alarm?.[Symbol.dispose]();
+  alarm = undefined;
+  alarmDue = Infinity;
+}
 
+/** Blocks until a pollable is ready, and runs the callbacks. Returns whether the optional pollable `limit` is ready. */
+function poll(limit) {
+  const pollables = [...watchers.keys()];
+  if (limit) pollables.push(limit);
+  const ready = io.poll(pollables);
+
+  let hasReachedLimit = false;
   for (let at = 0; at < ready.length; at++) {
     const pollable = pollables[ready[at]];
-    const callback = watchers.get(pollable);
-    // It isn't there if it is the alarm, or if an earlier callback has unwatched it.
-    if (watchers.delete(pollable)) callback();
+    const watcher = watchers.get(pollable);
+    // An earlier callback may have dropped it.
+    if (watchers.delete(pollable)) watcher.callback();
+    else if (pollable === limit) hasReachedLimit = true;
   }
+  return hasReachedLimit;
 }
 
 function fire(timer) {
@@ -245,10 +270,9 @@ export function startMessage() {
  * one. If `endMessage` removed it, the next message would wait for that lock forever.
  */
 export function runShortTimers() {
-  if (timers.length === 0) return;
+  if (timers.length === 0 || !timers.some(isShort)) return;
 
   let rounds = MAX_SHORT_TIMER_ROUNDS;
-  const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
   runUntil(() => rounds-- === 0 || !timers.some(isShort));
 }
 
@@ -270,6 +294,5 @@ export function finishRequests() {
 export function endMessage() {
   if (openResources.size > 0) for (const resource of openResources) resource.close();
   dropMicrotasks();
-  unsentRequests.length = 0;
-  if (timers.length > 0) timers = timers.filter((timer) => !timer.isTimeout && !belongsToMessage(timer));
+  if (timers.length > 0) timers = timers.filter(outlivesMessage);
 }

@@ -27,20 +27,20 @@ export class EventTarget {
   #listeners = [];
 
   addEventListener(type, callback, options) {
-    if (!callback || options?.signal?.aborted || this.#find(type, callback)) return;
+    if (!callback || options?.signal?.aborted || this.#indexOf(type, callback) >= 0) return;
     this.#listeners.push({ type, callback, once: options?.once });
     options?.signal?.addEventListener("abort", () => this.removeEventListener(type, callback));
   }
 
   removeEventListener(type, callback) {
-    const listener = this.#find(type, callback);
-    this.#listeners = this.#listeners.filter((other) => other !== listener);
+    const at = this.#indexOf(type, callback);
+    if (at >= 0) this.#listeners.splice(at, 1);
   }
 
   dispatchEvent(event) {
     event.target = event.currentTarget = this;
     for (const { type, callback, once } of [...this.#listeners]) {
-      if (type !== event.type || event[STOPPED] || !this.#find(type, callback)) continue;
+      if (type !== event.type || event[STOPPED] || this.#indexOf(type, callback) < 0) continue;
       if (once) this.removeEventListener(type, callback);
       try {
         if (typeof callback === "function") callback.call(this, event);
@@ -55,8 +55,11 @@ export class EventTarget {
     return !event.defaultPrevented;
   }
 
-  #find(type, callback) {
-    return this.#listeners.find((listener) => listener.type === type && listener.callback === callback);
+  #indexOf(type, callback) {
+    const listeners = this.#listeners;
+    for (let at = 0; at < listeners.length; at++)
+      if (listeners[at].callback === callback && listeners[at].type === type) return at;
+    return -1;
   }
 }
 

@@ -45,7 +45,6 @@ import {
   runUntil,
   startLoading,
   startMessage,
-  unsentRequests,
 } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { countUnanswered } from "./http/exchange.js";
@@ -91,7 +90,7 @@ function handle(fields) {
     runShortTimers();
     // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
     if (openResources.size > 0 && outcome.tag === "ack") for (const resource of openResources) resource.checkAck?.();
-    if (!hasWarnedAboutUnfinishedWork && (hasTimers() || unsentRequests.length + countUnanswered() > 0)) {
+    if (!hasWarnedAboutUnfinishedWork && (hasTimers() || countUnanswered() > 0)) {
       hasWarnedAboutUnfinishedWork = true;
       console.warn(
         "the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?",

@@ -10,7 +10,7 @@ import { STATUS_CODES } from "./status.js";
 
 const isStream = (body) => typeof body.getReader === "function";
 
-/** Returns null, bytes or a stream. Adds the content type to the headers if they have none. */
+/** Returns null, text, bytes or a stream. Adds the content type to the headers if they have none. */
 export function extractBody(body, headers) {
   if (body == null) return null;
 
@@ -28,7 +28,8 @@ export function extractBody(body, headers) {
   }
 
   if (type && findHeader(pairsOf(headers), "content-type") === undefined) pairsOf(headers).push(["content-type", type]);
-  return body instanceof Blob ? bytesOf(body) : encode(String(body));
+  if (typeof body === "string") return body;
+  return body instanceof Blob ? bytesOf(body) : String(body);
 }
 
 export const chunkToBytes = (chunk) => (typeof chunk === "string" ? encode(chunk) : toBytes(chunk));
@@ -53,7 +54,7 @@ class Body {
   #isUsed = false;
 
   static {
-    setBody = (body, source) => void (body.#source = source);
+    setBody = (body, source) => void (body.#source = typeof source === "string" ? encode(source) : source);
 
     takeBody = (body) => {
       if (body.bodyUsed) throw new TypeError("the body has already been read");
@@ -73,7 +74,8 @@ class Body {
 
   get body() {
     if (this.#source instanceof Download) this.#source = this.#source.toStream();
-    else if (this.#source instanceof Uint8Array) this.#source = ReadableStream.from([this.#source.slice()]);
+    else if (this.#source instanceof Uint8Array)
+      this.#source = ReadableStream.from(this.#source.length > 0 ? [this.#source.slice()] : []);
     return this.#source;
   }
 
@@ -179,7 +181,7 @@ export class Request extends Body {
 export const RECEIVED = Symbol("received");
 
 export class Response extends Body {
-  /** A Headers object, or the host's pairs. We convert those only if the handler asks for them. */
+  /** A Headers object, or the host's text. We parse that only if the handler asks for it. */
   #headers;
 
   constructor(body, options) {
@@ -190,7 +192,7 @@ export class Response extends Body {
       throw new RangeError("the status must be between 200 and 599");
 
     this.ok = status >= 200 && status < 300;
-    // wasi:http doesn't pass on the server's status text.
+    // The host doesn't pass on the server's status text.
     this.statusText = (isReceived ? STATUS_CODES[status] : options?.statusText) ?? "";
     this.type = isReceived ? "basic" : "default";
     this.url = isReceived ? options.url : "";
@@ -206,7 +208,7 @@ export class Response extends Body {
   }
 
   get headers() {
-    if (Array.isArray(this.#headers)) this.#headers = receivedHeaders(this.#headers);
+    if (typeof this.#headers === "string") this.#headers = receivedHeaders(this.#headers);
     return this.#headers;
   }
 

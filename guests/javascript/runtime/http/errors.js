@@ -1,5 +1,6 @@
 // Turns the errors of wasi:http into Node's. Clients decide by the code whether they try again.
 
+const INVALID_TARGET = ["ERR_INVALID_URL", "has an invalid method, host or path"];
 const ERRORS = {
   "HTTP-request-denied": ["EACCES", "is not granted; allow its host and method in `grants.http`"],
   "destination-IP-prohibited": [
@@ -25,8 +26,10 @@ const ERRORS = {
   ],
   forbidden: ["ERR_INVALID_HTTP_TOKEN", "has a header that handlers can't set"],
   "invalid-syntax": ["ERR_INVALID_HTTP_TOKEN", "has an invalid header"],
+  "HTTP-request-method-invalid": INVALID_TARGET,
+  "HTTP-request-URI-invalid": INVALID_TARGET,
   // The request's setters, such as `setMethod`, fail without giving a reason.
-  undefined: ["ERR_INVALID_URL", "has an invalid method, host or path"],
+  undefined: INVALID_TARGET,
 };
 
 /** The text has no path, which may contain a secret. */

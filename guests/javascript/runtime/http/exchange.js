@@ -1,31 +1,28 @@
-// An exchange is one request and its response, on the host's interface wasi:http. `fetch` and `node:http` build on it.
+// An exchange is one request and its response. `fetch` and `node:http` build on it.
 //
-// Its steps are `#send`, `#flush` for the request's body, `#receive` for the status and the headers, and `#read` for
-// the response's body. None blocks: if one can't continue, `#when` lets the event loop call it again.
-import outgoing from "wasi:http/outgoing-handler@0.2.12";
+// If the request's body is known and small, it needs two calls of the host: `start` and `finish`. Otherwise upload.js
+// does the same with wasi:http, which needs many more.
+//
+// Its steps are `#send`, `#receive` for the start of the response, and `#read` for the rest of its body. If one can't
+// continue, `#when` lets the event loop call it later.
+import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
-import { openResources, unwatch, watch } from "../event-loop.js";
+import { dropPollable, openResources, watch } from "../event-loop.js";
 import { scope } from "../promise.js";
-import { encodeLatin1 } from "../text.js";
+import { encode } from "../text.js";
 import { networkError } from "./errors.js";
-import { rememberLast } from "./headers.js";
+import { formatHeaders } from "./headers.js";
+import { Upload } from "./upload.js";
 
-const { Fields, OutgoingBody, OutgoingRequest } = types;
 const DROP = Symbol.dispose;
 
-/** The host manages connections, and refuses the headers about them. */
-export const CONNECTION_HEADERS = new Set(
-  "connection expect host http2-settings keep-alive proxy-connection te transfer-encoding upgrade".split(" "),
-);
-const METHODS = new Map(
-  "GET HEAD POST PUT DELETE OPTIONS PATCH".split(" ").map((name) => [name, { tag: name.toLowerCase() }]),
-);
-const [HTTP, HTTPS] = [{ tag: "HTTP" }, { tag: "HTTPS" }];
-const encodeValue = rememberLast((_, value) => encodeLatin1(value));
-
-const CHUNK = 64 * 1024;
-const READ_SIZE = BigInt(CHUNK);
+/** The most that `client.start` accepts. */
+const MAX_BODY_BYTES = 256 * 1024;
+const EMPTY_BODY = { tag: "empty" };
+/** Timeouts are timers in the event loop, because handlers can change and clear them. */
+const NO_TIMEOUT = 0;
+const READ_SIZE = 64n * 1024n;
 
 /**
  * The host sends at most this many requests concurrently. Further ones wait in `queue`. If they waited in the host, a
@@ -43,7 +40,7 @@ const MAX_UNCOPIED_BYTES = 4096;
  * The garbage collector starts when enough memory was allocated, but doesn't count bytes from the host. Without a copy,
  * which it does count, old responses could fill the memory first.
  */
-export const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
+const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
 export class Exchange {
   #request;
@@ -53,36 +50,26 @@ export class Exchange {
   /** Whether it counts towards `unanswered`. */
   #isCounted = false;
 
-  /** Parts of the request's body, and functions to call when the parts before them are written. */
-  #unsent = [];
-  #isEnded = false;
-  // Handles: the request's body, the stream that writes it, and the pollable for room in that stream.
-  #body;
-  #output;
-  #writable;
-
-  // The response that is to come, and the pollable for its arrival.
-  #future;
+  /** Only set if the request uses wasi:http. */
+  #upload;
+  // Handles: the pollable for the response's arrival, the stream with the rest of its body, and that stream's pollable.
   #answered;
-  // The response, its body, the stream that reads it, and the pollable for data in that stream.
-  #response;
-  #incomingBody;
   #input;
   #readable;
   #isPaused = false;
 
   /**
-   * `request` has `method`, `protocol`, `host`, `path`, `headers` as pairs with lowercase names, and `hasBody`.
+   * `request` has `method`, `protocol`, `host`, `path`, and `headers` as checked pairs with lowercase names. Its `body`
+   * is null, text, bytes or an Upload. Its `url` is undefined if no URL can express the host and the path.
    *
-   * `listener` gets `onResponse(status, pairs of name and bytes)`, `onData(bytes)` and `onEnd()`, or at any time
-   * `onError(error)`.
+   * `listener` gets `onResponse(status, text for parseHeaders)`, `onData(bytes)` and `onEnd()`, or at any time
+   * `onError(error)`. If it has `onWholeResponse(status, text, bytes)`, a response in one piece goes only there.
    */
   constructor(request, listener) {
     this.#request = request;
     this.#listener = listener;
   }
 
-  /** Call `write` and `end` first if the body is known. */
   start() {
     if (this.#isClosed) return;
     openResources.add(this);
@@ -91,17 +78,6 @@ export class Exchange {
     unanswered++;
     this.#isCounted = true;
     this.#guard(this.#send);
-  }
-
-  write(bytes, onWritten) {
-    if (bytes.length > 0) this.#unsent.push(bytes);
-    if (onWritten) this.#unsent.push(onWritten);
-    if (this.#output) this.#guard(this.#flush);
-  }
-
-  end() {
-    this.#isEnded = true;
-    if (this.#output) this.#guard(this.#flush);
   }
 
   pause() {
@@ -119,22 +95,18 @@ export class Exchange {
     if (this.#isClosed) return;
     this.#isClosed = true;
     // The order matters: the host ends the instance if a handle is dropped before those that were made from it.
-    if (this.#body) this.#closeOutput();
-    drop(this.#readable);
+    if (this.#answered) dropPollable(this.#answered);
+    if (this.#readable) dropPollable(this.#readable);
     this.#input?.[DROP]();
-    this.#incomingBody?.[DROP]();
-    this.#response?.[DROP]();
-    drop(this.#answered);
-    this.#future?.[DROP]();
+    this.#upload?.close();
     this.#input = undefined;
 
     openResources.delete(this);
-    queue.delete(this);
-    this.#makeRoom();
+    if (this.#isCounted) this.#makeRoom();
+    else queue.delete(this);
   }
 
   #makeRoom() {
-    if (!this.#isCounted) return;
     this.#isCounted = false;
     unanswered--;
     // In a microtask, because `endMessage` drops those. Otherwise, closing a message's requests would start the waiting
@@ -150,105 +122,66 @@ export class Exchange {
       // Rethrows errors that aren't from the host. Setters such as `setMethod` fail with `payload: undefined`, so we
       // must also check whether the property exists.
       if (error?.payload === undefined && !Object.hasOwn(Object(error), "payload")) throw error;
-      this.close();
-      this.#listener.onError(networkError(error.payload, this.#request));
+      this.#fail(error.payload);
     }
   }
 
-  #when(pollable, step) {
-    watch(pollable, () => {
+  #fail(reason) {
+    if (this.#isClosed) return;
+    this.close();
+    this.#listener.onError(networkError(reason, this.#request));
+  }
+
+  #when(pollable, step, canBlock) {
+    const callback = () => {
       scope.current = this.#scope;
       this.#guard(step);
-    });
+    };
+    watch(pollable, callback, canBlock);
   }
 
   #send() {
-    const { method, protocol, host, path, headers, hasBody } = this.#request;
-    const fields = [];
-    for (let at = 0; at < headers.length; at++) {
-      const pair = headers[at];
-      if (!CONNECTION_HEADERS.has(pair[0])) fields.push([pair[0], encodeValue(pair[0], pair[1])]);
+    const { method, url, headers, body } = this.#request;
+    if (body instanceof Upload) body.onError = (reason) => this.#fail(reason);
+
+    const small = url === undefined ? undefined : toSmallBody(body, headers);
+    if (small) {
+      this.#answered = client.start(method, url.toWellFormed(), formatHeaders(headers), small, NO_TIMEOUT, NO_TIMEOUT);
+      return this.#when(this.#answered, this.#receive, true);
     }
 
-    const request = new OutgoingRequest(Fields.fromList(fields));
-    try {
-      if (method !== "GET") request.setMethod(METHODS.get(method) ?? { tag: "other", val: method });
-      request.setScheme(protocol === "https:" ? HTTPS : HTTP);
-      request.setAuthority(host);
-      request.setPathWithQuery(path);
-    } catch (error) {
-      request[DROP]();
-      throw error;
-    }
-
-    if (hasBody) this.#body = request.body();
-    this.#future = outgoing.handle(request, null);
-    this.#when((this.#answered = this.#future.subscribe()), this.#receive);
-    if (hasBody) {
-      this.#output = this.#body.write();
-      this.#flush();
-    }
-  }
-
-  #flush() {
-    const unsent = this.#unsent;
-    while (unsent.length > 0 && this.#output) {
-      const part = unsent[0];
-      if (typeof part === "function") {
-        queueMicrotask(unsent.shift());
-        continue;
-      }
-
-      try {
-        const room = Number(this.#output.checkWrite());
-        if (room === 0) return this.#when((this.#writable ??= this.#output.subscribe()), this.#flush);
-        this.#output.write(part.length <= room ? unsent.shift() : part.subarray(0, room));
-        if (part.length > room) unsent[0] = part.subarray(room);
-      } catch (error) {
-        if (!error.payload) throw error;
-        // The server has stopped reading. The response, or its error, will say why. This error may contain a handle.
-        error.payload.val?.[DROP]();
-        return this.#closeOutput();
-      }
-    }
-    if (this.#isEnded && this.#output) this.#closeOutput(true);
-  }
-
-  /** Without `isComplete`, the host aborts the upload, so that the server doesn't accept a truncated body. */
-  #closeOutput(isComplete) {
-    const body = this.#body;
-    drop(this.#writable);
-    this.#output?.[DROP]();
-    this.#body = this.#output = this.#writable = undefined;
-    if (isComplete) OutgoingBody.finish(body, null);
-    else body[DROP]();
+    this.#upload = body instanceof Upload ? body : Upload.of(body);
+    this.#upload.onError ??= (reason) => this.#fail(reason);
+    this.#answered = this.#upload.start(this.#request);
+    this.#when(this.#answered, this.#receive, false);
+    this.#upload.flush();
   }
 
   #receive() {
-    // There are two results, one inside the other. The outer one fails only if we ask twice. We throw the inner error
-    // in the form that `#guard` expects.
-    const result = this.#future.get().val;
-    if (result.tag === "err") throw { payload: result.val };
+    // `finish` takes the handle, even if it fails.
+    const answered = this.#answered;
+    this.#answered = undefined;
+    const { status, headers, body, rest } = (this.#upload ?? client).finish(answered);
+
+    const listener = this.#listener;
+    if (!rest && listener.onWholeResponse) {
+      this.close();
+      return listener.onWholeResponse(status, headers, copyForGc(body));
+    }
+
+    this.#input = rest;
     this.#makeRoom();
-
-    const response = (this.#response = result.val);
-    const fields = response.headers();
-    const headers = fields.entries();
-    fields[DROP]();
-    this.#incomingBody = response.consume();
-    this.#input = this.#incomingBody.stream();
-
-    this.#listener.onResponse(response.status(), headers);
-    this.#read();
+    // The listener may close the exchange in each call.
+    listener.onResponse(status, headers);
+    if (body.length > 0 && !this.#isClosed) listener.onData(copyForGc(body));
+    if (rest) this.#read();
+    else if (!this.#isClosed) this.#end();
   }
 
   #read() {
     while (this.#input && !this.#isPaused) {
       const bytes = readChunk(this.#input);
-      if (bytes === undefined) {
-        this.close();
-        return this.#listener.onEnd();
-      }
+      if (bytes === undefined) return this.#end();
       if (bytes.length === 0) return this.#waitForData();
 
       this.#listener.onData(copyForGc(bytes));
@@ -256,7 +189,12 @@ export class Exchange {
   }
 
   #waitForData() {
-    this.#when((this.#readable ??= this.#input.subscribe()), this.#read);
+    this.#when((this.#readable ??= this.#input.subscribe()), this.#read, false);
+  }
+
+  #end() {
+    this.close();
+    this.#listener.onEnd();
   }
 }
 
@@ -265,10 +203,20 @@ function startNext() {
   if (next && unanswered < MAX_UNANSWERED && queue.delete(next)) next.start();
 }
 
-function drop(pollable) {
-  if (!pollable) return;
-  unwatch(pollable);
-  pollable[DROP]();
+/** Returns the body as `client.start` takes it, or undefined if it is too large or incomplete. */
+function toSmallBody(body, headers) {
+  if (body === null) return EMPTY_BODY;
+  if (body instanceof Upload) {
+    const bytes = body.takeWhole(headers, MAX_BODY_BYTES);
+    if (!bytes) return undefined;
+    return bytes.length === 0 ? EMPTY_BODY : { tag: "bytes", val: bytes };
+  }
+
+  if (body.length > MAX_BODY_BYTES) return undefined;
+  if (typeof body !== "string") return { tag: "bytes", val: body };
+  // A unit of a string needs at most three bytes, so short texts needn't be encoded to find out.
+  if (body.length * 3 <= MAX_BODY_BYTES) return { tag: "text", val: body.toWellFormed() };
+  return toSmallBody(encode(body), headers);
 }
 
 /** Returns the bytes that have arrived, which may be none, or undefined at the body's end. */

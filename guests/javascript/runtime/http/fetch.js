@@ -1,18 +1,18 @@
 // The global `fetch`. This file handles redirects and aborting.
 //
-// body.js checks the arguments. exchange.js sends the request, or shortcut.js if it is a small POST. download.js
-// collects the response's body, and unpack.js decompresses it.
-import { unsentRequests } from "../event-loop.js";
+// body.js checks the arguments, and exchange.js sends the request. download.js collects the response's body, and
+// unpack.js decompresses it.
 import { fail, fulfill, pending } from "../promise.js";
-import { HASH, HOST, HREF, ORIGIN, PATHNAME, PROTOCOL, SEARCH, parseUrl } from "../url.js";
+import { HOST, HREF, ORIGIN, PATHNAME, PROTOCOL, SEARCH, parseUrl } from "../url.js";
 import { RECEIVED, Response, chunkToBytes, describeRequest } from "./body.js";
 import { Download } from "./download.js";
-import { Exchange, copyForGc } from "./exchange.js";
-import { checkHost, findHeader, pairsOf } from "./headers.js";
-import { fitsShortcut, sendAndWait } from "./shortcut.js";
+import { Exchange } from "./exchange.js";
+import { checkHost, findHeader, pairsOf, parseHeaders, receivedHeaders } from "./headers.js";
+import { Upload } from "./upload.js";
 
 const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308];
+const ENCODING = "content-encoding";
 const [ACCEPT, USER_AGENT] = [
   ["accept", "*/*"],
   ["user-agent", "pumphouse"],
@@ -25,7 +25,7 @@ const ABOUT_THE_BODY = ["content-type", "content-length", "content-encoding", "c
 export function fetch(input, options) {
   const promise = pending();
   try {
-    new Fetch(describeRequest(input, options ?? {}), promise, 0).prepare();
+    new Fetch(describeRequest(input, options ?? {}), promise, 0).start();
   } catch (error) {
     fail(promise, error);
   }
@@ -33,6 +33,7 @@ export function fetch(input, options) {
 }
 
 const failure = (cause) => new TypeError(`fetch failed: ${cause.message}`, { cause });
+const isStreamed = (body) => body !== null && typeof body !== "string" && !(body instanceof Uint8Array);
 
 /** One request, and the listener of its Exchange. A redirect starts another, with the same promise. */
 class Fetch {
@@ -42,68 +43,50 @@ class Fetch {
     this.redirects = redirects;
   }
 
-  prepare() {
-    const { url, headers, body, signal } = this.request;
-    if (url[PROTOCOL] !== "https:" && url[PROTOCOL] !== "http:")
-      throw new TypeError(`fetch failed: ${url[PROTOCOL]} URLs aren't supported`);
+  start() {
+    const { url, method, headers, body, signal } = this.request;
+    const protocol = url[PROTOCOL];
+    if (protocol !== "https:" && protocol !== "http:")
+      throw new TypeError(`fetch failed: ${protocol} URLs aren't supported`);
     if (signal?.aborted) throw signal.reason;
 
-    const own = pairsOf(headers);
-    const host = findHeader(own, "host");
-    if (host !== undefined) checkHost(host, url[PROTOCOL], url[HOST]);
-
-    this.pairs = own.slice();
-    if (findHeader(own, "accept") === undefined) this.pairs.push(ACCEPT);
-    if (findHeader(own, "user-agent") === undefined) this.pairs.push(USER_AGENT);
-    this.address = url[HASH] === "" ? url[HREF] : url[HREF].slice(0, -url[HASH].length);
-
-    // The event loop calls `start` when it knows whether the request may block.
-    if (fitsShortcut(this.request, own)) unsentRequests.push(this);
-    else this.start(false);
-  }
-
-  start(mayBlock) {
-    const { url, method, headers, body, signal } = this.request;
-    if (mayBlock) return sendAndWait(this.address, this.pairs, body, this);
-
-    const isBytes = body instanceof Uint8Array;
-    if (isBytes && !headers.has("content-length")) this.pairs.push(["content-length", String(body.length)]);
-
+    const pairs = pairsOf(headers);
+    completeHeaders(pairs, url);
+    const path = url[PATHNAME] + url[SEARCH];
+    const upload = isStreamed(body) ? new Upload() : undefined;
+    this.address = url[ORIGIN] + path;
     this.exchange = new Exchange(
-      {
-        method,
-        protocol: url[PROTOCOL],
-        host: url[HOST],
-        path: url[PATHNAME] + url[SEARCH],
-        headers: this.pairs,
-        hasBody: body !== null,
-      },
+      { method, url: this.address, protocol, host: url[HOST], path, headers: pairs, body: upload ?? body },
       this,
     );
+
     signal?.addEventListener("abort", (this.onAbort = () => this.stop(signal.reason)));
-    if (isBytes) {
-      this.exchange.write(body);
-      this.exchange.end();
-    } else if (body) {
-      upload(body, this.exchange).catch((error) => this.stop(failure(error)));
-    }
+    if (upload) copyStream(body, upload).catch((error) => this.stop(failure(error)));
     this.exchange.start();
+  }
+
+  onWholeResponse(status, headers, body) {
+    this.release();
+    this.onResponse(status, headers, body);
   }
 
   /** `whole` is the body, if it has already arrived. */
   onResponse(status, headers, whole) {
     const { method, redirect } = this.request;
-    const location = redirect !== "manual" && REDIRECTS.includes(status) && findHeader(headers, "location");
-    if (location) return this.followRedirect(status, location);
+    if (status >= 300 && redirect !== "manual" && REDIRECTS.includes(status)) {
+      const location = findHeader(parseHeaders(headers), "location");
+      if (location) return this.followRedirect(status, location);
+    }
 
     // These statuses are "No Content", "Reset Content" and "Not Modified".
     const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
-    const encoding = hasBody && findHeader(headers, "content-encoding");
-    let body = whole && copyForGc(whole);
+    // Searching first saves parsing the headers of most responses.
+    const encoding = hasBody && headers.indexOf(ENCODING) >= 0 && receivedHeaders(headers).get(ENCODING);
+    let body = whole;
     if (!whole || encoding) {
       this.download = new Download(this.exchange);
       if (whole) this.download.end(body);
-      body = encoding ? require("./unpack.js").unpack(this.download, headers) : this.download;
+      body = encoding ? require("./unpack.js").unpack(this.download, encoding) : this.download;
     }
 
     if (!hasBody) body = null;
@@ -151,19 +134,32 @@ class Fetch {
         Object.assign(request, { method: "GET", body: null });
         for (const name of ABOUT_THE_BODY) request.headers.delete(name);
       }
-      if (request.body && !(request.body instanceof Uint8Array))
-        throw new TypeError("fetch failed: a stream can't be sent again after a redirect");
+      if (isStreamed(request.body)) throw new TypeError("fetch failed: a stream can't be sent again after a redirect");
       if (request.url[ORIGIN] !== this.request.url[ORIGIN])
         for (const name of FOR_ONE_ORIGIN) request.headers.delete(name);
 
-      new Fetch(request, this.promise, this.redirects + 1).prepare();
+      new Fetch(request, this.promise, this.redirects + 1).start();
     } catch (error) {
       fail(this.promise, error);
     }
   }
 }
 
-async function upload(stream, exchange) {
-  for await (const chunk of stream) await new Promise((resolve) => exchange.write(chunkToBytes(chunk), resolve));
-  exchange.end();
+/** Checks `host`, and adds the default headers. */
+function completeHeaders(pairs, url) {
+  let hasAccept = false;
+  let hasUserAgent = false;
+  for (let at = 0; at < pairs.length; at++) {
+    const name = pairs[at][0];
+    if (name === "accept") hasAccept = true;
+    else if (name === "user-agent") hasUserAgent = true;
+    else if (name === "host") checkHost(pairs[at][1], url[PROTOCOL], url[HOST]);
+  }
+  if (!hasAccept) pairs.push(ACCEPT);
+  if (!hasUserAgent) pairs.push(USER_AGENT);
+}
+
+async function copyStream(stream, upload) {
+  for await (const chunk of stream) await new Promise((resolve) => upload.write(chunkToBytes(chunk), resolve));
+  upload.end();
 }

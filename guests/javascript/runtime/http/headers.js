@@ -1,5 +1,4 @@
 // The global Headers, and the checks of names and values that `fetch` and `node:http` share.
-import { decodeLatin1 } from "../text.js";
 import { makeIterable } from "../url.js";
 
 /** Names that were checked, with their lowercase form. The engine's regular expressions are slow. */
@@ -18,7 +17,7 @@ export function checkName(name) {
 }
 
 /** Most headers have the same value in each request. So this keeps the last result of `convert` for each name. */
-export function rememberLast(convert) {
+function rememberLast(convert) {
   const known = new Map();
   return (name, value) => {
     const last = known.get(name);
@@ -38,6 +37,9 @@ export const checkValue = rememberLast((name, value) => {
   return text;
 });
 
+/** Several Headers objects may share a pair, so nothing may change it. */
+const toPair = rememberLast((name, value) => [checkName(name), checkValue(name, value)]);
+
 /**
  * The host takes the header `host` from the URL. If the handler sets that header, it must name the same server. The
  * port is optional, because some clients omit it.
@@ -51,14 +53,29 @@ export function checkHost(value, protocol, authority) {
 
 /** Returns the first value in a list of pairs with lowercase names. */
 export function findHeader(pairs, name) {
-  for (let at = 0; at < pairs.length; at++) if (pairs[at][0] === name) return receivedText(pairs[at][1]);
+  for (let at = 0; at < pairs.length; at++) if (pairs[at][0] === name) return pairs[at][1];
+}
+
+/** The host takes and returns headers as one text, which is much cheaper to pass than a list. */
+export function formatHeaders(pairs) {
+  let text = "";
+  for (let at = 0; at < pairs.length; at++) text += pairs[at][0] + ":" + pairs[at][1] + "\n";
+  return text.toWellFormed();
+}
+
+/** The reverse of `formatHeaders`. */
+export function parseHeaders(text) {
+  const pairs = [];
+  for (let start = 0, end; (end = text.indexOf("\n", start)) >= 0; start = end + 1) {
+    const colon = text.indexOf(":", start);
+    pairs.push([text.slice(start, colon), text.slice(colon + 1, end)]);
+  }
+  return pairs;
 }
 
 /** Returns the list inside a Headers object, without copying it: pairs of a lowercase name and a value. */
 export let pairsOf;
-/** A value is bytes if it comes from exchange.js, and text if it comes from shortcut.js. */
-export const receivedText = (value) => (typeof value === "string" ? value : decodeLatin1(value));
-/** Creates headers from the host's pairs. Their values are bytes or texts. */
+/** Creates headers from the host's text. */
 export let receivedHeaders;
 
 export class Headers {
@@ -75,15 +92,15 @@ export class Headers {
 
   static {
     pairsOf = (headers) => headers.#pairs;
-    receivedHeaders = (pairs) => {
+    receivedHeaders = (text) => {
       const headers = new Headers();
-      headers.#pairs = pairs.map(([name, value]) => [name, receivedText(value)]);
+      headers.#pairs = parseHeaders(text);
       return headers;
     };
   }
 
   append(name, value) {
-    this.#pairs.push([checkName(name), checkValue(name, value)]);
+    this.#pairs.push(toPair(name, value));
   }
 
   delete(name) {

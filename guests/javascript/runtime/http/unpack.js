@@ -2,16 +2,12 @@
 import { Readable, pipeline } from "readable-stream";
 
 import { createUnzip, gzipSync } from "../../node/zlib.js";
-import { receivedText } from "./headers.js";
 
 /** A piece is unpacked in one step, and can grow a thousand times. A large one could fill the instance's memory. */
 const MAX_PIECE_BYTES = 2048;
 
 /** Returns a stream, or the download if nothing needs unpacking. */
-export function unpack(download, headers) {
-  const encoding = headers
-    .flatMap(([name, value]) => (name === "content-encoding" ? receivedText(value) : []))
-    .join(", ");
+export function unpack(download, encoding) {
   // A comma means that there are several layers.
   if (/^(br|zstd)$|,/i.test(encoding)) {
     const error = new TypeError(
