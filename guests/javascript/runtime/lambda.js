@@ -68,13 +68,18 @@ function toOutcome(value) {
 }
 
 function readEvent() {
-  let text;
+  let parts;
   try {
-    text = host.event();
+    parts = host.eventAndBody();
   } catch (error) {
     throw typeof error.payload === "string" ? new Unacceptable(error.payload) : error;
   }
-  return JSON.parse(text);
+
+  const event = JSON.parse(parts[0]);
+  const record = event.Records[0];
+  if (record.Sns) record.Sns.Message = parts[1];
+  else record.body = parts[1];
+  return event;
 }
 
 /**

@@ -8,6 +8,7 @@ mod sqs;
 use std::time::Instant;
 
 use pumphouse_contract::lambda::LambdaTrigger;
+use serde_json::Value;
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION};
@@ -21,15 +22,37 @@ pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| lambda::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
 
-impl lambda::Host for Guest {
-    fn event(&mut self) -> wasmtime::Result<Result<String, String>> {
+impl Guest {
+    /// Returns the current message as a record, and the JSON pointer to its body.
+    fn lambda_record(&self) -> Result<(Value, &'static str), String> {
         let Services { spec, role, .. } = self.services();
         let region = environment::region(spec, role.as_deref()).unwrap_or_default();
-        let record = match spec.lambda_trigger {
-            LambdaTrigger::Sqs => sqs::record(&self.invocation, region),
-            LambdaTrigger::Sns => sns::record(&self.invocation, region),
+
+        match spec.lambda_trigger {
+            LambdaTrigger::Sqs => Ok((sqs::record(&self.invocation, region)?, "/body")),
+            LambdaTrigger::Sns => Ok((sns::record(&self.invocation, region)?, "/Sns/Message")),
+        }
+    }
+}
+
+fn format_event(record: &Value) -> String {
+    format!(r#"{{"Records":[{record}]}}"#)
+}
+
+impl lambda::Host for Guest {
+    fn event(&mut self) -> wasmtime::Result<Result<String, String>> {
+        Ok(self.lambda_record().map(|(record, _)| format_event(&record)))
+    }
+
+    fn event_and_body(&mut self) -> wasmtime::Result<Result<(String, String), String>> {
+        let (mut record, pointer) = match self.lambda_record() {
+            Ok(found) => found,
+            Err(problem) => return Ok(Err(problem)),
         };
-        Ok(record.map(|record| format!(r#"{{"Records":[{record}]}}"#)))
+        let Some(Value::String(body)) = record.pointer_mut(pointer).map(Value::take) else {
+            wasmtime::bail!("the record has no body");
+        };
+        Ok(Ok((format_event(&record), body)))
     }
 
     fn get_context(&mut self) -> wasmtime::Result<lambda::Context> {

@@ -25,7 +25,7 @@ mod bindings {
     });
 }
 
-/// Hashing this much takes about as long as a tick.
+/// Hashing this much takes about a millisecond.
 const MAX_INPUT_BYTES: usize = 256 * 1024;
 
 pub(super) const CAPABILITY: Capability = Capability {
