@@ -19,7 +19,7 @@ fn the_bindings_of_the_sdk_are_current() {
         export_macro_name: Some("export_handler".to_owned()),
         ..Opts::default()
     };
-    check("rust/src/wit/bindings.rs", &generate("../wit", "handler", options));
+    check("rust/src/wit/bindings.rs", &generate(&["../wit"], "handler", options));
 }
 
 #[test]
@@ -29,14 +29,30 @@ fn the_bindings_of_the_test_handlers_are_current() {
         ("testing/worlds/messaging", "../wit/worlds/messaging", "messaging"),
         ("testing/worlds/spin-sqs", "../wit/worlds/spin-sqs", "spin-sqs"),
     ] {
-        check(&format!("{package}/src/bindings.rs"), &generate(wit, world, Opts::default()));
+        check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
     }
 }
 
-fn generate(wit: &str, world: &str, options: Opts) -> Vec<u8> {
+#[test]
+fn the_bindings_for_requests_are_current() {
+    let paths = [
+        "../wit/wasi/io.wit",
+        "../wit/wasi/clocks.wit",
+        "testing/requests/wit/http.wit",
+        "../wit/native/requests.wit",
+        "testing/requests/wit/world.wit",
+    ];
+    check("testing/requests/src/bindings.rs", &generate(&paths, "requests", Opts::default()));
+}
+
+/// Each path comes after those that it uses. The last one has the world.
+fn generate(paths: &[&str], world: &str, options: Opts) -> Vec<u8> {
     let mut resolve = Resolve::default();
-    let (package, _) = resolve.push_path(guests().join(wit)).unwrap();
-    let world = resolve.select_world(&[package], Some(world)).unwrap();
+    let mut package = None;
+    for path in paths {
+        package = Some(resolve.push_path(guests().join(path)).unwrap().0);
+    }
+    let world = resolve.select_world(&[package.unwrap()], Some(world)).unwrap();
 
     let mut files = Files::default();
     let mut generator = Opts { generate_all: true, format: true, ..options }.build();

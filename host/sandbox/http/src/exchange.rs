@@ -22,8 +22,9 @@ use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 use crate::call::Call;
 use crate::connection::{Connection, SendError};
 use crate::errors::{self, Failure};
+use crate::open_requests::count_bytes;
 use crate::request_body::{Progress, RequestBody};
-use crate::response_body::{ResponseBody, Source};
+use crate::response_body::{ResponseBody, Source, TimeoutBody};
 use crate::traffic::header_size;
 use crate::{mock, pool, receipt_handles};
 
@@ -99,7 +100,7 @@ impl Exchange<'_> {
     ) -> Result<(Response<WasiBody>, Driver), Failure> {
         let Self { call, target, .. } = self;
         if let Some(keys) = call.client.aws.as_ref().and_then(|aws| aws.answer(target, &request)) {
-            return Ok(without_connection(keys));
+            return Ok(without_connection(keys.map(|body| count_bytes(&call.requests, body))));
         }
 
         let rule = target.find_rule(&call.client.grant, request.method().as_str());
@@ -113,7 +114,7 @@ impl Exchange<'_> {
         let body =
             RequestBody::read(&head.method, &mut head.headers, &mut source, &call.traffic).await?;
         if let Some(response) = receipt_handles::answer(&head.headers, body.start()) {
-            return Ok(without_connection(response));
+            return Ok(without_connection(response.map(|body| count_bytes(&call.requests, body))));
         }
         if let Some(mock) = &call.client.mock {
             call.client.reserved.check_url(target, rule)?;
@@ -132,7 +133,8 @@ impl Exchange<'_> {
         call.traffic.add_received(header_size(&head.headers));
         let (body, driver) =
             self.finish(body, connection, permit, pool::idle_timeout(&head.headers));
-        let body = ResponseBody::new(body, self.options.between_bytes_timeout, call.clone());
+        let body = ResponseBody::new(body, call.clone());
+        let body = TimeoutBody::new(body, self.options.between_bytes_timeout);
         Ok((Response::from_parts(head, body.boxed_unsync()), driver))
     }
 

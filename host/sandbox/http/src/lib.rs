@@ -1,6 +1,7 @@
 //! Outgoing HTTP for handlers. This crate runs only in a worker, which the host doesn't trust.
 //!
-//! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`).
+//! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`). Our runtimes for
+//! JavaScript, Python and Go prefer `pumphouse:requests` (`requests`), which needs fewer host calls.
 //!
 //! Start at `exchange`. For each request, the worker finds the grant's matching rule and takes one
 //! of the handler's idle connections (`pool`). If there is none, it gets a socket from its `dialer`
@@ -14,7 +15,7 @@
 //!
 //! Each layer uses only the layers after it:
 //!
-//! 1. `wasi` and `fetch`: the guest's interfaces.
+//! 1. `requests`, `wasi` and `fetch`: the guest's interfaces.
 //! 2. `exchange` and `response_body`: one request.
 //! 3. `call` and `client`: what the requests of a call, and of a handler, share.
 //! 4. `connect`, `pool`, `tls` and `connection`: connections.
@@ -75,6 +76,7 @@ mod open_requests;
 mod pool;
 mod receipt_handles;
 mod request_body;
+mod requests;
 mod response_body;
 mod tls;
 mod trace;
@@ -89,5 +91,6 @@ pub use fetch::{FetchRequest, FetchResponse};
 pub use log::RequestLog;
 pub use mock::HttpMock;
 pub use open_requests::OpenRequests;
+pub use requests::add_requests_to_linker;
 pub use trace::CallTrace;
-pub use wasi::{HttpState, add_to_linker};
+pub use wasi::{HttpGuest, HttpState, add_to_linker};

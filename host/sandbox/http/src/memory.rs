@@ -5,6 +5,7 @@
 use std::any::Any;
 
 use http::Request;
+use http::uri::Authority;
 use http_body::Body as _;
 use wasmtime_wasi_http::p2::body::{HostFutureTrailers, HostIncomingBody};
 use wasmtime_wasi_http::p2::types::{
@@ -33,9 +34,10 @@ const REQUEST_OVERHEAD: usize = 4 * 1024;
 /// The bytes of a request that was started.
 pub(crate) fn of_request(request: &Request<WasiBody>) -> usize {
     let (headers, uri) = (request.headers(), request.uri());
-    let texts = [Some(request.method().as_str()), uri.host(), Some(uri.path()), uri.query()];
+    let authority = uri.authority().map(Authority::as_str);
+    let texts = [Some(request.method().as_str()), authority, Some(uri.path()), uri.query()];
     let fields = header_size(headers) + headers.capacity().max(headers.len()) * FIELD_SLOT;
-    let body = if request.body().is_end_stream() { 0 } else { BODY };
+    let body = request.body().size_hint().exact().map_or(BODY, |length| length as usize);
     REQUEST_OVERHEAD + total_length(texts) + fields + body
 }
 

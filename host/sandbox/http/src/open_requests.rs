@@ -1,22 +1,29 @@
 //! The open requests of one instance. The guest's call runs them, so they count as its time.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::task::{Context, Poll};
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::task::{Context, Poll, Wake, Waker};
 
+use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::task::AtomicWaker;
 use parking_lot::Mutex;
+use tokio::task::coop;
 use wasmtime::component::ResourceTable;
 
 use crate::memory;
 
-/// Runs an instance's requests of `wasi:http`, and counts the memory that the host holds for them.
+/// Limits one poll, in case a request keeps waking itself without using Tokio's budget.
+const MAX_ROUNDS: usize = 512;
+
+/// Runs an instance's requests, and counts the memory that the host holds for them.
 #[derive(Default)]
 pub struct OpenRequests {
     /// `None` before the first request of a call.
-    running: Mutex<Option<FuturesUnordered<BoxFuture<'static, ()>>>>,
+    running: Mutex<Option<Running>>,
     /// The bytes of the requests that were started, and of their responses.
     reserved_bytes: AtomicUsize,
     /// The bytes behind the guest's handles, when they were last counted.
@@ -28,7 +35,7 @@ impl OpenRequests {
     /// has no waker yet.
     pub fn poll(&self, cx: &mut Context<'_>) {
         if let Some(running) = &mut *self.running.lock() {
-            while running.poll_next_unpin(cx) == Poll::Ready(Some(())) {}
+            running.poll(cx);
         }
     }
 
@@ -44,11 +51,59 @@ impl OpenRequests {
     }
 
     pub(crate) fn start(&self, request: BoxFuture<'static, ()>) {
-        self.running.lock().get_or_insert_default().push(request);
+        self.running.lock().get_or_insert_default().requests.push(request);
     }
 
     pub(crate) fn end_all(&self) {
         *self.running.lock() = None;
+    }
+}
+
+#[derive(Default)]
+struct Running {
+    requests: FuturesUnordered<BoxFuture<'static, ()>>,
+    flag: Arc<WakeFlag>,
+}
+
+impl Running {
+    /// Polls until all requests wait. The set wakes itself after each round, and a connection after
+    /// each chunk. Polling again here costs much less than waking the call's task.
+    fn poll(&mut self, task: &mut Context<'_>) {
+        // Without budget no request can continue, and Tokio wakes the task again.
+        if self.requests.is_empty() || coop::poll_proceed(task).is_pending() {
+            return;
+        }
+
+        drop(self.flag.task.take());
+        let waker = Waker::from(self.flag.clone());
+        let mut cx = Context::from_waker(&waker);
+        for _ in 0..MAX_ROUNDS {
+            self.flag.is_set.store(false, SeqCst);
+            while self.requests.poll_next_unpin(&mut cx) == Poll::Ready(Some(())) {}
+            if !self.flag.is_set.load(SeqCst) || !coop::has_budget_remaining() {
+                break;
+            }
+        }
+
+        self.flag.task.register(task.waker());
+        if self.flag.is_set.load(SeqCst) {
+            task.waker().wake_by_ref();
+        }
+    }
+}
+
+/// Records a wake-up, and passes it on to the call's task.
+#[derive(Default)]
+struct WakeFlag {
+    is_set: AtomicBool,
+    /// Empty while the task polls the requests.
+    task: AtomicWaker,
+}
+
+impl Wake for WakeFlag {
+    fn wake(self: Arc<Self>) {
+        self.is_set.store(true, SeqCst);
+        self.task.wake();
     }
 }
 
@@ -68,5 +123,66 @@ impl MemoryGuard {
 impl Drop for MemoryGuard {
     fn drop(&mut self) {
         self.requests.reserved_bytes.fetch_sub(self.bytes, Relaxed);
+    }
+}
+
+/// Returns the same bytes. They count towards the instance's memory while any part of them exists.
+pub(crate) fn count_bytes(requests: &Arc<OpenRequests>, bytes: Bytes) -> Bytes {
+    let _memory = MemoryGuard::new(requests, bytes.len());
+    Bytes::from_owner(CountedBytes { bytes, _memory })
+}
+
+struct CountedBytes {
+    bytes: Bytes,
+    _memory: MemoryGuard,
+}
+
+impl AsRef<[u8]> for CountedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use super::*;
+
+    fn poll_once(requests: &OpenRequests) -> Arc<WakeFlag> {
+        let task = Arc::new(WakeFlag::default());
+        requests.poll(&mut Context::from_waker(&Waker::from(task.clone())));
+        task
+    }
+
+    #[test]
+    fn a_request_wakes_its_task_only_if_it_can_continue() {
+        let requests = OpenRequests::default();
+        let (sender, receiver) = tokio::sync::oneshot::channel::<()>();
+        requests.start(Box::pin(async { receiver.await.unwrap() }));
+
+        let task = poll_once(&requests);
+        assert!(!task.is_set.load(SeqCst));
+        sender.send(()).unwrap();
+        assert!(task.is_set.load(SeqCst));
+    }
+
+    #[test]
+    fn a_request_that_never_waits_gives_up_the_thread() {
+        let requests = OpenRequests::default();
+        requests.start(Box::pin(poll_fn(|cx| {
+            cx.waker().wake_by_ref();
+            Poll::<()>::Pending
+        })));
+        assert!(poll_once(&requests).is_set.load(SeqCst));
+    }
+
+    #[test]
+    fn bytes_count_until_their_last_part_is_dropped() {
+        let requests = Arc::new(OpenRequests::default());
+        let part = count_bytes(&requests, Bytes::from_static(b"answer")).slice(..1);
+        assert_eq!(requests.memory(), 6);
+        drop(part);
+        assert_eq!(requests.memory(), 0);
     }
 }

@@ -9,7 +9,7 @@ use wasmtime_wasi_http::p2::bindings::http::types::{
 };
 
 /// Maximum length of a method or an authority. No real one comes close.
-const MAX_NAME_BYTES: usize = 1024;
+pub(crate) const MAX_NAME_BYTES: usize = 1024;
 
 type Request = Resource<OutgoingRequest>;
 type SetResult = wasmtime::Result<(Result<(), ()>,)>;

@@ -33,6 +33,18 @@ const CALLS_BETWEEN_COUNTS: u64 = 32;
 const TYPES: &str = "wasi:http/types@0.2.12";
 const OUTGOING_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
 
+/// The data in an instance's store.
+pub trait HttpGuest: WasiHttpView + Send + 'static {
+    /// Counts a host call, and returns what it works on.
+    fn begin_host_call(&mut self) -> (&mut HttpState, &mut ResourceTable);
+
+    /// Runs after each new request, because a guest can start many before it yields.
+    ///
+    /// # Errors
+    /// [`OpenRequests::memory`] exceeds the guest's limit.
+    fn check_request_memory(&self) -> wasmtime::Result<()>;
+}
+
 /// The state of outgoing HTTP in one call. Dropping it ends the call's requests, even if the guest
 /// still has their handles.
 pub struct HttpState {
@@ -63,6 +75,10 @@ impl HttpState {
             self.hooks.call.requests.count_handles(table);
         }
         WasiHttpCtxView { ctx: &mut self.ctx, table, hooks: &mut self.hooks }
+    }
+
+    pub(crate) fn call(&self) -> &Arc<Call> {
+        &self.hooks.call
     }
 
     /// Sends a request and reads the whole response, whose body must fit into `max_memory` bytes.
@@ -105,7 +121,7 @@ struct Hooks {
     call: Arc<Call>,
 }
 
-type SendResult = Result<(Response<WasiBody>, Driver), Error>;
+pub(crate) type SendResult = Result<(Response<WasiBody>, Driver), Error>;
 
 impl WasiHttpHooks for Hooks {
     /// The library runs the returned futures in unmetered tasks, so they only wait for the result.
@@ -115,16 +131,25 @@ impl WasiHttpHooks for Hooks {
         options: Option<RequestOptions>,
         _response_read: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
-        let memory = MemoryGuard::new(&self.call.requests, memory::of_request(&request));
-        let (respond, response) = oneshot::channel();
-        let send = send(self.call.clone(), request, options.unwrap_or_default(), respond, memory);
-        self.call.requests.start(Box::pin(send));
+        let response = start_request(&self.call, request, options.unwrap_or_default());
         Box::new(async { response.await.unwrap_or(Err(Error::ConnectionTerminated)) })
     }
 
     fn p2_outgoing_body_chunk_size(&mut self) -> usize {
         BODY_CHUNK
     }
+}
+
+/// Adds a request to the call's open ones. Dropping the receiver, or later the driver, aborts it.
+pub(crate) fn start_request(
+    call: &Arc<Call>,
+    request: Request<WasiBody>,
+    options: RequestOptions,
+) -> oneshot::Receiver<SendResult> {
+    let memory = MemoryGuard::new(&call.requests, memory::of_request(&request));
+    let (respond, response) = oneshot::channel();
+    call.requests.start(Box::pin(send(call.clone(), request, options, respond, memory)));
+    response
 }
 
 /// Runs a request until its response is complete, or until the guest drops its handles.
@@ -157,7 +182,7 @@ async fn send(
 
 /// Links outgoing HTTP. This includes the types for incoming requests, but the host never sends a
 /// guest any.
-pub fn add_to_linker<T: WasiHttpView + 'static>(linker: &mut Linker<T>) -> wasmtime::Result<()> {
+pub fn add_to_linker<T: HttpGuest>(linker: &mut Linker<T>) -> wasmtime::Result<()> {
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(linker)?;
     linker.allow_shadowing(true);
     let mut types = linker.instance(TYPES)?;
@@ -169,7 +194,7 @@ pub fn add_to_linker<T: WasiHttpView + 'static>(linker: &mut Linker<T>) -> wasmt
 }
 
 /// Replaces the library's function, which takes the options from the guest but never frees them.
-fn handle<T: WasiHttpView>(
+fn handle<T: HttpGuest>(
     mut store: StoreContextMut<'_, T>,
     (request, options): (Resource<OutgoingRequest>, Option<Resource<RequestOptions>>),
 ) -> wasmtime::Result<(Result<Resource<FutureIncomingResponse>, ErrorCode>,)> {
@@ -179,6 +204,7 @@ fn handle<T: WasiHttpView>(
     if let Some(options) = options {
         view.table.delete(options)?;
     }
+    store.data().check_request_memory()?;
 
     match result {
         Ok(response) => Ok((Ok(response),)),

@@ -17,6 +17,7 @@ mod fetch;
 mod files;
 mod frozen;
 mod http;
+mod requests;
 mod secrets;
 mod toolchains;
 mod worlds;

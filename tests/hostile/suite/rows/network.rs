@@ -21,6 +21,7 @@ pub(crate) fn rows() -> Vec<Row> {
     let mut rows = addresses();
     rows.extend(responses());
     rows.extend(memory());
+    rows.extend(whole_requests());
     rows
 }
 
@@ -103,6 +104,59 @@ fn memory() -> Vec<Row> {
             .with_message(move || plan("", &vec![upload(); 200])),
         row("unread responses", "starts 200 downloads, and reads none")
             .with_message(|| plan("", &[vec![to_server(SILENT)], vec![unread(); 200]].concat())),
+    ]
+}
+
+/// These rows use `pumphouse:requests`, through the guest in `guests/testing/requests`.
+fn whole_requests() -> Vec<Row> {
+    let row = |name, description, kind, steps: String| {
+        Row::new(name, description, || built("requests"), Expected::Fault(kind))
+            .with_grants(|grants| grants.http = Some(grant(&[&server::ADDRESS])))
+            .with_message(move || body(&format!("[{steps}]")))
+            .needs_swap()
+    };
+    let memory_row = |name, description, count: usize, steps: String| {
+        row(name, description, FaultKind::Memory, format!(r#"{{"repeat":[{count},[{steps}]]}}"#))
+            .with_limits(|limits| limits.memory = 4 << 20)
+            .with_detail("open HTTP requests")
+    };
+    let start = |path: &str, options: &str| {
+        format!(r#"{{"start":{{"url":"http://{}{path}"{options}}}}}"#, *server::ADDRESS)
+    };
+
+    vec![
+        memory_row(
+            "burst of uploads",
+            "starts 32 large uploads, and never waits",
+            32,
+            start("/silent", r#","method":"POST","bytes":262144"#),
+        ),
+        memory_row(
+            "long paths",
+            "starts 150 requests with long URLs, and never waits",
+            150,
+            start(&"/a".repeat(30_000), ""),
+        ),
+        memory_row(
+            "unfetched responses",
+            "lets 300 responses arrive, and fetches none",
+            300,
+            start("/", "") + r#","wait""#,
+        ),
+        row(
+            "timer as a request",
+            "asks for the response of a timer that has a dropped request's index",
+            FaultKind::InvalidResult,
+            start("/", "") + r#","wait","drop",{"timer":1},"finish""#,
+        )
+        .with_detail("belong to an HTTP request"),
+        row(
+            "endless download",
+            "sleeps, while the host parses its download forever",
+            FaultKind::Cpu,
+            start("/endless", "") + r#",{"timer":60000},"wait""#,
+        )
+        .with_limits(|limits| limits.cpu = Some(Duration::from_millis(100))),
     ]
 }
 

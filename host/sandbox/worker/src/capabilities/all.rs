@@ -13,6 +13,7 @@ const ALL: &[Capability] = &[
     wasi::CAPABILITY,
     filesystem::CAPABILITY,
     http::WASI,
+    http::REQUESTS,
     http::FETCH,
     logging::CAPABILITY,
     config::CAPABILITY,

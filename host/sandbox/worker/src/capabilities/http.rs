@@ -1,18 +1,25 @@
-//! Outgoing HTTP: `wasi:http`, and the simpler `fetch`. The crate `pumphouse_http` does the work.
+//! Outgoing HTTP: `wasi:http`, `pumphouse:requests` and `fetch`. `pumphouse_http` does the work.
 
-use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpState};
+use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpGuest, HttpState};
 use wasmtime::component::{HasSelf, ResourceTable};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
 use super::{Capability, Versions, WIT_VERSION};
-use crate::guest::Guest;
 use crate::guest::bindings::pumphouse::handler::http;
+use crate::guest::{Guest, check_request_memory};
 
 pub(super) const WASI: Capability = Capability {
     names: &["wasi:http"],
     versions: Versions::Wasi,
     grant: Some("http"),
     link: pumphouse_http::add_to_linker,
+};
+
+pub(super) const REQUESTS: Capability = Capability {
+    names: &["pumphouse:requests/client"],
+    versions: Versions::Release("1.0.0"),
+    grant: Some("http"),
+    link: pumphouse_http::add_requests_to_linker,
 };
 
 pub(super) const FETCH: Capability = Capability {
@@ -27,9 +34,20 @@ pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "
 
 impl WasiHttpView for Guest {
     fn http(&mut self) -> WasiHttpCtxView<'_> {
-        self.count_host_call();
-        let (state, table) = self.http_state();
+        let (state, table) = self.begin_host_call();
         state.view(table)
+    }
+}
+
+impl HttpGuest for Guest {
+    fn begin_host_call(&mut self) -> (&mut HttpState, &mut ResourceTable) {
+        self.count_host_call().http_state()
+    }
+
+    fn check_request_memory(&self) -> wasmtime::Result<()> {
+        check_request_memory(&self.requests, &self.limiter.memory)?;
+        self.limiter.interrupt_above_allowance();
+        Ok(())
     }
 }
 

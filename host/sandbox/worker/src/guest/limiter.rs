@@ -51,6 +51,15 @@ impl Limiter {
         self.memory.start_call();
     }
 
+    /// An early tick stops the guest before it fills more memory that isn't reserved.
+    pub(crate) fn interrupt_above_allowance(&self) {
+        if self.memory.exceeds_allowance()
+            && let Some(engine) = &self.engine
+        {
+            engine.increment_epoch();
+        }
+    }
+
     /// The limit that the guest tried to exceed in this call.
     pub(crate) fn denied(&self) -> Option<DeniedGrowth> {
         let table = self.denied_table.map(|requested| DeniedGrowth::Table { requested });
@@ -69,12 +78,7 @@ impl ResourceLimiter for Limiter {
         let is_allowed = self.memory.reserve(growth);
         self.last_growth = if is_allowed { growth } else { 0 };
 
-        // An early tick stops the guest before it fills pages that aren't reserved.
-        if self.memory.exceeds_allowance()
-            && let Some(engine) = &self.engine
-        {
-            engine.increment_epoch();
-        }
+        self.interrupt_above_allowance();
         Ok(is_allowed)
     }
 

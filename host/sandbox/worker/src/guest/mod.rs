@@ -15,7 +15,7 @@ pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, LogSink, Stream};
 pub(crate) use missing_value::MissingValue;
 pub(crate) use redactor::Redactor;
-pub(crate) use requests::{RequestsTooLarge, run_with_requests};
+pub(crate) use requests::{RequestsTooLarge, check_request_memory, run_with_requests};
 pub(crate) use role::RoleKeys;
 pub(crate) use services::Services;
 pub(crate) use state::{DeadlinePassed, Guest, ResultTooLarge, check_result_size};

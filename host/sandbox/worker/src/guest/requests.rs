@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use pumphouse_http::OpenRequests;
+use tokio::task::coop;
 
 use crate::memory::InstanceMemory;
 
@@ -18,25 +19,36 @@ pub(super) const UNCOUNTED_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
 #[error("the open HTTP requests and responses need too much memory")]
 pub(crate) struct RequestsTooLarge;
 
+pub(crate) fn check_request_memory(
+    requests: &OpenRequests,
+    memory: &InstanceMemory,
+) -> Result<(), RequestsTooLarge> {
+    let bytes = requests.memory().saturating_sub(UNCOUNTED_REQUEST_BYTES);
+    if memory.has_room_for(bytes) { Ok(()) } else { Err(RequestsTooLarge) }
+}
+
 /// Polls the guest's call, and the requests that it starts.
 pub(crate) async fn run_with_requests<T>(
     mut call: Pin<&mut impl Future<Output = wasmtime::Result<T>>>,
     requests: Arc<OpenRequests>,
     memory: Arc<InstanceMemory>,
 ) -> wasmtime::Result<T> {
-    // The two take turns at going first, because the first may use up Tokio's budget for the task.
-    let mut requests_go_first = false;
+    // Requests go first, so that the guest sees a response without another wake-up. If they use up
+    // Tokio's budget for the task, the guest goes first next time.
+    let mut requests_go_first = true;
     poll_fn(|cx| {
         if requests_go_first {
             requests.poll(cx);
+            requests_go_first = coop::has_budget_remaining();
+        } else {
+            requests_go_first = true;
         }
-        requests_go_first = !requests_go_first;
 
         let answer = call.as_mut().poll(cx);
         if answer.is_pending() {
             requests.poll(cx);
-            if !memory.has_room_for(requests.memory().saturating_sub(UNCOUNTED_REQUEST_BYTES)) {
-                return Poll::Ready(Err(RequestsTooLarge.into()));
+            if let Err(error) = check_request_memory(&requests, &memory) {
+                return Poll::Ready(Err(error.into()));
             }
         }
         answer
