@@ -6,7 +6,7 @@ import { TIMEOUT } from "./support/host.js";
 import { DESKTOP } from "./support/page.js";
 
 export default defineConfig({
-  testDir: process.env.PUMPHOUSE_MEASURE ? "benchmarks" : "specs",
+  testDir: "specs",
   workers: 1,
   forbidOnly: Boolean(process.env.CI),
   reporter: "list",

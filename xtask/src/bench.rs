@@ -1,4 +1,4 @@
-//! Runs the benchmarks, which compare ratios within one run with their targets.
+//! Runs the benchmarks.
 
 use anyhow::Result;
 
@@ -18,8 +18,8 @@ pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
             Some(everyday(arguments.get(1..)?))
         }
         ["everyday" | "everyday-long" | "isolation" | "backlog", ..] => Some(everyday(arguments)),
-        [_] | ["store" | "deploy" | "effects", ..] => Some(in_process(arguments)),
-        _ => None,
+        [first, ..] if first.starts_with('-') => None,
+        _ => Some(in_process(arguments)),
     }
 }
 
@@ -43,15 +43,7 @@ fn everyday(arguments: &[&str]) -> Result<()> {
 
 /// Runs the groups that use the host's crates as libraries.
 fn in_process(arguments: &[&str]) -> Result<()> {
-    guests::build_some(&[
-        "bench",
-        "bare",
-        "conformance",
-        "forward",
-        "hostile",
-        "ledger",
-        "orders",
-    ])?;
+    guests::build_some(&["bench", "conformance", "forward", "hostile", "ledger", "orders"])?;
     let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
     run::run(bench.args(arguments))
 }

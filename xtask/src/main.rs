@@ -38,9 +38,11 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
-  bench [NAME]             run the benchmarks and print their ratios
-  bench store|deploy|effects [--write]
-                           measure the shared store, deployments, or publishing and SQL; `--write` updates docs/results/benchmarks.md
+  bench                    run most benchmarks and print their tables
+  bench effects|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
+                           compare a host with hand-written Rust consumers
+  bench instances|deploy|fairness|embedded|store|summary [--quick] [--write]
+                           measure a host's costs and limits
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/results/benchmarks.md
   bench isolation [ROW...] [--quick] [--write]

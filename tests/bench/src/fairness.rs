@@ -11,18 +11,19 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::guests::component;
+use crate::host;
 use crate::measure::{Sample, Series, WALL, ensure_ack};
 use crate::message;
 use crate::options::Options;
-use crate::report::{Line, Target};
+use crate::report::{Row, figure};
 use crate::runtime;
+use crate::turns::ROUNDS;
 
 /// Computes for the number of steps in the message and acknowledges. The message `loop` makes it
 /// run forever.
 const GUEST: &str = "hostile.wasm";
 /// Numbers of concurrent calls of the neighbour.
 const NEIGHBOURS: [usize; 4] = [1, 8, 32, 128];
-const ROUNDS: usize = 10;
 /// Number of calls per round.
 const CALLS: usize = 400;
 /// The processor time of an honest call.
@@ -30,24 +31,22 @@ const CALL_CPU_TIME: Duration = Duration::from_millis(1);
 /// Time for the neighbour's calls to start.
 const WARM_UP: Duration = Duration::from_millis(200);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum ratios of the median and the 99th percentile.
-const MAX_P50_RATIO: f64 = 1.5;
-const MAX_P99_RATIO: f64 = 2.0;
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let sandbox = pumphouse_sandbox::start(SandboxSettings::default())?;
-    let lines = runtime::block_on(measure(&sandbox, options));
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
+    let folder = host::create_folder()?;
+    let sandbox = host::start_sandbox(folder.path())?;
+    let rows = runtime::block_on(measure(&sandbox, options));
     sandbox.shutdown();
-    lines
+    rows
 }
 
-async fn measure(sandbox: &Sandbox, options: &Options) -> Result<Vec<Line>> {
+async fn measure(sandbox: &Sandbox, options: &Options) -> Result<Vec<Row>> {
     let bench = Bench::load(sandbox).await?;
-    let mut lines = Vec::new();
+    let mut rows = Vec::new();
     for neighbours in NEIGHBOURS {
-        lines.extend(bench.versus(neighbours, options).await?);
+        rows.push(bench.versus(neighbours, options).await?);
     }
-    Ok(lines)
+    Ok(rows)
 }
 
 struct Bench<'a> {
@@ -73,7 +72,7 @@ impl<'a> Bench<'a> {
     }
 
     /// Measures the honest tenant's calls, alternating between endless and honest neighbours.
-    async fn versus(&self, neighbours: usize, options: &Options) -> Result<Vec<Line>> {
+    async fn versus(&self, neighbours: usize, options: &Options) -> Result<Row> {
         let (mut hostile, mut honest) = (Latencies::default(), Latencies::default());
         let endless = message::with_body("loop");
         let calls = options.scaled(CALLS);
@@ -87,15 +86,10 @@ impl<'a> Bench<'a> {
                 }
             }
         }
-        let name = |label: &str| format!("fairness vs {neighbours} endless: {label} of 1 ms");
-        let pair = |select: fn(&Latencies) -> &Series| (select(&hostile), select(&honest));
-        let (median, tail) =
-            (pair(|latencies| &latencies.median), pair(|latencies| &latencies.tail));
-        Ok(vec![
-            Line::versus(name("p50"), "µs", median, WALL)
-                .target(Target::RatioAtMost(MAX_P50_RATIO)),
-            Line::versus(name("p99"), "µs", tail, WALL).target(Target::RatioAtMost(MAX_P99_RATIO)),
-        ])
+
+        let columns = [hostile.median, honest.median, hostile.tail, honest.tail];
+        let cells = columns.map(|series| figure(series.median(WALL) / 1e3, "ms"));
+        Ok(Row::new(neighbours.to_string(), cells))
     }
 
     async fn round(

@@ -4,32 +4,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Guest {
-    /// A handler that uses the SDK and Rust's standard library, which needs WASI.
-    Wasip2,
-    /// A handler without imports.
-    WithoutWasi,
-}
-
-impl Guest {
-    pub(crate) const ALL: [Self; 2] = [Self::Wasip2, Self::WithoutWasi];
-
-    pub(crate) fn label(self) -> &'static str {
-        match self {
-            Self::Wasip2 => "wasip2",
-            Self::WithoutWasi => "without WASI",
-        }
-    }
-
-    pub(crate) fn component(self) -> Result<PathBuf> {
-        let file = match self {
-            Self::Wasip2 => "bench.wasm",
-            Self::WithoutWasi => "bare.wasm",
-        };
-        component(file)
-    }
-}
+/// A Rust handler that only acknowledges.
+pub(crate) const EMPTY: &str = "bench.wasm";
 
 /// Returns the component with a number in a custom section. The code stays the same, but the digest
 /// changes.

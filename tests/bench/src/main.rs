@@ -1,36 +1,29 @@
-//! The benchmarks. Each compares the product with a minimal implementation of the same work, within
-//! one run.
+//! The benchmarks that need optimized code of their own, such as the hand-written Rust consumers.
+//! They run the host as a library, with a worker process for each tenant, as `pumphouse run` does.
 //!
-//! Run them with `cargo xtask bench [NAME]`. `docs/results/benchmarks.md` describes the measurements and
-//! the results. The groups `everyday`, `everyday-long`, `isolation` and `backlog` are a separate
-//! crate, in `everyday`.
+//! Run them with `cargo xtask bench [GROUP...]`. They print the tables of
+//! `docs/results/benchmarks.md`. The other tables come from the crate in `everyday`.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool")]
 
 mod children;
-mod compile;
-mod cores;
-mod counting_source;
 mod deploy;
 mod effects;
+mod embedded;
 mod fairness;
 mod guests;
+mod host;
+mod instances;
 mod kafka;
-mod machine;
-mod many;
 mod measure;
 mod message;
-mod native;
 mod options;
 mod page;
 mod pgmq;
 mod pubsub;
-mod pump;
-mod pump_run;
 mod rabbitmq;
 mod report;
 mod rocketmq;
 mod runtime;
-mod sandbox;
 mod sqs;
 mod store;
 mod summary;
@@ -38,36 +31,58 @@ mod turns;
 
 use std::process::ExitCode;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use pumphouse_telemetry::{LogFormat, LogSettings, init_logs};
 
-use crate::machine::Machine;
-use crate::options::{Group, Options};
-use crate::report::{Line, Report};
+use crate::options::Options;
+use crate::report::Row;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+const USAGE: &str = "usage: pumphouse-bench [GROUP...] [--quick] [--write]
+
+  --quick    do a tenth of the work or less: shows that it runs, not how fast
+  --write    replace the rows in docs/results/benchmarks.md
+
+Without a group, it runs all of them:";
+
+/// Benchmarks that run together.
+struct Group {
+    name: &'static str,
+    /// The heading above its rows on the page.
+    heading: &'static str,
+    run: fn(&Options) -> Result<Vec<Row>>,
+}
+
+const GROUPS: &[Group] = &[
+    Group { name: "effects", heading: "Publishing and SQL", run: effects::run },
+    Group { name: "sqs", heading: "Brokers", run: sqs::run },
+    Group { name: "pubsub", heading: "Brokers", run: pubsub::run },
+    Group { name: "rocketmq", heading: "Brokers", run: rocketmq::run },
+    Group { name: "pgmq", heading: "Brokers", run: pgmq::run },
+    Group { name: "rabbitmq", heading: "Brokers", run: rabbitmq::run },
+    Group { name: "kafka", heading: "Brokers", run: kafka::run },
+    Group { name: "instances", heading: "Fresh instances", run: instances::run },
+    Group { name: "deploy", heading: "Deployments", run: deploy::run },
+    Group { name: "fairness", heading: "Fairness", run: fairness::run },
+    Group { name: "embedded", heading: "Embedded broker", run: embedded::run },
+    Group { name: "store", heading: "Shared store", run: store::run },
+    Group { name: "summary", heading: "Many dead letters", run: summary::run },
+];
+
 fn main() -> ExitCode {
     let mut arguments = std::env::args_os().skip(1);
-    if arguments.next().is_some_and(|first| first == compile::WORKER) {
+    if arguments.next().is_some_and(|first| first == host::WORKER) {
         return pumphouse_sandbox::run_worker(arguments);
     }
-    if let Some(result) = many::run_child_step(&std::env::args().skip(1).collect::<Vec<_>>()) {
-        return exit_code(result);
-    }
-    let Some(options) = Options::parse(std::env::args().skip(1)) else {
-        eprint!("{}", options::USAGE);
+
+    let names = Vec::from_iter(GROUPS.iter().map(|group| group.name));
+    let Some(options) = Options::parse(std::env::args().skip(1), &names) else {
+        eprintln!("{USAGE} {}", names.join(", "));
         return ExitCode::from(64);
     };
     match run(&options) {
-        Ok(report) if options.strict && report.has_missed_target() => ExitCode::FAILURE,
-        result => exit_code(result.map(drop)),
-    }
-}
-
-fn exit_code(result: Result<()>) -> ExitCode {
-    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -78,53 +93,28 @@ fn exit_code(result: Result<()>) -> ExitCode {
 
 /// Logs like a host, because the span of each message is part of the cost. Shows only warnings and
 /// errors: a line for each loaded handler would bury the table.
-fn run(options: &Options) -> Result<Report> {
+fn run(options: &Options) -> Result<()> {
     let filter = "warn".to_owned();
     init_logs(&LogSettings { format: LogFormat::Json, filter, ..LogSettings::default() })?;
+    pumphouse_sandbox::raise_open_files();
 
-    let mut report = Report::new(Machine::now());
-    if !options.json {
-        println!("{}\n{}", report.machine(), Line::heading());
-    }
-    for group in options.groups() {
-        let lines = measure(group, options)?;
-        for line in &lines {
-            if !options.json {
-                println!("{line}");
-            }
-            report.add(line.clone());
+    let mut heading = "";
+    for group in GROUPS.iter().filter(|group| options.includes(group.name)) {
+        if group.heading != heading {
+            heading = group.heading;
+            println!("\n### {heading}\n\n{}", page::table_header(heading)?);
         }
-        if options.write
-            && let Some(heading) = group.heading()
-        {
-            page::write_table(heading, &lines)?;
-        }
-    }
-    report.end();
-    if options.json {
-        println!("{:#}", report.json());
-    } else {
-        println!("{}", report.summary());
-    }
-    Ok(report)
-}
 
-fn measure(group: Group, options: &Options) -> Result<Vec<Line>> {
-    match group {
-        Group::Sandbox => sandbox::run(options),
-        Group::Fairness => fairness::run(options),
-        Group::Compile => compile::run(options),
-        Group::Summary => summary::run(options),
-        Group::Many => many::run(options),
-        Group::Pump => pump::run(options),
-        Group::Sqs => sqs::run(options),
-        Group::Pubsub => pubsub::run(options),
-        Group::Rocketmq => rocketmq::run(options),
-        Group::Pgmq => pgmq::run(options),
-        Group::Rabbitmq => rabbitmq::run(options),
-        Group::Kafka => kafka::run(options),
-        Group::Store => store::run(options),
-        Group::Deploy => deploy::run(options),
-        Group::Effects => effects::run(options),
+        let rows = (group.run)(options).context(group.name)?;
+        for row in &rows {
+            println!("{row}");
+        }
+
+        // Also without `--write`, so that a quick run finds the rows that the page lacks.
+        let text = page::with_rows(heading, &rows)?;
+        if options.write {
+            page::write(&text)?;
+        }
     }
+    Ok(())
 }

@@ -50,13 +50,6 @@ where
     Ok(watch.stop(calls))
 }
 
-/// Sleeps, and returns how many percent of a core the process used meanwhile.
-pub(crate) fn idle_cpu_percent(duration: Duration) -> f64 {
-    let watch = Stopwatch::start();
-    std::thread::sleep(duration);
-    watch.stop(1).cpu / duration.as_secs_f64() / 1e4
-}
-
 /// Fails if the handler didn't acknowledge, because the measurement would be wrong.
 pub(crate) fn ensure_ack(result: &Result<Outcome, Fault>) -> Result<()> {
     ensure!(matches!(result, Ok(Outcome::Ack)), "expected an acknowledgement, got {result:?}");
@@ -107,25 +100,15 @@ impl Series {
         median(self.ratios(baseline, metric))
     }
 
-    /// The 95 % confidence interval of that median, for any distribution of the ratios. It uses the
-    /// ranks of the sign test. With few samples it is the minimum and the maximum.
-    pub(crate) fn interval(&self, baseline: &Self, metric: Metric) -> (f64, f64) {
-        let mut ratios = self.ratios(baseline, metric);
-        ratios.sort_unstable_by(f64::total_cmp);
-        let rank = below_interval(ratios.len());
-        let at = |rank: usize| ratios.get(rank).copied().unwrap_or(f64::NAN);
-        (at(rank), at(ratios.len().saturating_sub(rank + 1)))
+    /// The lowest and the highest of those ratios.
+    pub(crate) fn ratio_range(&self, baseline: &Self, metric: Metric) -> (f64, f64) {
+        let ratios = self.ratios(baseline, metric).into_iter();
+        (ratios.clone().fold(f64::NAN, f64::min), ratios.fold(f64::NAN, f64::max))
     }
 
     fn ratios(&self, baseline: &Self, metric: Metric) -> Vec<f64> {
         let pairs = self.0.iter().zip(&baseline.0);
         pairs.map(|(ours, theirs)| metric(ours) / metric(theirs)).collect()
-    }
-
-    /// The median of the differences between paired samples.
-    pub(crate) fn difference(&self, baseline: &Self, metric: Metric) -> f64 {
-        let pairs = self.0.iter().zip(&baseline.0);
-        median(pairs.map(|(ours, theirs)| metric(ours) - metric(theirs)).collect())
     }
 }
 
@@ -135,20 +118,6 @@ fn median(mut values: Vec<f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let at = |rank: usize| values.get(rank).copied().unwrap_or(f64::NAN);
     f64::midpoint(at(values.len().saturating_sub(1) / 2), at(values.len() / 2))
-}
-
-/// Returns the number of sorted values below the interval: the largest number for which the median
-/// is also below it in at most 2.5 % of cases.
-fn below_interval(count: usize) -> usize {
-    let (mut below, mut probability, mut cumulative) = (0, 0.5_f64.powf(count as f64), 0.0);
-    loop {
-        cumulative += probability;
-        if cumulative > 0.025 || below >= count {
-            return below.saturating_sub(1);
-        }
-        probability *= (count - below) as f64 / (below + 1) as f64;
-        below += 1;
-    }
 }
 
 #[cfg(test)]
@@ -163,7 +132,7 @@ mod tests {
     fn load_that_slows_both_sides_does_not_change_their_ratio() {
         let (ours, theirs) = (series(&[2.0, 20.0, 3.0]), series(&[1.0, 10.0, 1.0]));
         assert!((ours.ratio(&theirs, WALL) - 2.0).abs() < 1e-9);
-        assert!((ours.difference(&theirs, WALL) - 2.0).abs() < 1e-9);
+        assert_eq!(ours.ratio_range(&theirs, WALL), (2.0, 3.0));
         assert!((ours.median(RATE) - 1e6 / 3.0).abs() < 1e-6);
     }
 
@@ -171,17 +140,5 @@ mod tests {
     fn the_median_of_an_even_number_of_values_is_a_mean() {
         let (ours, theirs) = (series(&[1.0, 2.0, 4.0, 9.0]), series(&[1.0; 4]));
         assert!((ours.ratio(&theirs, WALL) - 3.0).abs() < 1e-9);
-    }
-
-    /// From tables of the sign test: the ranks of the 95 % interval, counted from 1, are 2 of 9, 6
-    /// of 20 and 14 of 40.
-    #[test]
-    fn an_interval_has_the_ranks_of_the_sign_test() {
-        for (count, rank) in [(1, 1), (5, 1), (9, 2), (20, 6), (40, 14)] {
-            assert_eq!(below_interval(count) + 1, rank, "{count}");
-        }
-        let walls: Vec<f64> = (1..=20).map(f64::from).collect();
-        let interval = series(&walls).interval(&series(&[1.0; 20]), WALL);
-        assert!((interval.0 - 6.0).abs() < 1e-9 && (interval.1 - 15.0).abs() < 1e-9);
     }
 }

@@ -1,47 +1,65 @@
-//! Replaces one table in `docs/results/benchmarks.md`.
+//! Reads and changes the tables in `docs/results/benchmarks.md`.
 
 use std::fs;
 
 use anyhow::{Context, Result};
 
-use crate::report::Line;
+use crate::report::Row;
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/results/benchmarks.md");
-const HEADER: &str = "| | Pumphouse | comparison | ratio |\n|---|---|---|---|\n";
 
-/// Replaces the first table after the heading, and leaves the rest of the page as it is.
-pub(crate) fn write_table(heading: &str, lines: &[Line]) -> Result<()> {
-    let page = fs::read_to_string(PAGE).with_context(|| format!("can't read {PAGE}"))?;
-    let page = replace_table(&page, heading, lines)
-        .with_context(|| format!("{PAGE} has no table after {heading:?}"))?;
+/// The first two lines of the table after this heading.
+pub(crate) fn table_header(heading: &str) -> Result<String> {
+    let page = read()?;
+    let (_, section, _) = split(&page, heading)?;
+    let lines = section.lines().filter(|line| line.starts_with('|'));
+    Ok(Vec::from_iter(lines.take(2)).join("\n"))
+}
+
+/// Returns the page with these rows in place of those that have the same labels.
+pub(crate) fn with_rows(heading: &str, rows: &[Row]) -> Result<String> {
+    let mut page = read()?;
+    for row in rows {
+        page = replace_row(&page, heading, row)?;
+    }
+    Ok(page)
+}
+
+pub(crate) fn write(page: &str) -> Result<()> {
     fs::write(PAGE, page).with_context(|| format!("can't write {PAGE}"))
 }
 
-fn replace_table(page: &str, heading: &str, lines: &[Line]) -> Option<String> {
-    let (before, section) = page.split_once(&format!("\n{heading}\n"))?;
-    let (introduction, rows) = section.split_once(HEADER)?;
+fn read() -> Result<String> {
+    fs::read_to_string(PAGE).with_context(|| format!("can't read {PAGE}"))
+}
 
-    let table: String = lines.iter().map(|line| line.markdown() + "\n").collect();
-    let after: String = rows.split_inclusive('\n').skip_while(|row| row.starts_with('|')).collect();
-    Some(format!("{before}\n{heading}\n{introduction}{HEADER}{table}{after}"))
+fn replace_row(page: &str, heading: &str, row: &Row) -> Result<String> {
+    let (before, section, after) = split(page, heading)?;
+    let start = format!("| {} |", row.label);
+    let old = section.lines().find(|line| line.starts_with(&start));
+    let old = old.with_context(|| format!("{PAGE} has no row {start:?} under {heading:?}"))?;
+    Ok(format!("{before}{}{after}", section.replacen(old, &row.to_string(), 1)))
+}
+
+/// Returns the text before a section, the section, and the text after it.
+fn split<'a>(page: &'a str, heading: &str) -> Result<(&'a str, &'a str, &'a str)> {
+    let start = page.find(&format!("### {heading}\n"));
+    let start = start.with_context(|| format!("{PAGE} has no heading {heading:?}"))?;
+    let (before, rest) = page.split_at(start);
+    let (section, after) = rest.split_at(rest.find("\n#").unwrap_or(rest.len()));
+    Ok((before, section, after))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Target;
-    use crate::{deploy, effects, store};
 
     #[test]
-    fn each_group_replaces_the_table_in_its_section_without_targets() {
-        let page = fs::read_to_string(PAGE).unwrap();
-        let lines = [Line::single("x", "ms", 3.0).with_baseline(2.0).target(Target::AtMost(1.0))];
-        let table = format!("{HEADER}| x | 3.00 ms | 2.00 ms | 1.50 |\n\n");
+    fn a_row_is_replaced_only_in_its_section() {
+        let page = "### A\n| x | 1 |\n### B\n| xy | 2 |\n| x | 3 |\n### C\n| z | 4 |\n";
+        let replace = |label: &str| replace_row(page, "B", &Row::new(label, ["new".to_owned()]));
 
-        for heading in [deploy::HEADING, effects::HEADING, store::HEADING] {
-            let new = replace_table(&page, heading, &lines).unwrap();
-            let (before, _) = new.split_once(&table).unwrap();
-            assert_eq!(before.lines().rfind(|line| line.starts_with('#')), Some(heading));
-        }
+        assert_eq!(replace("x").unwrap(), page.replace('3', "new"));
+        assert!(replace("z").is_err());
     }
 }

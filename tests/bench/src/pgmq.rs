@@ -1,26 +1,23 @@
-//! Compares the pump on queues in PostgreSQL with a plain consumer that calls pgmq's functions.
+//! Compares a host on queues in PostgreSQL with a plain consumer that calls pgmq's functions.
 
+use std::fs;
 use std::hint::black_box;
-use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_broker_common::{Provision, Timeouts};
-use pumphouse_pgmq::{Order, Pgmq};
+use pumphouse_pgmq::PgmqBroker;
 use pumphouse_test_brokers::Postgres;
 use serde_json::json;
 use tokio_postgres::Client;
 
-use crate::counting_source::CountingSource;
+use crate::guests;
+use crate::host::{self, CountingHost, HostSpec};
 use crate::measure::{Sample, time_callers};
 use crate::message;
-use crate::native::Native;
 use crate::options::Options;
-use crate::pump_run::PumpRun;
-use crate::report::Line;
-use crate::runtime::{self, clock};
-use crate::turns::{Side, turns};
+use crate::report::Row;
+use crate::runtime;
+use crate::turns::{Turn, take_turns};
 
-const ROUNDS: usize = 10;
 const MESSAGES: usize = 10_000;
 /// The plain consumer has this many loops, each with one batch. The pump has as many slots.
 const LOOPS: usize = 2;
@@ -33,47 +30,44 @@ const FILL: &str = "
         $1, to_jsonb($3::text), $4::text::jsonb || jsonb_build_object('x-pgmq-group', n % $5)
     )";
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
     runtime::block_on(async {
         let server = Postgres::start_with_fsync().await?;
         let url = server.create_database().await?;
         Postgres::install_pgmq(&url).await?;
 
-        let mut lines = compare(options, &url, "pgmq", Order::Unordered, "read").await?;
-        let ordered = compare(options, &url, "pgmq-ordered", Order::ByKey, "read_grouped_head");
-        lines.extend(ordered.await?);
-        Ok(lines)
+        let mut rows = compare(options, &url, "PostgreSQL", false).await?;
+        rows.extend(compare(options, &url, "PostgreSQL with order", true).await?);
+        Ok(rows)
     })
 }
 
-/// `read` is pgmq's function for this order.
-async fn compare(
-    options: &Options,
-    url: &str,
-    name: &str,
-    order: Order,
-    read: &str,
-) -> Result<Vec<Line>> {
-    let (client, copy) = (Postgres::connect(url).await?, url.to_owned());
-    let pgmq = Pgmq::new(Arc::new(move || Ok(copy.clone())), clock(), Timeouts::default());
+async fn compare(options: &Options, url: &str, name: &str, is_ordered: bool) -> Result<Vec<Row>> {
+    let (client, folder) = (Postgres::connect(url).await?, host::create_folder()?);
+    fs::write(folder.path().join("url"), url)?;
+    let read = if is_ordered { "read_grouped_head" } else { "read" };
     let messages = options.scaled(MESSAGES);
-    let (mut plain, mut pumped) = (Side::default(), Side::default());
 
-    for turn in turns(options.scaled(ROUNDS)) {
-        let queue = format!("{name}-{turn}");
-        let source = CountingSource::new(pgmq.source(&queue, order, Provision::Create).await?);
+    let run_turn = async |turn: Turn| {
+        let queue = format!("{read}_{turn}");
+        let spec = HostSpec {
+            folder: folder.path(),
+            brokers: host::brokers().with(PgmqBroker),
+            source: format!("{{ pgmq = {{ queue = '{queue}', ordered = {is_ordered} }} }}"),
+            concurrency: LOOPS * BATCH,
+            settings: "pgmq = { url.file = 'url', provision = 'create' }".to_owned(),
+        };
+
+        // A host creates the queues of both sides, so that they have the same indexes.
+        CountingHost::start_paused(spec.builder(guests::EMPTY)?, 0).await?.stop().await?;
         fill(&client, &queue, messages).await?;
-
-        if turn.is_pump() {
-            let (handler, concurrency) = (Arc::new(Native), LOOPS * BATCH);
-            let run =
-                PumpRun { source: source.clone(), handler, clock: clock(), concurrency, messages };
-            pumped.add(turn, run.run().await?, source.requests(), messages);
+        if turn.is_host() {
+            spec.consume(messages).await
         } else {
-            plain.add(turn, consume(url, &queue, read, messages).await?, 0, messages);
+            consume(url, &queue, read, messages).await
         }
-    }
-    Ok(pumped.compare_with(&format!("{name}, native"), "plain", &plain))
+    };
+    take_turns(name, options, run_turn).await
 }
 
 async fn fill(client: &Client, queue: &str, messages: usize) -> Result<()> {

@@ -1,9 +1,7 @@
-//! Compares the pump on RabbitMQ with a plain consumer that uses amqprs, a client of AMQP 0-9-1.
+//! Compares a host on RabbitMQ with a plain consumer that uses amqprs, a client of AMQP 0-9-1.
 
 use std::hint::black_box;
 use std::net::SocketAddr;
-use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use amqprs::BasicProperties;
@@ -11,80 +9,63 @@ use amqprs::channel::{
     BasicAckArguments, BasicConsumeArguments, BasicPublishArguments, BasicQosArguments,
 };
 use amqprs::connection::{Connection, OpenConnectionArguments};
-use anyhow::{Context, Result, anyhow};
-use pumphouse_broker_common::{Broker, Brokers, ConnectContext};
-use pumphouse_contract::ports::Source;
+use anyhow::{Context, Result};
 use pumphouse_rabbitmq::RabbitmqBroker;
 use pumphouse_test_brokers::RabbitMq;
 use serde_json::json;
 
-use crate::counting_source::CountingSource;
+use crate::host::{self, HostSpec};
 use crate::measure::{Sample, time_callers};
 use crate::message;
-use crate::native::Native;
 use crate::options::Options;
-use crate::pump_run::PumpRun;
-use crate::report::Line;
-use crate::runtime::{self, clock};
-use crate::turns::{Side, turns};
+use crate::report::Row;
+use crate::runtime;
+use crate::turns::{Turn, take_turns};
 
-const ROUNDS: usize = 10;
 const MESSAGES: usize = 10_000;
 /// The plain consumer's prefetch, and the pump's slots.
 const IN_FLIGHT: u16 = 200;
 const FILL_POLL: Duration = Duration::from_millis(50);
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
     runtime::block_on(async {
         let server = RabbitMq::start().await?;
-        let mut lines = compare(options, &server, "quorum").await?;
-        lines.extend(compare(options, &server, "classic").await?);
-        Ok(lines)
+        let mut rows = compare(options, &server, "quorum").await?;
+        rows.extend(compare(options, &server, "classic").await?);
+        Ok(rows)
     })
 }
 
-async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec<Line>> {
+async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec<Row>> {
     let port = server.address().parse::<SocketAddr>()?.port();
     let login = OpenConnectionArguments::new("127.0.0.1", port, "guest", "guest");
     let client = Connection::open(&login).await?;
     let messages = options.scaled(MESSAGES);
-    let (mut plain, mut pumped) = (Side::default(), Side::default());
+    let folder = host::create_folder()?;
 
-    for turn in turns(options.scaled(ROUNDS)) {
+    let run_turn = async |turn: Turn| {
         let queue = format!("{kind}-{turn}");
         server.create_queue(&queue, &json!({ "x-queue-type": kind })).await?;
         fill(server, &client, &queue, messages).await?;
-
-        if turn.is_pump() {
-            let source = CountingSource::new(open_source(server, &queue, kind).await?);
-            let (handler, concurrency) = (Arc::new(Native), IN_FLIGHT.into());
-            let run =
-                PumpRun { source: source.clone(), handler, clock: clock(), concurrency, messages };
-            pumped.add(turn, run.run().await?, source.requests(), messages);
-        } else {
-            plain.add(turn, consume(&client, &queue, messages).await?, 0, messages);
+        if !turn.is_host() {
+            return consume(&client, &queue, messages).await;
         }
-    }
+
+        let host = HostSpec {
+            folder: folder.path(),
+            brokers: host::brokers().with(RabbitmqBroker::default()),
+            source: format!("{{ rabbitmq = {{ queue = '{queue}', kind = '{kind}' }} }}"),
+            concurrency: IN_FLIGHT.into(),
+            settings: format!(
+                "rabbitmq.addresses = ['{}']\nsubscriptions.work.max_deliveries = 3",
+                server.address()
+            ),
+        };
+        host.consume(messages).await
+    };
+    let rows = take_turns(&format!("RabbitMQ, {kind} queue"), options, run_turn).await?;
     client.close().await?;
-    Ok(pumped.compare_with(&format!("rabbitmq-{kind}, native"), "plain", &plain))
-}
-
-async fn open_source(server: &RabbitMq, queue: &str, kind: &str) -> Result<Arc<dyn Source>> {
-    let text = format!(
-        "rabbitmq.addresses = ['{}']\n\
-         tenants.a.handlers.a.component = 'a.wasm'\n\
-         [subscriptions.a]\nhandler = 'a/a'\nmax_deliveries = 3\n\
-         source.rabbitmq = {{ queue = '{queue}', kind = '{kind}' }}",
-        server.address()
-    );
-    let (broker, path) = (RabbitmqBroker::default(), Path::new("pumphouse.toml"));
-    let loaded = pumphouse_config::parse(&text, path, &Brokers::new().with(broker.clone()));
-    let mut config = loaded.map_err(|errors| anyhow!("{errors}"))?.config;
-    let source = config.subscriptions.pop().context("no subscription")?.source;
-
-    let context = ConnectContext { clock: clock(), state_directory: "".into() };
-    let connection = broker.connect(&source.endpoint.connection, &context).await?;
-    Ok(connection.open_source(&source).await?.source)
+    Ok(rows)
 }
 
 /// Sends with AMQP 0-9-1, as most senders do. So the server must convert only for the pump.

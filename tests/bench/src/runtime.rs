@@ -1,4 +1,4 @@
-//! The runtime and the clock of the pumps and the plain consumers.
+//! The runtime and the clock of the hosts and the plain consumers.
 
 use std::sync::Arc;
 

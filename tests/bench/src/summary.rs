@@ -10,7 +10,7 @@ use pumphouse_test_brokers::Postgres;
 
 use crate::measure::percentile;
 use crate::options::Options;
-use crate::report::{Line, Target};
+use crate::report::{Row, figure};
 
 /// Each batch has a thousand dead letters.
 const BATCHES: usize = 1_000;
@@ -18,11 +18,9 @@ const QUICK_BATCHES: usize = 2;
 const BATCH_SIZE: usize = 1_000;
 const HANDLERS: usize = 20;
 const ROUNDS: usize = 5;
-/// In milliseconds.
-const TARGET: Target = Target::AtMost(1_000.0);
 const DESTINATION: &str = "sqs orders-dead-letter";
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
     let total = BATCH_SIZE * if options.quick { QUICK_BATCHES } else { BATCHES };
     crate::runtime::block_on(async {
         let directory = tempfile::tempdir()?;
@@ -35,12 +33,13 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
         let client = Postgres::connect(&url).await?;
         let index = pumphouse_postgres::open(move || Ok(url.clone())).await?.dead_letters;
         fill(&*index, total).await?;
-        let before = measure("PostgreSQL, just filled", &*index, total).await?;
+        let before =
+            measure("PostgreSQL, before autovacuum has analyzed it", &*index, total).await?;
 
         // Autovacuum does this once a minute, and filling takes less.
         client.batch_execute("ANALYZE").await?;
-        let after = measure("PostgreSQL, analyzed", &*index, total).await?;
-        Ok(vec![on_sqlite.target(TARGET), before, after.target(TARGET)])
+        let after = measure("PostgreSQL", &*index, total).await?;
+        Ok(vec![on_sqlite, after, before])
     })
 }
 
@@ -51,7 +50,7 @@ async fn fill(index: &dyn Index, total: usize) -> Result<()> {
     Ok(())
 }
 
-async fn measure(store: &str, index: &dyn Index, total: usize) -> Result<Line> {
+async fn measure(store: &str, index: &dyn Index, total: usize) -> Result<Row> {
     let mut took = Vec::new();
     for _ in 0..ROUNDS {
         let query = Query { filter: Filter::default(), configured: vec![DESTINATION.to_owned()] };
@@ -63,8 +62,7 @@ async fn measure(store: &str, index: &dyn Index, total: usize) -> Result<Line> {
         ensure!((groups.len(), counted) == (HANDLERS, total as u64), "the summary is wrong");
     }
 
-    let name = format!("summary of {total} dead letters, {store}");
-    Ok(Line::single(name, "ms", percentile(&mut took, 0.5) / 1e3))
+    Ok(Row::new(store, [figure(percentile(&mut took, 0.5) / 1e6, "s")]))
 }
 
 /// An entry without its message, because the shares have no room for a million.

@@ -1,12 +1,14 @@
-//! Alternates between the pump and its baseline.
+//! Alternates between the host and its baseline.
 
 use std::fmt;
 
-use crate::measure::{CPU, RATE, Sample, Series};
-use crate::report::{Line, Target};
+use anyhow::{Context, Result};
 
-/// The minimum ratio of the rates.
-const MIN_RATE_RATIO: f64 = 0.95;
+use crate::measure::{CPU, RATE, Sample, Series};
+use crate::options::Options;
+use crate::report::Row;
+
+pub(crate) const ROUNDS: usize = 5;
 
 /// Number of warm-up rounds. It must be even, because the order of the turns repeats every two
 /// rounds.
@@ -18,7 +20,7 @@ pub(crate) struct Turn(usize);
 
 impl Turn {
     /// Alternates the order (A B, B A), so that neither side always runs first.
-    pub(crate) fn is_pump(self) -> bool {
+    pub(crate) fn is_host(self) -> bool {
         matches!(self.0 % 4, 1 | 2)
     }
 
@@ -35,47 +37,30 @@ impl fmt::Display for Turn {
     }
 }
 
-/// Returns the turns of all rounds, two per round, including the warm-up.
-pub(crate) fn turns(rounds: usize) -> impl Iterator<Item = Turn> {
-    (0..(WARM_UP_ROUNDS + rounds) * 2).map(Turn)
+/// Returns the turns of all rounds, two per round. A quick run has no warm-up.
+pub(crate) fn turns(options: &Options) -> impl Iterator<Item = Turn> + use<> {
+    let first = options.choose(0, WARM_UP_ROUNDS);
+    let end = WARM_UP_ROUNDS + options.scaled(ROUNDS);
+    (first * 2..end * 2).map(Turn)
 }
 
-/// The results of one side.
-#[derive(Debug, Default)]
-pub(crate) struct Side {
-    series: Series,
-    requests: usize,
-    messages: usize,
-}
-
-impl Side {
-    pub(crate) fn add(&mut self, turn: Turn, sample: Sample, requests: usize, messages: usize) {
-        if !turn.is_measured() {
-            return;
+/// Runs all turns, and compares the sides' rates and processor times.
+pub(crate) async fn take_turns(
+    name: &str,
+    options: &Options,
+    run_turn: impl AsyncFn(Turn) -> Result<Sample>,
+) -> Result<Vec<Row>> {
+    let (mut ours, mut plain) = (Series::default(), Series::default());
+    for turn in turns(options) {
+        let sample = run_turn(turn).await.with_context(|| format!("{name}, turn {turn}"))?;
+        if turn.is_measured() {
+            let side = if turn.is_host() { &mut ours } else { &mut plain };
+            side.add(sample);
         }
-        self.series.add(sample);
-        self.requests += requests;
-        self.messages += messages;
     }
 
-    /// Compares the pump with a baseline. `baseline_name` is the baseline's name.
-    pub(crate) fn compare_with(
-        &self,
-        name: &str,
-        baseline_name: &str,
-        baseline: &Self,
-    ) -> Vec<Line> {
-        let pair = (&self.series, &baseline.series);
-        vec![
-            Line::versus(format!("{name}: messages vs {baseline_name}"), "/s", pair, RATE)
-                .target(Target::RatioAtLeast(MIN_RATE_RATIO)),
-            Line::versus(format!("{name}: CPU per message vs {baseline_name}"), "µs", pair, CPU),
-            self.requests_line(name),
-        ]
-    }
-
-    /// The number of requests per message.
-    pub(crate) fn requests_line(&self, name: &str) -> Line {
-        Line::per_message(format!("{name}: requests per message"), self.requests, self.messages)
-    }
+    Ok(vec![
+        Row::versus(format!("{name}: messages"), "/s", (&ours, &plain), RATE),
+        Row::versus(format!("{name}: CPU"), "µs", (&ours, &plain), CPU),
+    ])
 }

@@ -6,16 +6,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Result;
-use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
+use pumphouse_runtime::Host;
 use pumphouse_sandbox::WorkerProgram;
-use pumphouse_sqs::SqsBroker;
 use pumphouse_test_brokers::Postgres;
 use tempfile::TempDir;
 
 use super::tenant::Api;
 use super::timed_source::{TimedSource, Timer};
 use super::{HANDLER, QUEUE};
-use crate::compile::WORKER;
+use crate::host::WORKER;
 use crate::sqs::Server;
 
 const HOSTS: usize = 3;
@@ -52,19 +51,16 @@ async fn start_host(
 ) -> Result<(Host, Api)> {
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
     let settings = sqs.settings();
-    let (region, endpoint) =
-        (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
     let text = format!(
         r#"
         host = {{ state = "state", admin.listen = "{address}" }}
-        sqs = {{ region = "{region}", endpoint = "{endpoint}" }}
+        {settings}
         tenants.bench.handlers.deploy = {{}}
         subscriptions.deploy = {{ source.sqs.queue = "{QUEUE}", handler = "{HANDLER}" }}
         "#
     );
 
-    let broker = SqsBroker { credentials: settings.credentials };
-    let brokers = Brokers::new().with(EmbeddedBroker::default()).with(broker);
+    let brokers = Server::brokers();
     fs::create_dir(folder)?;
     let config = pumphouse_config::parse(&text, &folder.join("pumphouse.toml"), &brokers)?;
 

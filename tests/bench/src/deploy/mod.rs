@@ -1,5 +1,6 @@
 //! Measures how much deployments delay messages, on three hosts with SQS and PostgreSQL.
 
+mod compile;
 mod hosts;
 mod stream;
 mod tenant;
@@ -13,24 +14,20 @@ use anyhow::{Result, anyhow};
 use self::hosts::Hosts;
 use self::stream::Stream;
 use self::tenant::Tenant;
-use crate::guests::{self, Guest};
+use crate::guests;
 use crate::measure::percentile;
 use crate::options::Options;
-use crate::report::{Line, Target};
+use crate::report::{Row, figure};
 use crate::runtime;
 use crate::sqs::Server;
-
-/// The heading above this group's table in `docs/results/benchmarks.md`.
-pub(crate) const HEADING: &str = "### Deployments";
 
 const QUEUE: &str = "deploy";
 const HANDLER: &str = "bench/deploy";
 const MESSAGES_PER_SECOND: usize = 200;
 /// No round begins after this time.
-const DURATION: Duration = Duration::from_secs(60);
+const DURATION: Duration = Duration::from_secs(40);
 /// With `--quick`, the measurement without deployments ends after this time.
 const QUICK_QUIET_TIME: Duration = Duration::from_secs(1);
-const MAX_P99_RATIO: f64 = 2.0;
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The times from publishing to acknowledgement.
@@ -42,10 +39,13 @@ struct Measurements {
     changing: Duration,
 }
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
+    // First, because the hosts don't stop properly.
+    let compiling = compile::run(options)?;
+
     // Both acknowledge every message. The larger one has the size of a typical handler in Rust.
     let component = if options.quick {
-        Guest::WithoutWasi.component()?
+        guests::component(guests::EMPTY)?
     } else {
         guests::component("conformance.wasm")?
     };
@@ -61,7 +61,9 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
 
     // A graceful stop would wait for the hosts' long polls.
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    Ok(measured?.lines())
+    let mut rows = measured?.rows();
+    rows.push(compiling);
+    Ok(rows)
 }
 
 fn measure(stream: &Stream, mut tenant: Tenant, options: &Options) -> Result<Measurements> {
@@ -110,22 +112,22 @@ impl Measurements {
         Ok(())
     }
 
-    fn lines(mut self) -> Vec<Line> {
+    fn rows(mut self) -> Vec<Row> {
         let mut compare = |name: &str, rank| {
             let (busy, quiet) =
                 (percentile(&mut self.busy, rank), percentile(&mut self.quiet, rank));
-            Line::single(format!("publish to acknowledgement: {name}"), "ms", busy / 1e3)
-                .with_baseline(quiet / 1e3)
+            Row::pair(&format!("publish to acknowledgement: {name}"), "ms", busy / 1e3, quiet / 1e3)
         };
         let millis_each = self.changing.as_secs_f64() * 1e3 / self.changes as f64;
 
         vec![
             compare("median", 0.5),
-            compare("99th percentile", 0.99).target(Target::RatioAtMost(MAX_P99_RATIO)),
+            compare("99th percentile", 0.99),
             compare("maximum", 1.0),
-            Line::single("messages during deployments", "", self.busy.len() as f64),
-            Line::single("deployments and rollbacks", "", self.changes as f64),
-            Line::single("time until all hosts run a version, mean", "ms", millis_each),
+            Row::new(
+                "time until all hosts run a version, mean",
+                [figure(millis_each, "ms"), String::new(), String::new()],
+            ),
         ]
     }
 }

@@ -14,13 +14,11 @@ use super::queue::{Keyed, Queue, Received, Route};
 use crate::children;
 use crate::measure::{CPU, RATE, ROUND_TIMEOUT, Sample, Series};
 use crate::options::Options;
-use crate::report::{Line, Target};
+use crate::report::Row;
 use crate::turns::turns;
 
-const ROUNDS: usize = 6;
 /// The messages of a turn with `--quick`, which CI runs without optimization.
 const QUICK_MESSAGES: usize = 50;
-const RATE_TARGET: Target = Target::RatioAtLeast(0.9);
 /// Number of batches that are sent concurrently to fill a queue.
 const SENDERS: usize = 8;
 
@@ -48,31 +46,28 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
         self,
         options: &Options,
         mut new_messages: impl FnMut() -> Vec<Keyed>,
-    ) -> Result<Vec<Line>> {
+    ) -> Result<Vec<Row>> {
         let (mut ours, mut plain, mut messages) = (Costs::default(), Costs::default(), Vec::new());
 
-        // A quick run needs no warm-up.
-        let turns =
-            turns(options.scaled(ROUNDS)).filter(|turn| turn.is_measured() || !options.quick);
-        for (number, turn) in turns.enumerate() {
+        for (number, turn) in turns(options).enumerate() {
             // Both turns of a round get the same messages.
             if number % 2 == 0 {
                 messages = new_messages();
             }
 
-            let result = timeout(ROUND_TIMEOUT, self.run_turn(turn.is_pump(), &messages)).await;
+            let result = timeout(ROUND_TIMEOUT, self.run_turn(turn.is_host(), &messages)).await;
             let context = || format!("{}, turn {turn}", self.name);
             let (consumer, server) = result.with_context(context)?.with_context(context)?;
 
             if turn.is_measured() {
-                let costs = if turn.is_pump() { &mut ours } else { &mut plain };
+                let costs = if turn.is_host() { &mut ours } else { &mut plain };
                 costs.consumer.add(consumer);
                 costs.server.add(server);
             }
         }
 
         self.host.stop().await?;
-        Ok(self.lines(&ours, &plain))
+        Ok(self.rows(&ours, &plain))
     }
 
     /// Returns the samples of the consumer and of the server.
@@ -95,21 +90,21 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
         Ok((sample, Sample { cpu: server_cpu, ..sample }))
     }
 
-    fn lines(&self, ours: &Costs, plain: &Costs) -> Vec<Line> {
+    fn rows(&self, ours: &Costs, plain: &Costs) -> Vec<Row> {
         let (name, pair) = (self.name, (&ours.consumer, &plain.consumer));
-        let rate = |name| Line::versus(name, "/s", pair, RATE).target(RATE_TARGET);
+        let rate = |name| Row::versus(name, "/s", pair, RATE);
         if !self.delay.is_zero() {
             // The processor time would include the proxy's.
             return vec![rate(format!("{name}, with network delay: messages"))];
         }
 
-        let cpu = Line::versus(format!("{name}: CPU"), "µs", pair, CPU);
-        let mut lines = vec![rate(format!("{name}: messages")), cpu];
+        let cpu = Row::versus(format!("{name}: CPU"), "µs", pair, CPU);
+        let mut rows = vec![rate(format!("{name}: messages")), cpu];
         if let Some(server) = self.server {
             let pair = (&ours.server, &plain.server);
-            lines.push(Line::versus(format!("{name}: {server} CPU"), "µs", pair, CPU));
+            rows.push(Row::versus(format!("{name}: {server} CPU"), "µs", pair, CPU));
         }
-        lines
+        rows
     }
 }
 

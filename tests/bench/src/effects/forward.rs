@@ -7,16 +7,16 @@ use std::time::Duration;
 use anyhow::Result;
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_runtime::{Brokers, EmbeddedBroker};
-use pumphouse_sqs::SqsBroker;
 
 use super::comparison::{Comparison, turn_size};
-use super::host::HostSpec;
+use super::host::RunningHost;
 use super::network::add_delay;
 use super::plain::{Concurrency, PlainConsumer, PlainHandler};
-use super::queue::{EmbeddedQueue, Keyed, Received};
+use super::queue::{EmbeddedQueue, Keyed, Queue, Received};
 use super::sqs_queue::SqsQueue;
+use crate::host::HostSpec;
 use crate::options::Options;
-use crate::report::Line;
+use crate::report::Row;
 use crate::sqs::Server;
 
 const COMPONENT: &str = "forward.wasm";
@@ -28,29 +28,26 @@ const EMBEDDED_MESSAGES: usize = 8_000;
 /// As much as a tenant may use by default.
 const EMBEDDED_CONCURRENCY: Concurrency = Concurrency { loops: 2, batch_size: 64 };
 
-pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) -> Result<Vec<Line>> {
+pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) -> Result<Vec<Row>> {
     let mut server = Server::start().await?;
     server.address = add_delay(&server.address, delay).await?;
-    let settings = server.settings();
-    let (region, endpoint) =
-        (settings.region.unwrap_or_default(), settings.endpoint.unwrap_or_default());
-    let broker = SqsBroker { credentials: settings.credentials };
 
-    let host = HostSpec {
+    let route = SqsQueue::route(&server, "host").await?;
+    let spec = HostSpec {
         folder,
-        brokers: Brokers::new().with(EmbeddedBroker::default()).with(broker),
-        component: COMPONENT,
-        route: SqsQueue::route(&server, "host").await?,
+        brokers: Server::brokers(),
+        source: route.input.endpoint(),
         concurrency: SQS_CONCURRENCY.total(),
-        settings: format!(r#"sqs = {{ region = "{region}", endpoint = "{endpoint}" }}"#),
+        settings: server.settings(),
     };
+    let host = RunningHost::start(spec, COMPONENT, route).await?;
     let route = SqsQueue::route(&server, "plain").await?;
 
     let comparison = Comparison {
         name: "forwarding, SQS",
         delay,
         server: Some("broker"),
-        host: host.start().await?,
+        host,
         plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency: SQS_CONCURRENCY }),
     };
     comparison.run(options, || new_messages(turn_size(options, SQS_MESSAGES))).await
@@ -60,23 +57,24 @@ pub(super) async fn on_embedded(
     folder: &Path,
     broker: &EmbeddedQueues,
     options: &Options,
-) -> Result<Vec<Line>> {
+) -> Result<Vec<Row>> {
     let concurrency = EMBEDDED_CONCURRENCY;
-    let host = HostSpec {
+    let route = EmbeddedQueue::route(broker, "host").await?;
+    let spec = HostSpec {
         folder,
         brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
-        component: COMPONENT,
-        route: EmbeddedQueue::route(broker, "host").await?,
+        source: route.input.endpoint(),
         concurrency: concurrency.total(),
         settings: String::new(),
     };
+    let host = RunningHost::start(spec, COMPONENT, route).await?;
     let route = EmbeddedQueue::route(broker, "plain").await?;
 
     let comparison = Comparison {
         name: "forwarding, embedded broker",
         delay: Duration::ZERO,
         server: None,
-        host: host.start().await?,
+        host,
         plain: Arc::new(PlainConsumer { route, handler: Forward, concurrency }),
     };
     comparison.run(options, || new_messages(turn_size(options, EMBEDDED_MESSAGES))).await

@@ -12,13 +12,14 @@ use pumphouse_test_brokers::Postgres;
 use rand::seq::IndexedRandom;
 
 use super::comparison::{Comparison, turn_size};
-use super::host::HostSpec;
+use super::host::RunningHost;
 use super::network::add_delay;
 use super::plain::{Concurrency, PlainConsumer};
 use super::plain_ledger::{PlainLedger, Transfer};
-use super::queue::{EmbeddedQueue, Keyed};
+use super::queue::{EmbeddedQueue, Keyed, Queue};
+use crate::host::HostSpec;
 use crate::options::Options;
-use crate::report::Line;
+use crate::report::Row;
 
 const SCHEMA: &str = include_str!("../../../../guests/examples/ledger/schema.sql");
 
@@ -63,7 +64,7 @@ pub(super) async fn compare(
     accounts: Accounts,
     delay: Duration,
     options: &Options,
-) -> Result<Vec<Line>> {
+) -> Result<Vec<Row>> {
     let (name, kind) = match accounts {
         Accounts::Even => ("ledger", "even"),
         Accounts::Hot => ("ledger, hot accounts", "hot"),
@@ -76,14 +77,14 @@ pub(super) async fn compare(
 
     fs::write(folder.join("url"), &host_url)?;
     let settings = r#"
-        tenants.bench.handlers.effects.grants.database.url.file = "url"
-        subscriptions.effects.deduplicate.key = "header:idempotency-key"
+        tenants.bench.handlers.work.grants.database.url.file = "url"
+        subscriptions.work.deduplicate.key = "header:idempotency-key"
     "#;
-    let host = HostSpec {
+    let route = EmbeddedQueue::route(broker, host_name).await?;
+    let spec = HostSpec {
         folder,
         brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
-        component: "ledger.wasm",
-        route: EmbeddedQueue::route(broker, host_name).await?,
+        source: route.input.endpoint(),
         concurrency: CONCURRENCY.total(),
         settings: settings.to_owned(),
     };
@@ -94,14 +95,14 @@ pub(super) async fn compare(
     });
 
     let mut sender = Sender { accounts, transfers: 0 };
-    let comparison =
-        Comparison { name, delay, server: Some("database"), host: host.start().await?, plain };
-    let lines =
+    let host = RunningHost::start(spec, "ledger.wasm", route).await?;
+    let comparison = Comparison { name, delay, server: Some("database"), host, plain };
+    let rows =
         comparison.run(options, || sender.new_messages(turn_size(options, TRANSFERS))).await?;
 
     audit(&host_url, sender.transfers).await.context("the host's ledger")?;
     audit(&plain_url, sender.transfers).await.context("the plain consumer's ledger")?;
-    Ok(lines)
+    Ok(rows)
 }
 
 /// Creates a role with its own database, and returns its URL.

@@ -45,7 +45,7 @@ async fn take(stream: &mut MessageStream, messages: usize) -> Result<()> {
     Ok(())
 }
 
-/// Makes the same copies as the native handler, from the library's types.
+/// Copies the message, because a guest gets a copy too.
 fn handle(message: &Message) -> Outcome {
     let copies = (message.message_id.clone(), message.attributes.clone(), message.data.to_vec());
     std::hint::black_box(copies);

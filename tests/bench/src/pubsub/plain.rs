@@ -118,7 +118,7 @@ impl Consumer {
     }
 }
 
-/// Makes the same copies as the native handler, from the generated types.
+/// Copies the message, because a guest gets a copy too.
 async fn handle(received: &ReceivedMessage) -> Outcome {
     let copies = received.message.as_ref().map(|message| {
         (message.message_id.clone(), message.attributes.clone(), message.data.to_vec())

@@ -10,7 +10,6 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
     DeleteSubscriptionRequest, DeleteTopicRequest, PublishRequest, PubsubMessage, Subscription,
     Topic,
 };
-use pumphouse_pubsub::PubsubSettings;
 use pumphouse_test_brokers::PubsubEmulator;
 use tonic::transport::{Channel, Endpoint};
 
@@ -44,13 +43,9 @@ impl Server {
         self.emulator.endpoint()
     }
 
-    /// The settings for the product's client.
-    pub(super) fn settings(&self) -> PubsubSettings {
-        PubsubSettings {
-            project: Some(PROJECT.to_owned()),
-            endpoint: Some(self.endpoint()),
-            ..PubsubSettings::default()
-        }
+    /// The line for a host's configuration.
+    pub(super) fn settings(&self) -> String {
+        format!("pubsub = {{ project = '{PROJECT}', endpoint = '{}' }}", self.endpoint())
     }
 
     /// Creates a topic and a subscription with this number of messages.

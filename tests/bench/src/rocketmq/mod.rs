@@ -1,26 +1,21 @@
-//! Compares the pump on RocketMQ with a plain pop loop that uses the same client, on the same
+//! Compares a host on RocketMQ with a plain pop loop that uses the same client, on the same
 //! broker.
 
 mod plain;
 mod server;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_rocketmq::{Kind, Provision, Rocketmq, RocketmqSettings, SourceSpec};
+use pumphouse_rocketmq::{Kind, RocketmqBroker};
 
 use self::plain::{Client, Work};
 use self::server::{Server, Topic};
-use crate::cores::Cores;
-use crate::counting_source::CountingSource;
-use crate::measure::Sample;
-use crate::native::Native;
+use crate::host::{self, HostSpec};
 use crate::options::Options;
-use crate::pump_run::PumpRun;
-use crate::report::Line;
-use crate::runtime::{self, clock};
-use crate::turns::{Side, turns};
+use crate::report::Row;
+use crate::runtime;
+use crate::turns::{Turn, take_turns};
 
 const LEASE: Duration = Duration::from_secs(60);
 
@@ -29,7 +24,6 @@ const LEASE: Duration = Duration::from_secs(60);
 struct Scenario {
     name: &'static str,
     kind: Kind,
-    rounds: usize,
     queues: u32,
     messages: usize,
     /// Maximum number of messages per pop.
@@ -41,9 +35,8 @@ struct Scenario {
 }
 
 const NORMAL: Scenario = Scenario {
-    name: "rocketmq, normal",
+    name: "RocketMQ, normal topic",
     kind: Kind::Normal,
-    rounds: 12,
     queues: 8,
     messages: 10_000,
     batch: 32,
@@ -54,84 +47,53 @@ const NORMAL: Scenario = Scenario {
 /// Pops one message at a time like the pump. With several messages of a queue in one answer,
 /// releasing the first would also increase the delivery counts of the others.
 const FIFO: Scenario = Scenario {
-    name: "rocketmq, fifo",
+    name: "RocketMQ, FIFO topic",
     kind: Kind::Fifo,
-    // Adjacent rounds differ by a factor of up to three.
-    rounds: 40,
     queues: 16,
-    messages: 5_000,
+    messages: 3_000,
     batch: 1,
     pollers: 8,
     concurrency: 16,
 };
 
-pub(crate) fn run(options: &Options) -> Result<Vec<Line>> {
-    let cores = Cores::split();
-    runtime::block_on(measure(options, cores.as_ref()))
-}
-
-async fn measure(options: &Options, cores: Option<&Cores>) -> Result<Vec<Line>> {
-    let bench = Bench::start().await?;
-    cores.inspect(|cores| cores.move_servers());
-    let mut lines = Vec::new();
-    for scenario in [NORMAL, FIFO] {
-        lines.extend(bench.compare(options, scenario).await?);
-    }
-    bench.close().await;
-    Ok(lines)
-}
-
-struct Bench {
-    server: Server,
-    plain: Client,
-    rocketmq: Rocketmq,
-}
-
-impl Bench {
-    async fn start() -> Result<Self> {
+pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
+    runtime::block_on(async {
         let server = Server::start().await?;
-        let plain = Client::connect(&server.namesrv()).await?;
-        let settings = RocketmqSettings::new(vec![server.namesrv()]);
-        let rocketmq = Rocketmq::connect(settings, clock()).await?;
-        Ok(Self { server, plain, rocketmq })
-    }
+        let client = Client::connect(&server.namesrv()).await?;
+        let mut rows = compare(&server, &client, NORMAL, options).await?;
+        rows.extend(compare(&server, &client, FIFO, options).await?);
+        client.close().await;
+        Ok(rows)
+    })
+}
 
-    async fn close(self) {
-        self.plain.close().await;
-        self.rocketmq.close().await;
-    }
+async fn compare(
+    server: &Server,
+    client: &Client,
+    scenario: Scenario,
+    options: &Options,
+) -> Result<Vec<Row>> {
+    let (folder, messages) = (host::create_folder()?, options.scaled(scenario.messages));
+    let kind = if scenario.kind == Kind::Fifo { "fifo" } else { "normal" };
 
-    async fn compare(&self, options: &Options, scenario: Scenario) -> Result<Vec<Line>> {
-        let messages = options.scaled(scenario.messages);
-        let (mut plain, mut pumped) = (Side::default(), Side::default());
-        for turn in turns(options.scaled(scenario.rounds)) {
-            let topic = Topic::new(format!("{:?}-{turn}", scenario.kind), scenario);
-            self.server.fill(&topic, messages).await?;
-            let (side, (sample, requests)) = if turn.is_pump() {
-                (&mut pumped, self.pump(&topic, messages).await?)
-            } else {
-                let work = Work { scenario, topic: topic.name, group: topic.group, messages };
-                (&mut plain, plain::consume(&self.plain, work).await?)
-            };
-            side.add(turn, sample, requests, messages);
+    let run_turn = async |turn: Turn| {
+        let topic = Topic::new(format!("{kind}-{turn}"), scenario);
+        server.fill(&topic, messages).await?;
+        let Topic { name: topic, group, .. } = topic;
+        if !turn.is_host() {
+            return plain::consume(client, Work { scenario, topic, group, messages }).await;
         }
-        let mut lines = pumped.compare_with(scenario.name, "plain", &plain);
-        lines.push(plain.requests_line(&format!("{}, plain", scenario.name)));
-        Ok(lines)
-    }
 
-    /// Returns the cost per message and the total number of requests.
-    async fn pump(&self, topic: &Topic, messages: usize) -> Result<(Sample, usize)> {
-        let Scenario { kind, queues, concurrency, .. } = topic.scenario;
-        let spec = SourceSpec {
-            kind,
-            queues,
-            ..SourceSpec::new(topic.name.clone(), topic.group.clone(), Provision::Validate)
+        let host = HostSpec {
+            folder: folder.path(),
+            brokers: host::brokers().with(RocketmqBroker::default()),
+            source: format!(
+                "{{ rocketmq = {{ topic = '{topic}', group = '{group}', kind = '{kind}' }} }}"
+            ),
+            concurrency: scenario.concurrency,
+            settings: format!("rocketmq.name_servers = ['{}']", server.namesrv()),
         };
-        let counter = CountingSource::new(self.rocketmq.source(spec).await?);
-        let (source, handler) = (counter.clone(), Arc::new(Native));
-        let pump_run = PumpRun { source, handler, clock: clock(), concurrency, messages };
-        let sample = pump_run.run().await?;
-        Ok((sample, counter.unbatched_requests()))
-    }
+        host.consume(messages).await
+    };
+    take_turns(scenario.name, options, run_turn).await
 }

@@ -132,9 +132,8 @@ pub(super) struct Work {
     pub(super) messages: usize,
 }
 
-/// Handles and acknowledges all messages. Returns the cost per message and the total number of
-/// requests.
-pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usize)> {
+/// Handles and acknowledges all messages. Returns the cost per message.
+pub(super) async fn consume(client: &Client, work: Work) -> Result<Sample> {
     let Work { scenario, topic, group, messages } = work;
     let watch = Stopwatch::start();
     let consumer = Arc::new(Consumer {
@@ -145,7 +144,7 @@ pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usiz
         group: group.into(),
         slots: Arc::new(Semaphore::new(scenario.concurrency)),
         remaining: AtomicUsize::new(messages),
-        requests: AtomicUsize::new(0),
+        pops: AtomicUsize::new(0),
         finished: CancellationToken::new(),
     });
     let mut pollers = JoinSet::new();
@@ -159,12 +158,12 @@ pub(super) async fn consume(client: &Client, work: Work) -> Result<(Sample, usiz
         }
     };
     timeout(ROUND_TIMEOUT, result).await.context("the plain consumer timed out")??;
-    let (sample, requests) = (watch.stop(messages), consumer.requests.load(Ordering::Relaxed));
+    let sample = watch.stop(messages);
     // Wait for the last pops, which find nothing. They would disturb the next turn.
     while let Some(result) = pollers.join_next().await {
         result??;
     }
-    Ok((sample, requests))
+    Ok(sample)
 }
 
 struct Broker {
@@ -191,7 +190,7 @@ struct Consumer {
     /// Limits the messages in progress.
     slots: Arc<Semaphore>,
     remaining: AtomicUsize,
-    requests: AtomicUsize,
+    pops: AtomicUsize,
     finished: CancellationToken,
 }
 
@@ -232,7 +231,7 @@ impl Consumer {
 
     async fn pop(&self) -> Result<Vec<MessageExt>> {
         let is_ordered = self.scenario.kind == Kind::Fifo;
-        let number = self.requests.fetch_add(1, Ordering::Relaxed);
+        let number = self.pops.fetch_add(1, Ordering::Relaxed);
         let request = PopMessageRequestHeader {
             consumer_group: self.group.clone(),
             topic: self.topic.clone(),
@@ -255,7 +254,6 @@ impl Consumer {
     }
 
     async fn acknowledge(&self, message: &MessageExt) -> Result<()> {
-        self.requests.fetch_add(1, Ordering::Relaxed);
         let receipt = message.properties().get("POP_CK").context("a message without a receipt")?;
         let request = AckMessageRequestHeader {
             consumer_group: self.group.clone(),
@@ -274,7 +272,7 @@ impl Consumer {
     }
 }
 
-/// Makes the same copies as the native handler, from the client's types.
+/// Copies the message, because a guest gets a copy too.
 async fn handle(message: &MessageExt) -> Outcome {
     let body = message.body().map(|body| body.to_vec());
     std::hint::black_box((message.msg_id().clone(), message.properties().clone(), body));

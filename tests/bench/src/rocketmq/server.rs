@@ -30,7 +30,6 @@ pub(super) struct Topic {
 
 impl Topic {
     pub(super) fn new(name: String, scenario: Scenario) -> Self {
-        let name = name.to_lowercase();
         Self { group: format!("{name}-work"), name, scenario }
     }
 

@@ -97,7 +97,7 @@ impl Consumer {
     }
 }
 
-/// Makes the same copies as the native handler, from the SDK's types.
+/// Copies the message, because a guest gets a copy too.
 async fn handle(message: &Message) -> Outcome {
     let copies = (
         message.message_id.clone(),

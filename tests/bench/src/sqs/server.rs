@@ -6,11 +6,12 @@ use aws_sdk_sqs::config::{Config, Credentials, Region};
 use aws_sdk_sqs::types::{MessageAttributeValue, SendMessageBatchRequestEntry};
 use aws_smithy_http_client::Builder;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use pumphouse_sqs::SqsSettings;
+use pumphouse_runtime::Brokers;
+use pumphouse_sqs::SqsBroker;
 use pumphouse_test_brokers::Fauxqs;
 
 use super::BATCH;
-use crate::message;
+use crate::{host, message};
 
 const REGION: &str = "us-east-1";
 const KEY: &str = "test";
@@ -31,14 +32,15 @@ impl Server {
         Ok(Self { _fauxqs: fauxqs, client, address })
     }
 
-    /// The settings for the product's client.
-    pub(crate) fn settings(&self) -> SqsSettings {
-        SqsSettings {
-            region: Some(REGION.to_owned()),
-            endpoint: Some(self.endpoint()),
-            credentials: Some(Credentials::new(KEY, KEY, None, None, "test")),
-            ..SqsSettings::default()
-        }
+    /// The line for a host's configuration.
+    pub(crate) fn settings(&self) -> String {
+        format!("sqs = {{ region = '{REGION}', endpoint = '{}' }}", self.endpoint())
+    }
+
+    /// The brokers of a host that can sign in.
+    pub(crate) fn brokers() -> Brokers {
+        let credentials = Some(Credentials::new(KEY, KEY, None, None, "test"));
+        host::brokers().with(SqsBroker { credentials })
     }
 
     /// A separate client for the plain consumer.
