@@ -45,6 +45,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            measure a host's costs and limits
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/results/benchmarks.md
+                           PUMPHOUSE_BASELINE adds another pumphouse program, and PUMPHOUSE_ROUNDS sets the rounds
   bench isolation [ROW...] [--quick] [--write]
                            compare a host with and without a process for each tenant
   bench backlog [ROW...] [--quick] [--write]

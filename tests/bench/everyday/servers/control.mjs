@@ -1,5 +1,15 @@
 import { createInterface } from "node:readline";
 
+// Milliseconds on a clock that all processes share.
+export const sharedClock = () => Number(process.hrtime.bigint()) / 1e6;
+
+// Makes a command that calls the function with a list of arguments, and answers with the time of its start.
+export const timed = (action) => async (list) => {
+  const started = sharedClock();
+  await action(...list);
+  return started;
+};
+
 // Answers each line of standard input, `["command", argument]`, with a line of JSON. Exits when the input ends.
 export async function serve(commands) {
   for await (const line of createInterface({ input: process.stdin })) {

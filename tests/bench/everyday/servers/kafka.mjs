@@ -2,22 +2,18 @@
 // Usage: node kafka.mjs FOLDER_OF_THE_WORKER ADDRESS CONTROL_ADDRESS
 import { connect } from "node:net";
 import { json } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 
-import { serve } from "./control.mjs";
+import { serve, timed } from "./control.mjs";
 import { order } from "./order.mjs";
 
 const PARTITIONS = 6;
 const KEYS = 1000;
-const BACKLOG = 2000;
-const REFILL_MS = 200;
 
 const [, address, controlAddress] = process.argv.slice(2);
 
 const topics = [];
 let nextId = 1;
 let sent = 0;
-let stopRefill = async () => {};
 
 // The requests are in tests/brokers/kafka/Node.java.
 async function call(request) {
@@ -37,14 +33,8 @@ async function send(topic, count) {
   sent += count;
 }
 
-async function fill(topic) {
-  const missing = BACKLOG - (await lag(topic));
-  if (missing > 0) await send(topic, missing);
-}
-
 // Records can't be taken back, so the consumer must finish the backlog.
 async function drain() {
-  await stopRefill();
   const lags = await Promise.all(topics.map(lag));
   return lags.every((left) => left === 0) ? sent : null;
 }
@@ -57,19 +47,7 @@ await serve({
     topics.push(topic);
   },
 
-  send: (topic) => send(topic, 1),
-
-  async supply(topic) {
-    await fill(topic);
-    let isStopped = false;
-    const refill = (async () => {
-      for (; !isStopped; await sleep(REFILL_MS)) await fill(topic);
-    })();
-    stopRefill = () => {
-      isStopped = true;
-      return refill;
-    };
-  },
+  send: timed(send),
 
   drain,
 

@@ -1,12 +1,7 @@
 // Puts orders into the queues of a PostgreSQL database that has pgmq. The commands are those of sqs.mjs.
 // Usage: node pgmq.mjs FOLDER_OF_THE_WORKER DATABASE_URL
-import { setTimeout as sleep } from "node:timers/promises";
-
-import { serve } from "./control.mjs";
+import { serve, timed } from "./control.mjs";
 import { order } from "./order.mjs";
-
-const BACKLOG = 2000;
-const REFILL_MS = 200;
 
 const [folder, url] = process.argv.slice(2);
 const { default: pg } = await import(`${folder}/node_modules/pg/lib/index.js`);
@@ -17,21 +12,17 @@ const tables = new Map();
 let nextId = 1;
 // Messages that were sent and not taken back.
 let sent = 0;
-let stopRefill = async () => {};
 
 async function send(name, count) {
   const orders = Array.from({ length: count }, () => order(nextId++));
   await client.query("SELECT FROM pgmq.send_batch($1, $2::jsonb[])", [name, orders]);
   sent += count;
+  // A turn is too short for autovacuum. Without statistics, a read may sort the whole backlog.
+  if (count > 1) await client.query(`ANALYZE ${tables.get(name)} (msg_id, vt)`);
 }
 
 async function depth(table) {
   return Number((await client.query(`SELECT count(*) FROM ${table}`)).rows[0].count);
-}
-
-async function fill(name) {
-  const missing = BACKLOG - (await depth(tables.get(name)));
-  if (missing > 0) await send(name, missing);
 }
 
 await serve({
@@ -42,22 +33,9 @@ await serve({
     tables.set(name, `pgmq."q_${name}"`);
   },
 
-  send: (name) => send(name, 1),
-
-  async supply(name) {
-    await fill(name);
-    let isStopped = false;
-    const refill = (async () => {
-      for (; !isStopped; await sleep(REFILL_MS)) await fill(name);
-    })();
-    stopRefill = () => {
-      isStopped = true;
-      return refill;
-    };
-  },
+  send: timed(send),
 
   async drain() {
-    await stopRefill();
     let inFlight = 0;
     for (const table of tables.values()) {
       const { rowCount } = await client.query(`DELETE FROM ${table} WHERE read_ct = 0`);
@@ -68,7 +46,6 @@ await serve({
   },
 
   async reset() {
-    await stopRefill();
     for (const table of tables.values()) await client.query(`TRUNCATE ${table}`);
     sent = 0;
   },

@@ -3,13 +3,9 @@
 import { createRequire } from "node:module";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 
-import { serve } from "./control.mjs";
+import { serve, timed } from "./control.mjs";
 import { order } from "./order.mjs";
-
-const BACKLOG = 2000;
-const REFILL_MS = 200;
 
 const [folder, address, controlSocket] = process.argv.slice(2);
 const amqp = createRequire(`${folder}/`)("amqplib");
@@ -20,7 +16,6 @@ const queues = [];
 let nextId = 1;
 // Messages that were sent and not taken back.
 let sent = 0;
-let stopRefill = async () => {};
 
 async function send(name, count) {
   for (const lastId = nextId + count; nextId < lastId; nextId++) {
@@ -37,13 +32,7 @@ async function depth(name) {
   return Number((await text(socket)).replace("ok ", ""));
 }
 
-async function fill(name) {
-  const missing = BACKLOG - (await depth(name));
-  if (missing > 0) await send(name, missing);
-}
-
 async function drain() {
-  await stopRefill();
   let inFlight = 0;
   for (const name of queues) {
     const { messageCount } = await channel.purgeQueue(name);
@@ -61,19 +50,7 @@ await serve({
     queues.push(name);
   },
 
-  send: (name) => send(name, 1),
-
-  async supply(name) {
-    await fill(name);
-    let isStopped = false;
-    const refill = (async () => {
-      for (; !isStopped; await sleep(REFILL_MS)) await fill(name);
-    })();
-    stopRefill = () => {
-      isStopped = true;
-      return refill;
-    };
-  },
+  send: timed(send),
 
   drain,
 

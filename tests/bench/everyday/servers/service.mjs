@@ -5,11 +5,12 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:https";
 
-import { serve } from "./control.mjs";
+import { serve, sharedClock } from "./control.mjs";
 import { expectedCents } from "./order.mjs";
 
 // Not parsed as JSON, because an AWS SDK may frame the body.
 const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)(?:, ?"call": ?(\d+))?/;
+const QUERY = /\?id=(\d+)&cents=(\d+)$/;
 
 const open = new Set();
 let delayMs = 0;
@@ -18,26 +19,27 @@ reset(0);
 
 function reset(delay) {
   delayMs = delay;
-  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, firstCalls: 0, orders: new Set() };
+  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, firstCalls: 0, orders: new Map() };
 }
 
 function answer(request, body, response) {
-  const [, id, cents, call] = SUMMARY.exec(body) ?? [];
+  const [, id, cents, call] = SUMMARY.exec(body) ?? QUERY.exec(request.url) ?? [];
   if (Number(cents) !== expectedCents(Number(id)) || !request.headers.authorization) {
     counts.invalid++;
     console.error(`invalid request: ${request.method} ${request.url} ${body.slice(0, 200)}`);
     return response.writeHead(400).end();
   }
 
-  const entry = { since: performance.now() };
+  // An order's second request isn't another message.
+  const entry = { since: performance.now(), isCounted: request.url !== "/audit" };
   open.add(entry);
   counts.maxOpen = Math.max(counts.maxOpen, open.size);
-  counts.orders.add(Number(id));
+  if (entry.isCounted && !counts.orders.has(Number(id))) counts.orders.set(Number(id), sharedClock());
   if (call === "1") counts.firstCalls++;
 
   setTimeout(() => {
     open.delete(entry);
-    counts.answered++;
+    if (entry.isCounted) counts.answered++;
     const text = request.method === "PUT" ? "" : '{"accepted":true}';
     response.writeHead(200, { "content-type": "application/json", "content-length": text.length, etag: '"0"' });
     response.end(text);
@@ -46,7 +48,7 @@ function answer(request, body, response) {
 
 const [cert, key] = process.argv.slice(2).map((path) => readFileSync(path));
 // Connections stay open while the other contestants have their turns.
-const server = createServer({ cert, key, keepAliveTimeout: 120_000 }, (request, response) => {
+const server = createServer({ cert, key, keepAliveTimeout: 600_000 }, (request, response) => {
   let body = "";
   request.setEncoding("latin1");
   request.on("data", (chunk) => (body += chunk)).on("end", () => answer(request, body, response));
@@ -59,12 +61,17 @@ await serve({
 
   reset,
 
+  // When each order arrived, in the order of publishing.
+  arrivals: () => [...counts.orders].sort(([one], [other]) => one - other).map(([, time]) => time),
+
   counts() {
     // Open requests count in part. Otherwise a rate would depend on whether 400 requests end just before it is
     // measured or just after.
     const now = performance.now();
     let progress = counts.answered;
-    for (const { since } of open) progress += Math.min(1, (now - since) / delayMs);
+    for (const { since, isCounted } of open) {
+      if (isCounted) progress += Math.min(1, (now - since) / delayMs);
+    }
     return { ...counts, orders: counts.orders.size, progress, seconds: now / 1000 };
   },
 });

@@ -1,11 +1,8 @@
 // Runs fauxqs, and puts orders directly into its queues. Sending them by HTTP would take the processors from the
 // contestants, and a queue of a million messages would slow fauxqs down.
 // Usage: node sqs.mjs FOLDER_OF_FAUXQS
-import { serve } from "./control.mjs";
+import { serve, timed } from "./control.mjs";
 import { order } from "./order.mjs";
-
-const BACKLOG = 2000;
-const REFILL_MS = 50;
 
 const load = (path) => import(`${process.argv[2]}/node_modules/fauxqs/dist/${path}.js`);
 const { buildApp } = await load("app");
@@ -22,15 +19,11 @@ const endpoint = await app.listen({ host: "127.0.0.1", port: 0 });
 let nextId = 1;
 // Messages that were sent and not taken back.
 let sent = 0;
-let refill;
 
-function send(queue) {
-  queue.enqueue(SqsStore.createMessage(order(nextId++)));
-  sent++;
-}
-
-function fill(queue) {
-  while (queue.messages.length < BACKLOG) send(queue);
+function send(name, count) {
+  const queue = sqsStore.getQueueByName(name);
+  for (let index = 0; index < count; index++) queue.enqueue(SqsStore.createMessage(order(nextId++)));
+  sent += count;
 }
 
 await serve({
@@ -40,18 +33,10 @@ await serve({
     sqsStore.createQueue(name, `${endpoint}/000000000000/${name}`, `arn:aws:sqs:us-east-1:000000000000:${name}`);
   },
 
-  send: (name) => send(sqsStore.getQueueByName(name)),
-
-  // Keeps a backlog in the queue until `drain` or `reset`.
-  supply(name) {
-    const queue = sqsStore.getQueueByName(name);
-    fill(queue);
-    refill = setInterval(fill, REFILL_MS, queue);
-  },
+  send: timed(send),
 
   // Takes back all waiting messages. If none is in flight, returns how many were deleted since `reset`.
   drain() {
-    clearInterval(refill);
     let inFlight = 0;
     for (const queue of sqsStore.allQueues()) {
       sent -= queue.messages.splice(0).length;
@@ -61,7 +46,6 @@ await serve({
   },
 
   reset() {
-    clearInterval(refill);
     for (const queue of sqsStore.allQueues()) queue.purge();
     sent = 0;
   },

@@ -1,19 +1,22 @@
 //! Starts a host or a plain worker, and waits for what it should do.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::process::Process;
-use crate::rows::{Entrant, Runner};
+use crate::rows::{DEFAULT_CONCURRENCY, Entrant, Handler, Runner};
 use crate::servers::{Counts, Servers};
 use crate::setup::Setup;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const REFILL_INTERVAL: Duration = Duration::from_millis(200);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Maximum wait for the next tenant's first request. The host may have to compile its handler.
 const START_TIMEOUT: Duration = Duration::from_mins(4);
 const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
@@ -27,9 +30,16 @@ const PROBLEMS: [&str; 4] =
 /// A running host or worker.
 pub(crate) struct Contestant {
     pub(crate) process: Process,
-    /// One queue for each tenant.
+    /// One queue for each handler.
     pub(crate) queues: Vec<String>,
-    entrant: Entrant,
+    pub(crate) entrant: Entrant,
+}
+
+/// A host's handler, with its queue.
+pub(crate) struct Deployment {
+    pub(crate) tenant: usize,
+    pub(crate) component: PathBuf,
+    pub(crate) queue: String,
 }
 
 /// The counts and the processor time at one moment.
@@ -37,7 +47,7 @@ pub(crate) struct Contestant {
 pub(crate) struct Sample {
     pub(crate) counts: Counts,
     pub(crate) cpu_seconds: f64,
-    pub(crate) servers_cpu_seconds: f64,
+    pub(crate) broker_cpu_seconds: f64,
 }
 
 impl Contestant {
@@ -51,38 +61,68 @@ impl Contestant {
         servers.use_broker(setup, entrant.load.broker)?;
         let queues = (0..tenants).map(|_| servers.create_queue()).collect::<Result<Vec<_>>>()?;
         let Entrant { runner, handler, load } = entrant;
-        let name = format!("{runner:?}-{}-{}-{:?}", handler.folder, load.concurrency, load.broker);
-        let name = name.to_lowercase();
 
-        let mut command;
-        if !runner.is_worker() {
-            let config = setup.folder.join(format!("{name}.toml"));
-            fs::write(&config, configuration(setup, servers, entrant, &queues)?)?;
-            command = Command::new(&setup.pumphouse);
-            command.args(["run", "--config"]).arg(config);
-        } else {
-            command = setup.worker(handler, load.broker)?;
+        let mut contestant = if runner.is_worker() {
+            let mut command = setup.worker(entrant)?;
             command.arg(servers.broker_endpoint()).args(&queues).arg(load.concurrency.to_string());
             command.args((runner == Runner::OrderedWorker).then_some("ordered"));
-        }
+            Self::spawn(setup, servers, entrant, command, queues)?
+        } else {
+            let component = setup.component(runner, handler)?;
+            let deploy =
+                |(tenant, queue)| Deployment { tenant, component: component.clone(), queue };
+            let deployments: Vec<_> = queues.into_iter().enumerate().map(deploy).collect();
+            // The state keeps the compiled code. Hosts that run at the same time can't share it.
+            let state = format!("state/{runner:?}-{}-{}", handler.folder, handler.variant);
+            let state = setup.folder.join(state.to_lowercase());
+            Self::spawn_host(setup, servers, entrant, &state, &deployments)?
+        };
+        contestant.handle_first_messages(servers)?;
+        Ok(contestant)
+    }
 
+    /// Doesn't wait until the host is ready.
+    pub(crate) fn spawn_host(
+        setup: &Setup,
+        servers: &Servers,
+        entrant: Entrant,
+        state: &Path,
+        deployments: &[Deployment],
+    ) -> Result<Self> {
+        let config = setup.folder.join(format!("{}.toml", file_name(entrant)));
+        fs::write(&config, configuration(setup, servers, entrant, state, deployments)?)?;
+        let mut command = Command::new(&setup.program(entrant.runner).path);
+        command.args(["run", "--config"]).arg(config);
+        let queues = deployments.iter().map(|it| it.queue.clone()).collect();
+        Self::spawn(setup, servers, entrant, command, queues)
+    }
+
+    fn spawn(
+        setup: &Setup,
+        servers: &Servers,
+        entrant: Entrant,
+        mut command: Command,
+        queues: Vec<String>,
+    ) -> Result<Self> {
+        let Entrant { runner, handler, .. } = entrant;
         // The user's proxy or AWS profile must not apply.
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.envs(variables(servers)).envs(SECRETS).env("BROKER_URL", servers.broker_endpoint());
+        command
+            .envs(variables(servers, handler))
+            .envs(SECRETS)
+            .env("BROKER_URL", servers.broker_endpoint());
         if runner.is_worker() {
             let names = ["NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "AWS_CA_BUNDLE"];
             command.envs(names.map(|name| (name, &setup.certificate.certificate)));
         }
 
-        let process = Process::start(&mut command, &setup.log(&name))?;
-        let mut contestant = Self { process, queues, entrant };
-        contestant.handle_first_messages(servers)?;
-        Ok(contestant)
+        let process = Process::start(&mut command, &setup.log(&file_name(entrant)))?;
+        Ok(Self { process, queues, entrant })
     }
 
     fn handle_first_messages(&mut self, servers: &mut Servers) -> Result<()> {
         servers.reset(self.entrant.load)?;
-        self.queues.iter().try_for_each(|queue| servers.send(queue))?;
+        self.queues.iter().try_for_each(|queue| servers.send(queue, 1).map(drop))?;
 
         for handled in 0..self.queues.len() {
             let started = Instant::now();
@@ -102,10 +142,18 @@ impl Contestant {
         self.wait_until_deleted(servers).map(drop)
     }
 
-    /// Gives it a backlog, and sets all counts to zero.
-    pub(crate) fn begin_turn(&self, servers: &mut Servers) -> Result<()> {
-        servers.reset(self.entrant.load)?;
-        self.queues.first().map_or(Ok(()), |queue| servers.supply(queue))
+    pub(crate) fn first_queue(&self) -> Result<&String> {
+        self.queues.first().context("the contestant has no queue")
+    }
+
+    /// Keeps a backlog in its queue for this time.
+    pub(crate) fn supply(&self, servers: &mut Servers, backlog: u32, time: Duration) -> Result<()> {
+        let started = Instant::now();
+        while started.elapsed() < time {
+            servers.fill(self.first_queue()?, backlog)?;
+            sleep(REFILL_INTERVAL);
+        }
+        Ok(())
     }
 
     /// Lets it finish its messages, and checks that it has sent each one that it deleted.
@@ -146,8 +194,13 @@ impl Contestant {
 
         self.process.ensure_running()?;
         let cpu_seconds = self.process.cpu_seconds()?;
-        Ok(Sample { counts, cpu_seconds, servers_cpu_seconds: servers.cpu_seconds()? })
+        Ok(Sample { counts, cpu_seconds, broker_cpu_seconds: servers.broker_cpu_seconds()? })
     }
+}
+
+fn file_name(Entrant { runner, handler, load }: Entrant) -> String {
+    let Handler { folder, variant, .. } = handler;
+    format!("{runner:?}-{folder}-{variant}-{}-{:?}", load.concurrency, load.broker).to_lowercase()
 }
 
 const SECRETS: [(&str, &str); 3] = [
@@ -157,8 +210,9 @@ const SECRETS: [(&str, &str); 3] = [
 ];
 
 /// The handlers' other environment variables.
-fn variables(servers: &Servers) -> [(&'static str, &str); 5] {
+fn variables(servers: &Servers, handler: Handler) -> [(&'static str, &str); 6] {
     [
+        ("VARIANT", handler.variant),
         ("SERVICE_URL", servers.service_endpoint()),
         ("BUCKET", "orders"),
         ("AWS_ENDPOINT_URL_S3", servers.service_endpoint()),
@@ -167,24 +221,23 @@ fn variables(servers: &Servers) -> [(&'static str, &str); 5] {
     ]
 }
 
-/// Builds the handler, and returns a configuration with one tenant for each queue.
 fn configuration(
     setup: &Setup,
     servers: &Servers,
     Entrant { runner, handler, load }: Entrant,
-    queues: &[String],
+    state: &Path,
+    deployments: &[Deployment],
 ) -> Result<String> {
-    let component = setup.component(handler)?;
-    let config = variables(servers).map(|(name, value)| format!("{name} = {value:?}")).join(", ");
+    let config =
+        variables(servers, handler).map(|(name, value)| format!("{name} = {value:?}")).join(", ");
     let secrets = SECRETS.map(|(name, _)| format!("{name} = {{ env = {name:?} }}")).join(", ");
 
     let broker = load.broker.key();
     let isolation = if runner == Runner::WithoutIsolation { "none" } else { "process" };
 
-    // The state keeps the compiled code. Hosts that run at the same time can't share it.
     let mut text = format!(
         r#"[host]
-state = "state/{folder}-{isolation}"
+state = {state:?}
 isolation = "{isolation}"
 admin.listen = "off"
 http.ca_file = {certificate:?}
@@ -192,30 +245,33 @@ http.ca_file = {certificate:?}
 [{broker}]
 {section}
 "#,
-        folder = handler.folder,
         certificate = setup.certificate.certificate,
         section = load.broker.section(servers.broker_endpoint()),
     );
-    for (index, queue) in queues.iter().enumerate() {
+
+    let mut concurrency = String::new();
+    if load.concurrency != DEFAULT_CONCURRENCY {
+        concurrency = format!("concurrency = {}", load.concurrency);
+        for tenant in BTreeSet::from_iter(deployments.iter().map(|it| it.tenant)) {
+            writeln!(text, "\n[tenants.tenant{tenant}.limits]\n{concurrency}\nmemory = '128MiB'")?;
+        }
+    }
+    for (index, Deployment { tenant, component, queue }) in deployments.iter().enumerate() {
         write!(
             text,
             r#"
-[tenants.tenant{index}]
-limits = {{ concurrency = {concurrency}, memory = "128MiB" }}
-
-[tenants.tenant{index}.handlers.orders]
+[tenants.tenant{tenant}.handlers.orders{index}]
 component = {component:?}
 grants.settings = {{ {config} }}
 grants.secrets = {{ {secrets} }}
-grants.http = [{{ host = {service:?}, methods = ["POST", "PUT"], private = true }}]
+grants.http = [{{ host = {service:?}, methods = ["GET", "POST", "PUT"], private = true }}]
 
 [subscriptions.{queue}]
 source = {source}
-handler = "tenant{index}/orders"
-concurrency = {concurrency}
+handler = "tenant{tenant}/orders{index}"
+{concurrency}
 max_deliveries = 10
 "#,
-            concurrency = load.concurrency,
             source = load.broker.source(queue),
             service = servers.service_endpoint(),
         )?;

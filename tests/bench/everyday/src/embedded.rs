@@ -1,5 +1,8 @@
 //! Measures an empty Rust handler on the embedded broker, with and without isolation.
 
+use std::fmt::Debug;
+use std::path::PathBuf;
+use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -7,7 +10,9 @@ use anyhow::{Context, Result, ensure};
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv, cpu_seconds, publish_to, request, workers_of};
 use serde_json::Value;
 
-use crate::report::{Cells, verdict};
+use crate::report::{Cells, Change, verdict};
+use crate::rows::{RUST_EMPTY, Runner};
+use crate::setup::Setup;
 use crate::throughput::median;
 
 /// A tenant with an empty handler, and its subscription `empty`.
@@ -22,7 +27,6 @@ handler = "bench/empty"
 concurrency = 64
 "#;
 
-const ROUNDS: usize = 3;
 pub(crate) const BODY_BYTES: usize = 256;
 /// The messages of one `pumphouse publish`.
 const BATCH_SIZE: usize = 200;
@@ -33,14 +37,37 @@ const MIN_RATIO: f64 = 0.5;
 const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MESSAGE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
+pub(crate) struct Options {
+    pub(crate) is_quick: bool,
+    pub(crate) rounds: usize,
+    /// The baseline program, and the empty handler that it has built.
+    pub(crate) baseline: Option<(PathBuf, PathBuf)>,
+}
+
+impl Options {
+    pub(crate) fn new(setup: &Setup) -> Result<Self> {
+        let mut baseline = None;
+        if let Some(program) = &setup.baseline {
+            baseline = Some((program.path.clone(), setup.component(Runner::Baseline, RUST_EMPTY)?));
+        }
+        Ok(Self { is_quick: setup.is_quick, rounds: setup.rounds, baseline })
+    }
+}
+
+#[derive(Debug)]
 struct Round {
     per_second: f64,
     cpu_micros: f64,
+    memory_mib: f64,
 }
 
-pub(crate) fn throughput(is_quick: bool) -> Result<Cells> {
-    let batches = if is_quick { 1 } else { BATCHES };
-    let (with, without) = take_turns(is_quick, |env, host| drain_backlog(env, host, batches))?;
+pub(crate) fn throughput(options: &Options, changes: &mut Vec<Change>) -> Result<Cells> {
+    let batches = if options.is_quick { 1 } else { BATCHES };
+    let [with, without, baseline] =
+        take_turns(options, |env, host| drain_backlog(env, host, batches))?;
+    changes.extend(Change::of_rounds("messages/s", &with, &baseline, |it| it.per_second));
+    changes.extend(Change::of_rounds("CPU, µs", &with, &baseline, |it| it.cpu_micros));
+    changes.extend(Change::of_rounds("MiB", &with, &baseline, |it| it.memory_mib));
 
     let ratios =
         with.iter().zip(&without).map(|(with, without)| with.per_second / without.per_second);
@@ -54,30 +81,46 @@ pub(crate) fn throughput(is_quick: bool) -> Result<Cells> {
     Ok(vec![summary(&with), summary(&without), format!("{ratio:.2} ×"), target])
 }
 
-pub(crate) fn first_message(is_quick: bool) -> Result<Cells> {
-    let (with, without) = take_turns(is_quick, |env, host| {
+pub(crate) fn first_message(options: &Options, changes: &mut Vec<Change>) -> Result<Cells> {
+    let [with, without, baseline] = take_turns(options, |env, host| {
         // The worker that has checked the deployment ends a second later.
         host.wait_until(TIMEOUT, "no worker", || workers_of(host.id(), "bench").is_empty());
         let started = Instant::now();
         handle_first_message(env, host)?;
         Ok(started.elapsed().as_secs_f64() * 1e3)
     })?;
+    changes.extend(Change::of_rounds("ms", &with, &baseline, |millis| *millis));
 
     let [with, without] = [with, without].map(|it| median(it.into_iter()).unwrap_or(f64::NAN));
     let difference = format!("{:+.0} ms", with - without);
     Ok(vec![format!("{with:.0} ms"), format!("{without:.0} ms"), difference, String::new()])
 }
 
-/// Starts a new host for each turn. Returns the results with isolation, and those without.
-fn take_turns<T>(
-    is_quick: bool,
+/// Starts a new host for each turn. Returns the results with isolation, those without, and the
+/// baseline's.
+fn take_turns<T: Debug>(
+    options: &Options,
     measure: impl Fn(&TestEnv, &Host) -> Result<T>,
-) -> Result<(Vec<T>, Vec<T>)> {
-    let turn = |isolation: &str| -> Result<T> {
+) -> Result<[Vec<T>; 3]> {
+    let turn = |isolation: &str, baseline: Option<&(PathBuf, PathBuf)>| -> Result<T> {
         let configuration = format!("[embedded]\nmode = 'memory'\n{TENANT}");
         let env = TestEnv::with_host(&format!("isolation = {isolation:?}"), &configuration);
-        let host = env.start();
+        // Programs may not read each other's compiled code.
+        env.use_separate_compile_cache();
+        let (name, mut host) = match baseline {
+            Some((program, component)) => {
+                let component = component.to_string_lossy();
+                env.configure(&configuration.replace("{guests}/bench.wasm", &component));
+                let mut command = Command::new(program);
+                command.args(["run", "-c"]).arg(env.config());
+                command.env("XDG_STATE_HOME", env.path("user-state")).env_remove("RUST_LOG");
+                ("baseline", env.spawn_command(&command))
+            }
+            None => ("Pumphouse", env.spawn()),
+        };
+        host.wait_ready();
         let result = measure(&env, &host)?;
+        eprintln!("{name}, empty handler, isolation {isolation}: {result:.1?}");
 
         let workers = workers_of(host.id(), "bench");
         ensure!(
@@ -87,12 +130,15 @@ fn take_turns<T>(
         Ok(result)
     };
 
-    let (mut with, mut without) = (Vec::new(), Vec::new());
-    for _ in 0..if is_quick { 1 } else { ROUNDS } {
-        with.push(turn("process")?);
-        without.push(turn("none")?);
+    let (mut with, mut without, mut baseline) = (Vec::new(), Vec::new(), Vec::new());
+    for _ in 0..options.rounds {
+        if options.baseline.is_some() {
+            baseline.push(turn("process", options.baseline.as_ref())?);
+        }
+        with.push(turn("process", None)?);
+        without.push(turn("none", None)?);
     }
-    Ok((with, without))
+    Ok([with, without, baseline])
 }
 
 /// Publishes during a pause, so that publishing isn't measured.
@@ -112,6 +158,7 @@ fn drain_backlog(env: &TestEnv, host: &Host, batches: usize) -> Result<Round> {
     Ok(Round {
         per_second: messages / started.elapsed().as_secs_f64(),
         cpu_micros: (cpu()? - cpu_before) * 1e6 / messages,
+        memory_mib: host.memory_with_workers() as f64 / 1_024.0 / 1_024.0,
     })
 }
 

@@ -8,7 +8,10 @@
 
 mod backlog;
 mod contestant;
+mod delay;
 mod embedded;
+mod new_host;
+mod packets;
 mod page;
 mod process;
 mod report;
@@ -23,14 +26,19 @@ use std::process::ExitCode;
 
 use anyhow::{Result, ensure};
 
-use crate::report::Line;
-use crate::rows::{ROWS, Row, Test};
+use crate::embedded::Options;
+use crate::report::{Cells, Change, Report, Table};
+use crate::rows::{Entrant, ROWS, Row, Test};
 use crate::servers::Servers;
 use crate::setup::Setup;
+use crate::throughput::Outcome;
 
 const USAGE: &str = "usage: pumphouse-bench-everyday GROUP_OR_ROW... [--quick] [--write]
 
-  PUMPHOUSE_BINARY is the program to measure. It needs the features of the rows' brokers.
+  PUMPHOUSE_BINARY       the program to measure; it needs the features of the rows' brokers
+  PUMPHOUSE_BASELINE     another pumphouse program to compare it with
+  PUMPHOUSE_ROUNDS       the number of rounds, instead of five
+  PUMPHOUSE_CONTESTANTS  measure only the rates of contestants with this text in their name
 
   --quick    measure briefly: shows that it runs, not how fast
   --write    replace these rows in docs/results/benchmarks.md
@@ -60,42 +68,63 @@ fn run(rows: &[&Row], is_quick: bool, writes_page: bool) -> Result<()> {
     let setup = Setup::new(is_quick)?;
     let mut servers = Servers::start(&setup)?;
 
-    let outcomes = throughput::measure(&setup, &mut servers, &rows::entrants(rows));
-    let (mut results, mut backlogs) = (Vec::new(), Vec::new());
-    for row in rows {
-        let cells = match row.test {
-            Test::Throughput { ours, theirs, target } => {
-                report::compare(&outcomes, ours, theirs, target)
-            }
-            Test::Starting => starting::measure(&setup, &mut servers),
-            Test::Tenants => tenants::measure(&setup, &mut servers),
-            Test::Embedded => embedded::throughput(is_quick),
-            Test::FirstMessage => embedded::first_message(is_quick),
-            Test::Backlog(kind) => backlog::measure(kind, is_quick),
-        };
-        let table = if matches!(row.test, Test::Backlog(_)) { &mut backlogs } else { &mut results };
-        table.push(Line::new(row.label.to_owned(), cells));
+    let filter = std::env::var("PUMPHOUSE_CONTESTANTS").unwrap_or_default();
+    let is_selected = |entrant: &Entrant| entrant.to_string().contains(&filter);
+    let mut outcomes = Vec::new();
+    for mut heat in rows::heats(rows, setup.baseline.is_some()) {
+        heat.retain(is_selected);
+        outcomes.extend(throughput::measure(&setup, &mut servers, &heat));
+    }
+
+    let mut report = Report::default();
+    report.add_contestants(&outcomes);
+    for row in rows.iter().filter(|row| row.entrants().iter().all(is_selected)) {
+        let mut changes = Vec::new();
+        let cells = measure(&setup, &mut servers, &outcomes, row.test, &mut changes);
+        report.add(table_of(row.test), row.label, cells);
+        report.add_changes(row.label, &changes);
     }
     pumphouse_e2e::remove_binary_link();
-    let details: Vec<_> = outcomes.iter().map(report::details).collect();
 
-    for (heading, lines) in
-        [(report::RESULTS, &results), (report::BACKLOGS, &backlogs), (report::DETAILS, &details)]
-    {
-        if !lines.is_empty() {
-            println!("\n{heading}");
-            lines.iter().for_each(|line| println!("{line}"));
-        }
-    }
-
-    let results: Vec<_> = results.into_iter().chain(backlogs).map(Line::without_target).collect();
+    print!("{report}");
     if writes_page {
-        page::write(results.iter().chain(&details))?;
+        page::write(report.lines_for_page())?;
     }
-
-    let failed = results.iter().chain(&details).any(Line::has_failed);
-    ensure!(!failed, "some rows failed; the reasons are above the tables");
+    ensure!(!report.has_failed(), "some rows failed; the reasons are above the tables");
     Ok(())
+}
+
+/// Returns a row's cells, and adds its comparisons with the baseline to `changes`.
+fn measure(
+    setup: &Setup,
+    servers: &mut Servers,
+    outcomes: &[Outcome],
+    test: Test,
+    changes: &mut Vec<Change>,
+) -> Result<Cells> {
+    match test {
+        Test::Throughput { ours, theirs, target } => {
+            report::compare(outcomes, ours, theirs, target)
+        }
+        Test::RequestCost { ours, plain } => report::request_cost(outcomes, ours, plain),
+        Test::Delay(broker) => delay::measure(setup, servers, broker, changes),
+        Test::NewHost => new_host::measure(setup, servers, changes),
+        Test::Starting => starting::measure(setup, servers),
+        Test::Tenants => tenants::measure(setup, servers, changes),
+        Test::Embedded => embedded::throughput(&Options::new(setup)?, changes),
+        Test::FirstMessage => embedded::first_message(&Options::new(setup)?, changes),
+        Test::Backlog(kind) => backlog::measure(kind, setup.is_quick),
+    }
+}
+
+fn table_of(test: Test) -> Table {
+    match test {
+        Test::Throughput { theirs, .. } if theirs.runner.is_worker() => Table::Workers,
+        Test::Delay(_) => Table::Delays,
+        Test::NewHost => Table::NewHost,
+        Test::Backlog(_) => Table::Backlogs,
+        _ => Table::Comparisons,
+    }
 }
 
 #[cfg(test)]
@@ -106,7 +135,12 @@ mod tests {
     /// One test, because all hosts share the link to the program.
     #[test]
     fn messages_are_timed_with_and_without_a_worker_and_behind_a_backlog() {
-        for cells in [embedded::throughput(true).unwrap(), embedded::first_message(true).unwrap()] {
+        let baseline = (pumphouse_e2e::binary().to_owned(), pumphouse_e2e::guest("bench"));
+        let options = Options { is_quick: true, rounds: 1, baseline: Some(baseline) };
+        for measure in [embedded::throughput, embedded::first_message] {
+            let mut changes = Vec::new();
+            let cells = measure(&options, &mut changes).unwrap();
+            assert!(!changes.is_empty());
             assert!(!cells.concat().contains("NaN"), "{cells:?}");
         }
         // The benchmark itself fails unless the host handles the messages.

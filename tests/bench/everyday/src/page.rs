@@ -13,7 +13,11 @@ pub(crate) fn write<'a>(lines: impl Iterator<Item = &'a Line>) -> Result<()> {
     let path = repository().join(PAGE);
     let mut page = fs::read_to_string(&path).with_context(|| format!("can't read {PAGE}"))?;
     for line in lines {
-        page = replace_row(&page, line)?;
+        // The page shows only some of the results.
+        match replace_row(&page, line) {
+            Ok(new) => page = new,
+            Err(error) => eprintln!("warning: {error}"),
+        }
     }
     fs::write(path, page).with_context(|| format!("can't write {PAGE}"))
 }
@@ -30,15 +34,17 @@ fn replace_row(page: &str, line: &Line) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::{ROWS, entrants};
+    use crate::rows::{ROWS, heats};
 
     #[test]
     fn each_result_replaces_one_row_of_the_page() {
-        let page = fs::read_to_string(repository().join(PAGE)).unwrap();
         let rows: Vec<_> = ROWS.iter().collect();
-        let contestants = entrants(&rows).into_iter().map(|entrant| entrant.to_string());
+        let mut labels: Vec<_> = rows.iter().map(|row| row.label.to_owned()).collect();
+        labels.extend(heats(&rows, true).iter().flatten().map(ToString::to_string));
+        let page = format!("\n| {} | old |\n", labels.join(" | old |\n| "));
 
-        for label in rows.iter().map(|row| row.label.to_owned()).chain(contestants) {
+        for label in labels {
+            assert_eq!(page.matches(&format!("| {label} |")).count(), 1, "{label}");
             let line = Line::new(label, Ok(vec!["new".to_owned()]));
             let new = replace_row(&page, &line).unwrap();
             let changed = new.lines().zip(page.lines()).filter(|(new, old)| new != old);

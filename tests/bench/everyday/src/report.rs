@@ -1,16 +1,156 @@
-//! Turns figures into the rows of two Markdown tables.
+//! Turns figures into the rows of Markdown tables.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use anyhow::{Context, Result};
 
 use crate::rows::{Entrant, Target};
-use crate::throughput::{Figures, Outcome, median};
+use crate::throughput::{Figures, Outcome, Round, median};
 
-pub(crate) const RESULTS: &str =
-    "| | Pumphouse | comparison | result | target |\n|---|---|---|---|---|";
-pub(crate) const BACKLOGS: &str = "| 10,000 → 1,000,000 messages | host's CPU | broker's CPU | both | host's peak memory | target |\n|---|---|---|---|---|---|";
-pub(crate) const DETAILS: &str = "| | messages per second | CPU | memory | concurrent requests | TLS connections |\n|---|---|---|---|---|---|";
+const MAX_REQUEST_COST: f64 = 1.15;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Table {
+    Workers,
+    Comparisons,
+    Delays,
+    NewHost,
+    Backlogs,
+    Details,
+    BaselineThroughput,
+    BaselineOthers,
+    Targets,
+}
+
+impl Table {
+    fn heading(self) -> &'static str {
+        match self {
+            Self::Workers => {
+                "Pumphouse/worker | messages/s | result | CPU, ms | broker's CPU, ms | packets to broker | MiB"
+            }
+            Self::Comparisons => "| Pumphouse | comparison | result",
+            Self::Delays => "from publishing to the handler's request | median | 99th percentile",
+            Self::NewHost => "a new host | CPU | first served | all served",
+            Self::Backlogs => {
+                "10,000 → 1,000,000 messages | host's CPU | broker's CPU | both | host's peak memory"
+            }
+            Self::Details => {
+                "| messages/s | CPU, ms | broker's CPU, ms | packets to broker | MiB | concurrent requests | TLS connections"
+            }
+            Self::BaselineThroughput => {
+                "now ÷ baseline | messages/s | CPU | broker's CPU | packets to broker | memory"
+            }
+            Self::BaselineOthers => "| now | baseline | now ÷ baseline",
+            Self::Targets => "| target",
+        }
+    }
+
+    /// Whether its measurements return a target as their last cell.
+    fn has_targets(self) -> bool {
+        matches!(self, Self::Workers | Self::Comparisons | Self::Backlogs)
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Report {
+    tables: BTreeMap<Table, Vec<Line>>,
+}
+
+impl Report {
+    /// Moves the target to a separate table, because the page for users has none.
+    pub(crate) fn add(&mut self, table: Table, label: &str, mut cells: Result<Cells>) {
+        if table.has_targets()
+            && let Ok(cells) = &mut cells
+            && let Some(target) = cells.pop()
+            && !target.is_empty()
+        {
+            self.add(Table::Targets, label, Ok(vec![target]));
+        }
+        self.tables.entry(table).or_default().push(Line::new(label.to_owned(), cells));
+    }
+
+    pub(crate) fn add_changes(&mut self, label: &str, changes: &[Change]) {
+        for Change { name, now, baseline, ratio } in changes {
+            let cells = vec![format!("{now:.1}"), format!("{baseline:.1}"), format!("{ratio:.2}")];
+            self.add(Table::BaselineOthers, &format!("{label}: {name}"), Ok(cells));
+        }
+    }
+
+    /// Adds each contestant's details, and its comparison with the baseline.
+    pub(crate) fn add_contestants(&mut self, outcomes: &[Outcome]) {
+        for &(entrant, _) in outcomes {
+            let label = entrant.to_string();
+            self.add(Table::Details, &label, find(outcomes, entrant).map(details));
+            if let Some(baseline) = measured_baseline(outcomes, entrant) {
+                self.add(Table::BaselineThroughput, &label, ratios(outcomes, entrant, baseline));
+            }
+        }
+    }
+
+    /// The lines without the targets and the comparisons with the baseline.
+    pub(crate) fn lines_for_page(&self) -> impl Iterator<Item = &Line> {
+        self.tables.range(..=Table::Details).flat_map(|(_, lines)| lines)
+    }
+
+    pub(crate) fn has_failed(&self) -> bool {
+        self.tables.values().flatten().any(|line| line.cells.is_none())
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (table, lines) in &self.tables {
+            let heading = table.heading();
+            writeln!(f, "\n| {heading} |\n|{}", "---|".repeat(heading.split('|').count()))?;
+            lines.iter().try_for_each(|line| writeln!(f, "{line}"))?;
+        }
+        Ok(())
+    }
+}
+
+/// One figure of the program and of the baseline.
+pub(crate) struct Change {
+    name: &'static str,
+    now: f64,
+    baseline: f64,
+    ratio: f64,
+}
+
+impl Change {
+    pub(crate) fn new(name: &'static str, now: f64, baseline: f64) -> Self {
+        Self { name, now, baseline, ratio: now / baseline }
+    }
+
+    /// `None` if the baseline has no rounds.
+    pub(crate) fn of_rounds<T>(
+        name: &'static str,
+        now: &[T],
+        baseline: &[T],
+        figure: fn(&T) -> f64,
+    ) -> Option<Self> {
+        Some(Self {
+            name,
+            now: median(now.iter().map(figure))?,
+            baseline: median(baseline.iter().map(figure))?,
+            ratio: ratio(now, baseline, figure),
+        })
+    }
+}
+
+/// The median of the ratios within each round.
+fn ratio<T>(ours: &[T], theirs: &[T], figure: fn(&T) -> f64) -> f64 {
+    let ratios = ours.iter().zip(theirs).map(|(ours, theirs)| figure(ours) / figure(theirs));
+    median(ratios).unwrap_or(f64::NAN)
+}
+
+/// The columns after the rate, each with its number of decimals.
+const COSTS: [(fn(&Round) -> f64, usize); 4] = [
+    (|round| round.cpu_millis, 2),
+    (|round| round.broker_cpu_millis, 2),
+    (|round| round.packets, 3),
+    (|round| round.memory_mib, 0),
+];
 
 /// The cells of a row, after its label.
 pub(crate) type Cells = Vec<String>;
@@ -28,18 +168,6 @@ impl Line {
         let cells = cells.inspect_err(|error| eprintln!("FAILED: {label}: {error:#}")).ok();
         Self { label, cells }
     }
-
-    /// Removes the last cell of a result. The page is for users, and has no targets.
-    pub(crate) fn without_target(mut self) -> Self {
-        if let Some(cells) = &mut self.cells {
-            cells.pop();
-        }
-        self
-    }
-
-    pub(crate) fn has_failed(&self) -> bool {
-        self.cells.is_none()
-    }
 }
 
 impl fmt::Display for Line {
@@ -53,25 +181,29 @@ pub(crate) fn verdict(target: &str, is_met: bool) -> String {
     format!("{target}, {}", if is_met { "met" } else { "missed" })
 }
 
-/// The cells for the table of results.
+fn find(outcomes: &[Outcome], entrant: Entrant) -> Result<&Figures> {
+    let outcome = outcomes.iter().find(|(other, _)| *other == entrant);
+    outcome.and_then(|it| it.1.as_ref()).with_context(|| format!("no figures of {entrant}"))
+}
+
+fn measured_baseline(outcomes: &[Outcome], entrant: Entrant) -> Option<Entrant> {
+    entrant.baseline().filter(|baseline| outcomes.iter().any(|(other, _)| other == baseline))
+}
+
+/// The cells for [`Table::Workers`] if the other side is a worker, else for [`Table::Comparisons`].
 pub(crate) fn compare(
     outcomes: &[Outcome],
     ours: Entrant,
     theirs: Entrant,
     target: Target,
 ) -> Result<Cells> {
-    let find = |entrant: Entrant| {
-        let outcome = outcomes.iter().find(|(other, _)| *other == entrant);
-        outcome.and_then(|it| it.1.as_ref()).with_context(|| format!("no figures of {entrant}"))
-    };
+    let is_worker = theirs.runner.is_worker();
     let possible_rate = ours.load.possible_rate();
-    let (ours, theirs) = (find(ours)?, find(theirs)?);
+    let (ours, theirs) = (find(outcomes, ours)?, find(outcomes, theirs)?);
 
     let rate = |figures: &Figures| figures.median(|round| round.per_second);
     let cpu = |figures: &Figures| figures.median(|round| round.cpu_millis);
-    let rounds = ours.rounds.iter().zip(&theirs.rounds);
-    let ratio = median(rounds.map(|(ours, theirs)| ours.per_second / theirs.per_second));
-    let ratio = ratio.context("there were no rounds")?;
+    let ratio = ratio(&ours.rounds, &theirs.rounds, |round| round.per_second);
 
     let times = format!("{ratio:.2} ×");
     let (result, target) = match target {
@@ -88,22 +220,91 @@ pub(crate) fn compare(
         }
     };
 
-    let summary = |figures| format!("{:.0}/s, {:.2} ms CPU", rate(figures), cpu(figures));
-    Ok(vec![summary(ours), summary(theirs), result, target])
+    if !is_worker {
+        let summary = |figures| format!("{:.0}/s, {:.2} ms CPU", rate(figures), cpu(figures));
+        return Ok(vec![summary(ours), summary(theirs), result, target]);
+    }
+
+    let mut cells = vec![format!("{:.0}/{:.0}", rate(ours), rate(theirs)), result];
+    for (cost, decimals) in COSTS {
+        cells.push(format!("{:.decimals$}/{:.decimals$}", ours.median(cost), theirs.median(cost)));
+    }
+    cells.push(target);
+    Ok(cells)
 }
 
-/// A contestant's row in the table of details.
-pub(crate) fn details((entrant, figures): &Outcome) -> Line {
-    let cells = figures.as_ref().map(|figures| {
-        let rates = || figures.rounds.iter().map(|round| round.per_second);
-        let (min, max) = (rates().fold(f64::INFINITY, f64::min), rates().fold(0.0, f64::max));
-        vec![
-            format!("{:.0} ({min:.0}–{max:.0})", figures.median(|round| round.per_second)),
-            format!("{:.2} ms", figures.median(|round| round.cpu_millis)),
-            format!("{:.0} MiB", figures.median(|round| round.memory_mib)),
-            format!("{}", figures.median(|round| round.max_open)),
-            format!("{} for {} messages", figures.connections, figures.messages),
-        ]
-    });
-    Line { label: entrant.to_string(), cells }
+/// Compares with the baseline's plain POST, if there is a baseline.
+pub(crate) fn request_cost(outcomes: &[Outcome], ours: Entrant, plain: Entrant) -> Result<Cells> {
+    let (plain, note) = match measured_baseline(outcomes, plain) {
+        Some(baseline) => (baseline, " (baseline)"),
+        None => (plain, ""),
+    };
+    let (ours, plain) = (find(outcomes, ours)?, find(outcomes, plain)?);
+    let cpu = |round: &Round| round.cpu_millis;
+    let ratio = ratio(&ours.rounds, &plain.rounds, cpu);
+    Ok(vec![
+        format!("{:.2} ms", ours.median(cpu)),
+        format!("{:.2} ms{note}", plain.median(cpu)),
+        format!("{ratio:.2} ×"),
+        verdict(&format!("at most {MAX_REQUEST_COST} ×"), ratio <= MAX_REQUEST_COST),
+    ])
+}
+
+fn ratios(outcomes: &[Outcome], now: Entrant, baseline: Entrant) -> Result<Cells> {
+    let (now, baseline) = (&find(outcomes, now)?.rounds, &find(outcomes, baseline)?.rounds);
+    let mut ratios = vec![ratio(now, baseline, |round| round.per_second)];
+    ratios.extend(COSTS.map(|(cost, _)| ratio(now, baseline, cost)));
+    Ok(ratios.iter().map(|ratio| format!("{ratio:.2}")).collect())
+}
+
+fn details(figures: &Figures) -> Cells {
+    let rates = || figures.rounds.iter().map(|round| round.per_second);
+    let (min, max) = (rates().fold(f64::INFINITY, f64::min), rates().fold(0.0, f64::max));
+    let mut cells =
+        vec![format!("{:.0} ({min:.0}–{max:.0})", figures.median(|round| round.per_second))];
+    cells.extend(COSTS.map(|(cost, decimals)| format!("{:.decimals$}", figures.median(cost))));
+    cells.push(figures.median(|round| round.max_open).to_string());
+    cells.push(format!("{} for {} messages", figures.connections, figures.messages));
+    cells
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rows::{FAST, JS_FETCH, Runner};
+
+    fn outcome(runner: Runner, scale: f64) -> Outcome {
+        let round = Round {
+            per_second: 800.0 / scale,
+            cpu_millis: scale,
+            broker_cpu_millis: scale * scale,
+            packets: 0.2,
+            memory_mib: 100.0,
+            max_open: 50.0,
+        };
+        let figures = Figures { rounds: vec![round], ..Figures::default() };
+        (Entrant { runner, handler: JS_FETCH, load: FAST }, Some(figures))
+    }
+
+    #[test]
+    fn pumphouse_is_compared_with_the_worker_and_with_the_baseline() {
+        let outcomes = [
+            outcome(Runner::Pumphouse, 1.0),
+            outcome(Runner::Worker, 0.5),
+            outcome(Runner::Baseline, 2.0),
+        ];
+        let mut report = Report::default();
+        let cells = compare(&outcomes, outcomes[0].0, outcomes[1].0, Target::Ratio(1.0));
+        report.add(Table::Workers, "job", cells);
+        report.add_contestants(&outcomes);
+
+        let text = report.to_string();
+        for line in [
+            "| job | 800/1600 | 0.50 × | 1.00/0.50 | 1.00/0.25 | 0.200/0.200 | 100/100 |",
+            "| Pumphouse, JavaScript, `fetch`, 20 ms | 2.00 | 0.50 | 0.25 | 1.00 | 1.00 |",
+            "| job | 1 ×, missed |",
+        ] {
+            assert!(text.lines().any(|it| it == line), "{text}");
+        }
+    }
 }

@@ -6,39 +6,62 @@ use pumphouse_test_brokers::Kafka;
 
 use crate::backlog::Kind;
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Language {
+    JavaScript,
+    Python,
+    Rust,
+}
+
 /// A project in the folder `handlers`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Handler {
     pub(crate) folder: &'static str,
-    pub(crate) is_python: bool,
+    pub(crate) language: Language,
+    /// The value of `VARIANT`, with which `js-fetch` chooses its requests.
+    pub(crate) variant: &'static str,
     client: &'static str,
 }
 
-pub(crate) const JS_FETCH: Handler =
-    Handler { folder: "js-fetch", is_python: false, client: "`fetch`" };
-const JS_S3: Handler = Handler { folder: "js-s3", is_python: false, client: "AWS SDK" };
-const PYTHON_FETCH: Handler =
-    Handler { folder: "python-fetch", is_python: true, client: "our `fetch`" };
-const PYTHON_REQUESTS: Handler =
-    Handler { folder: "python-requests", is_python: true, client: "`requests`" };
-pub(crate) const PYTHON_S3: Handler =
-    Handler { folder: "python-s3", is_python: true, client: "boto3" };
+impl Handler {
+    const fn new(folder: &'static str, language: Language, client: &'static str) -> Self {
+        Self { folder, language, variant: "default", client }
+    }
+}
+
+pub(crate) const JS_FETCH: Handler = Handler::new("js-fetch", Language::JavaScript, "`fetch`");
+const JS_PLAIN: Handler = Handler { variant: "plain", client: "no timeout", ..JS_FETCH };
+const JS_GET: Handler = Handler { variant: "get", client: "GET", ..JS_FETCH };
+const JS_TWO: Handler = Handler { variant: "two", client: "two requests", ..JS_FETCH };
+const JS_UNDICI: Handler = Handler::new("js-undici", Language::JavaScript, "`undici.request`");
+const JS_S3: Handler = Handler::new("js-s3", Language::JavaScript, "AWS SDK");
+pub(crate) const PYTHON_FETCH: Handler =
+    Handler::new("python-fetch", Language::Python, "our `fetch`");
+const PYTHON_REQUESTS: Handler = Handler::new("python-requests", Language::Python, "`requests`");
+pub(crate) const PYTHON_S3: Handler = Handler::new("python-s3", Language::Python, "boto3");
+/// Our library for Rust can't set a timeout for a request.
+const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
+pub(crate) const RUST_EMPTY: Handler = Handler::new("rust-empty", Language::Rust, "empty");
 
 /// What calls the handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Runner {
     Pumphouse,
+    /// The program in `PUMPHOUSE_BASELINE`.
+    Baseline,
     /// Pumphouse with `host.isolation = "none"`.
     WithoutIsolation,
     /// The program in the folder `workers` for the handler's language.
     Worker,
     /// The same for Kafka, with one call at a time for each partition.
     OrderedWorker,
+    /// workerd, which polls SQS with `fetch`.
+    Workerd,
 }
 
 impl Runner {
     pub(crate) fn is_worker(self) -> bool {
-        matches!(self, Self::Worker | Self::OrderedWorker)
+        matches!(self, Self::Worker | Self::OrderedWorker | Self::Workerd)
     }
 }
 
@@ -98,8 +121,13 @@ pub(crate) struct Load {
     pub(crate) concurrency: u32,
 }
 
+/// With this concurrency, a host's configuration sets no limits.
+pub(crate) const DEFAULT_CONCURRENCY: u32 = 16;
+
 pub(crate) const FAST: Load = Load { broker: Broker::Sqs, delay_millis: 20, concurrency: 50 };
 const SLOW: Load = Load { delay_millis: 500, concurrency: 400, ..FAST };
+const PGMQ: Load = Load { broker: Broker::Pgmq, ..FAST };
+const RABBITMQ: Load = Load { broker: Broker::Rabbitmq, ..FAST };
 const KAFKA: Load = Load { broker: Broker::Kafka, ..FAST };
 
 impl Load {
@@ -117,18 +145,29 @@ pub(crate) struct Entrant {
     pub(crate) load: Load,
 }
 
+impl Entrant {
+    /// Its counterpart with the baseline program, if it is Pumphouse with the default isolation.
+    pub(crate) fn baseline(self) -> Option<Self> {
+        match self.runner {
+            Runner::Pumphouse => Some(Self { runner: Runner::Baseline, ..self }),
+            _ => None,
+        }
+    }
+}
+
 impl fmt::Display for Entrant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let runner = match (self.runner, self.handler.is_python) {
-            (Runner::Pumphouse, false) => "Pumphouse, JavaScript",
-            (Runner::Pumphouse, true) => "Pumphouse, Python",
-            (Runner::WithoutIsolation, false) => "without isolation, JavaScript",
-            (Runner::WithoutIsolation, true) => "without isolation, Python",
-            (Runner::Worker, false) => "Node worker",
-            (Runner::Worker, true) => "Python worker",
-            (Runner::OrderedWorker, _) => "Node worker that keeps order",
-        };
-        write!(f, "{runner}, {}, {} ms", self.handler.client, self.load.delay_millis)?;
+        let language = self.handler.language;
+        match self.runner {
+            Runner::Pumphouse => write!(f, "Pumphouse, {language:?}"),
+            Runner::Baseline => write!(f, "baseline Pumphouse, {language:?}"),
+            Runner::WithoutIsolation => write!(f, "without isolation, {language:?}"),
+            Runner::Worker if language == Language::Python => write!(f, "Python worker"),
+            Runner::Worker => write!(f, "Node worker"),
+            Runner::OrderedWorker => write!(f, "Node worker that keeps order"),
+            Runner::Workerd => write!(f, "workerd"),
+        }?;
+        write!(f, ", {}, {} ms", self.handler.client, self.load.delay_millis)?;
         match self.load.broker {
             Broker::Sqs => Ok(()),
             other => write!(f, ", {}", other.key()),
@@ -149,7 +188,18 @@ pub(crate) enum Target {
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Test {
-    Throughput { ours: Entrant, theirs: Entrant, target: Target },
+    Throughput {
+        ours: Entrant,
+        theirs: Entrant,
+        target: Target,
+    },
+    /// Compares the processor time with that of a POST without a timeout.
+    RequestCost {
+        ours: Entrant,
+        plain: Entrant,
+    },
+    Delay(Broker),
+    NewHost,
     Starting,
     Tenants,
     Embedded,
@@ -168,12 +218,23 @@ pub(crate) struct Row {
 }
 
 impl Row {
+    /// The contestants whose throughput it needs.
+    pub(crate) fn entrants(&self) -> Vec<Entrant> {
+        match self.test {
+            Test::Throughput { ours, theirs, .. } => vec![ours, theirs],
+            Test::RequestCost { ours, plain } => vec![ours, plain],
+            _ => Vec::new(),
+        }
+    }
+
     pub(crate) fn groups(&self) -> &'static [&'static str] {
         match self.test {
             Test::Throughput { theirs, .. } if theirs.runner.is_worker() => &["everyday"],
             Test::Throughput { .. } | Test::Embedded | Test::FirstMessage => &["isolation"],
             Test::Backlog(_) => &["backlog"],
-            Test::Starting => &["everyday-long"],
+            Test::RequestCost { .. } => &["everyday"],
+            Test::Delay(_) => &["everyday", "delay"],
+            Test::Starting | Test::NewHost => &["everyday-long"],
             Test::Tenants => &["everyday-long", "isolation"],
         }
     }
@@ -195,71 +256,132 @@ const fn versus(ours: Handler, theirs: Handler, load: Load, target: Target) -> T
     }
 }
 
-pub(crate) static ROWS: [Row; 21] = [
+const fn versus_runner(runner: Runner, load: Load, target: Target) -> Test {
+    let ours = Entrant { runner: Runner::Pumphouse, handler: JS_FETCH, load };
+    Test::Throughput { ours, theirs: Entrant { runner, ..ours }, target }
+}
+
+const fn request_cost(handler: Handler) -> Test {
+    let ours = Entrant { runner: Runner::Pumphouse, handler, load: FAST };
+    Test::RequestCost { ours, plain: Entrant { handler: JS_PLAIN, ..ours } }
+}
+
+pub(crate) static ROWS: &[Row] = &[
     Row {
         name: "js",
-        label: "JavaScript with `fetch`",
+        label: "JavaScript",
         test: versus(JS_FETCH, JS_FETCH, FAST, Target::RatioWithLessCpu(1.2)),
     },
     Row {
+        name: "js-plain",
+        label: "JavaScript, no timeout",
+        test: versus(JS_PLAIN, JS_PLAIN, FAST, Target::None),
+    },
+    Row {
+        name: "js-get",
+        label: "JavaScript, GET",
+        test: versus(JS_GET, JS_GET, FAST, Target::None),
+    },
+    Row {
+        name: "js-two",
+        label: "JavaScript, two concurrent requests",
+        test: versus(JS_TWO, JS_TWO, FAST, Target::None),
+    },
+    Row {
+        name: "js-workerd",
+        label: "JavaScript, against workerd polling with `aws4fetch`",
+        test: versus_runner(Runner::Workerd, FAST, Target::None),
+    },
+    Row {
+        name: "cost-timeout",
+        label: "CPU with a timeout, against a plain POST",
+        test: request_cost(JS_FETCH),
+    },
+    Row {
+        name: "cost-get",
+        label: "CPU with a GET, against a plain POST",
+        test: request_cost(JS_GET),
+    },
+    Row {
         name: "python-fetch",
-        label: "Python with our `fetch`",
+        label: "Python, our `fetch`",
         test: versus(PYTHON_FETCH, PYTHON_REQUESTS, FAST, Target::Ratio(2.0)),
     },
     Row {
         name: "python-requests",
-        label: "Python with `requests`",
+        label: "Python, `requests`",
         test: versus(PYTHON_REQUESTS, PYTHON_REQUESTS, FAST, Target::Ratio(1.0)),
     },
     Row {
         name: "js-slow",
-        label: "JavaScript with `fetch`, slow service",
+        label: "JavaScript, slow service",
         test: versus(JS_FETCH, JS_FETCH, SLOW, Target::PercentOfPossible(90.0)),
     },
     Row {
         name: "python-slow",
-        label: "Python with our `fetch`, slow service",
+        label: "Python, slow service",
         test: versus(PYTHON_FETCH, PYTHON_REQUESTS, SLOW, Target::PercentOfPossible(90.0)),
     },
     Row {
         name: "js-sdk",
-        label: "JavaScript with the AWS SDK",
+        label: "JavaScript, AWS SDK",
         test: versus(JS_S3, JS_S3, FAST, Target::None),
     },
     Row {
         name: "python-sdk",
-        label: "Python with boto3",
+        label: "Python, boto3",
         test: versus(PYTHON_S3, PYTHON_S3, FAST, Target::None),
     },
     Row {
         name: "js-pgmq",
-        label: "JavaScript with `fetch`, from PostgreSQL",
-        test: versus(JS_FETCH, JS_FETCH, Load { broker: Broker::Pgmq, ..FAST }, Target::Ratio(1.0)),
+        label: "JavaScript, PostgreSQL",
+        test: versus(JS_FETCH, JS_FETCH, PGMQ, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "js-pgmq-plain",
+        label: "JavaScript, PostgreSQL, no timeout",
+        test: versus(JS_PLAIN, JS_PLAIN, PGMQ, Target::Ratio(1.0)),
     },
     Row {
         name: "js-rabbitmq",
-        label: "JavaScript with `fetch`, from RabbitMQ",
-        test: versus(
-            JS_FETCH,
-            JS_FETCH,
-            Load { broker: Broker::Rabbitmq, ..FAST },
-            Target::Ratio(1.0),
-        ),
+        label: "JavaScript, RabbitMQ",
+        test: versus(JS_FETCH, JS_FETCH, RABBITMQ, Target::Ratio(1.0)),
     },
     Row {
-        name: "js-kafka-ordered",
-        label: "JavaScript with `fetch`, from Kafka, against a worker that keeps order",
-        test: Test::Throughput {
-            ours: Entrant { runner: Runner::Pumphouse, handler: JS_FETCH, load: KAFKA },
-            theirs: Entrant { runner: Runner::OrderedWorker, handler: JS_FETCH, load: KAFKA },
-            target: Target::Ratio(5.0),
-        },
+        name: "js-rabbitmq-plain",
+        label: "JavaScript, RabbitMQ, no timeout",
+        test: versus(JS_PLAIN, JS_PLAIN, RABBITMQ, Target::Ratio(1.0)),
     },
     Row {
         name: "js-kafka",
-        label: "JavaScript with `fetch`, from Kafka, against a worker without order",
-        test: versus(JS_FETCH, JS_FETCH, KAFKA, Target::Ratio(1.0)),
+        label: "JavaScript, Kafka",
+        test: versus(JS_FETCH, JS_FETCH, KAFKA, Target::Ratio(1.15)),
     },
+    Row {
+        name: "js-kafka-plain",
+        label: "JavaScript, Kafka, no timeout",
+        test: versus(JS_PLAIN, JS_PLAIN, KAFKA, Target::Ratio(1.15)),
+    },
+    Row {
+        name: "js-kafka-ordered",
+        label: "JavaScript, Kafka, against Node keeping order",
+        test: versus_runner(Runner::OrderedWorker, KAFKA, Target::Ratio(5.0)),
+    },
+    Row {
+        name: "js-kafka-undici",
+        label: "JavaScript, Kafka, against `undici.request`",
+        test: versus(JS_FETCH, JS_UNDICI, KAFKA, Target::None),
+    },
+    Row {
+        name: "rust-kafka",
+        label: "Rust, Kafka, no timeout, against Node",
+        test: versus(RUST_FETCH, JS_PLAIN, KAFKA, Target::None),
+    },
+    Row { name: "delay-sqs", label: "delay on SQS", test: Test::Delay(Broker::Sqs) },
+    Row { name: "delay-pgmq", label: "delay on PostgreSQL", test: Test::Delay(Broker::Pgmq) },
+    Row { name: "delay-rabbitmq", label: "delay on RabbitMQ", test: Test::Delay(Broker::Rabbitmq) },
+    Row { name: "delay-kafka", label: "delay on Kafka", test: Test::Delay(Broker::Kafka) },
+    Row { name: "new-host", label: "ten Python handlers", test: Test::NewHost },
     Row {
         name: "starting",
         label: "Python with boto3 for five minutes: CPU for starting instances",
@@ -311,16 +433,42 @@ pub(crate) fn select(names: &[String]) -> Option<Vec<&'static Row>> {
     (are_known && !names.is_empty()).then(|| rows.collect())
 }
 
-/// The contestants whose throughput these rows need, each once.
-pub(crate) fn entrants(rows: &[&Row]) -> Vec<Entrant> {
-    let mut entrants = Vec::new();
+/// Divides the rows' contestants into heats, whose members take turns with each other. Only rows
+/// that share a contestant share a heat, because waiting contestants poll the broker.
+pub(crate) fn heats(rows: &[&Row], has_baseline: bool) -> Vec<Vec<Entrant>> {
+    let mut heats: Vec<Vec<Entrant>> = Vec::new();
     for row in rows {
-        let Test::Throughput { ours, theirs, .. } = row.test else { continue };
-        for entrant in [ours, theirs] {
-            if !entrants.contains(&entrant) {
-                entrants.push(entrant);
+        let entrants = row.entrants();
+        let related = heats.extract_if(.., |heat| heat.iter().any(|it| entrants.contains(it)));
+        let mut heat: Vec<_> = related.flatten().collect();
+        for entrant in entrants {
+            if heat.contains(&entrant) {
+                continue;
             }
+            if has_baseline {
+                heat.extend(entrant.baseline());
+            }
+            heat.push(entrant);
+        }
+        if !heat.is_empty() {
+            heats.push(heat);
         }
     }
-    entrants
+    heats
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_that_share_a_contestant_share_its_turns() {
+        let sizes = |names: &str, has_baseline| {
+            let rows = select(&Vec::from_iter(names.split(' ').map(str::to_owned))).unwrap();
+            Vec::from_iter(heats(&rows, has_baseline).iter().map(Vec::len))
+        };
+        assert_eq!(sizes("js js-plain delay", false), [2, 2]);
+        assert_eq!(sizes("js js-plain cost-timeout", false), [4]);
+        assert_eq!(sizes("js js-plain cost-timeout js-kafka", true), [6, 3]);
+    }
 }

@@ -15,6 +15,8 @@ use crate::process::Process;
 use crate::rows::{Broker, Load};
 use crate::setup::{Setup, sources};
 
+const MAX_BATCH: u32 = 1_000;
+
 /// What the service has seen since the last reset.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Counts {
@@ -37,6 +39,8 @@ pub(crate) struct Servers {
     broker: Server,
     service: Server,
     queues: usize,
+    /// The orders that were sent since the last reset.
+    sent: u32,
 }
 
 impl Servers {
@@ -47,6 +51,7 @@ impl Servers {
             broker: start_broker(setup, Broker::Sqs)?,
             service: Server::start(setup, "service", &files)?,
             queues: 0,
+            sent: 0,
         })
     }
 
@@ -66,8 +71,13 @@ impl Servers {
         &self.service.endpoint
     }
 
-    pub(crate) fn cpu_seconds(&self) -> Result<f64> {
-        Ok(self.broker.process.cpu_seconds()? + self.service.process.cpu_seconds()?)
+    pub(crate) fn broker_cpu_seconds(&self) -> Result<f64> {
+        match &self.broker.backend {
+            Some(backend) => {
+                pumphouse_e2e::cpu_seconds(backend.process).context("the broker has ended")
+            }
+            None => self.broker.process.cpu_seconds(),
+        }
     }
 
     /// Returns the name of a new queue.
@@ -80,18 +90,37 @@ impl Servers {
 
     /// Empties all queues, sets all counts to zero, and sets the service's delay.
     pub(crate) fn reset(&mut self, load: Load) -> Result<()> {
+        self.sent = 0;
         self.broker.call("reset", Value::Null)?;
         self.service.call("reset", json!(load.delay_millis)).map(drop)
     }
 
-    /// Sends one order.
-    pub(crate) fn send(&mut self, queue: &str) -> Result<()> {
-        self.broker.call("send", json!(queue)).map(drop)
+    /// Sends orders. Returns when it began, in milliseconds on the clock of [`Self::arrivals`].
+    pub(crate) fn send(&mut self, queue: &str, count: u32) -> Result<f64> {
+        self.sent += count;
+        Ok(serde_json::from_value(self.broker.call("send", json!([queue, count]))?)?)
     }
 
-    /// Keeps a backlog in the queue until the next drain or reset.
-    pub(crate) fn supply(&mut self, queue: &str) -> Result<()> {
-        self.broker.call("supply", json!(queue)).map(drop)
+    /// When each order reached the service, in the order of sending.
+    pub(crate) fn arrivals(&mut self) -> Result<Vec<f64>> {
+        Ok(serde_json::from_value(self.service.call("arrivals", Value::Null)?)?)
+    }
+
+    /// The orders that haven't reached the service yet.
+    pub(crate) fn backlog(&mut self) -> Result<u32> {
+        let arrived = self.counts()?.orders as u32;
+        Ok(self.sent.saturating_sub(arrived))
+    }
+
+    /// Sends the orders that are missing for this backlog.
+    pub(crate) fn fill(&mut self, queue: &str, backlog: u32) -> Result<()> {
+        let mut missing = backlog.saturating_sub(self.backlog()?);
+        while missing > 0 {
+            let count = missing.min(MAX_BATCH);
+            self.send(queue, count)?;
+            missing -= count;
+        }
+        Ok(())
     }
 
     /// Takes back all waiting messages. If none is in flight, returns how many were deleted since
@@ -137,27 +166,42 @@ fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
     let worker = setup.node_worker(kind)?;
     let arguments = [worker.as_os_str()].into_iter().chain(addresses.iter().map(OsStr::new));
     let script = Server::start(setup, kind.key(), &Vec::from_iter(arguments))?;
-    Ok(Server { _backend: Some(backend), ..script })
+    Ok(Server { backend: Some(backend), ..script })
 }
 
 /// Returns the URL of a database with pgmq, and its server.
-async fn start_postgres() -> Result<(Vec<String>, Box<dyn Any>)> {
+async fn start_postgres() -> Result<(Vec<String>, Backend)> {
     let server = Postgres::start_with_fsync().await?;
     let url = server.create_database().await?;
     Postgres::install_pgmq(&url).await?;
-    Ok((vec![url], Box::new(server)))
+    let process = server.process_id().context("PostgreSQL has ended")?;
+    Ok((vec![url], Backend { process, _server: Box::new(server) }))
 }
 
 /// Returns the address and the control socket of a server, and the server.
-async fn start_rabbitmq() -> Result<(Vec<String>, Box<dyn Any>)> {
+async fn start_rabbitmq() -> Result<(Vec<String>, Backend)> {
     let server = RabbitMq::start().await?;
-    Ok((vec![server.address(), server.control_socket().display().to_string()], Box::new(server)))
+    let process = server.eval("list_to_integer(os:getpid())").await?.parse()?;
+    Ok((
+        vec![server.address(), server.control_socket().display().to_string()],
+        Backend { process, _server: Box::new(server) },
+    ))
 }
 
 /// Returns the address and the control address of a server, and the server.
-async fn start_kafka() -> Result<(Vec<String>, Box<dyn Any>)> {
+async fn start_kafka() -> Result<(Vec<String>, Backend)> {
     let server = Kafka::start().await?;
-    Ok((vec![server.address(), server.control_address()], Box::new(server)))
+    let process = server.process_id().context("Kafka has ended")?;
+    Ok((
+        vec![server.address(), server.control_address()],
+        Backend { process, _server: Box::new(server) },
+    ))
+}
+
+/// A broker's server. It stops when dropped.
+struct Backend {
+    process: u32,
+    _server: Box<dyn Any>,
 }
 
 /// A script that takes commands on its standard input.
@@ -166,8 +210,8 @@ struct Server {
     input: ChildStdin,
     output: BufReader<ChildStdout>,
     endpoint: String,
-    /// The server that it controls, if that is another process. Its processor time isn't counted.
-    _backend: Option<Box<dyn Any>>,
+    /// The server that it controls, if that is another process.
+    backend: Option<Backend>,
 }
 
 impl Server {
@@ -185,7 +229,7 @@ impl Server {
             input,
             output: BufReader::new(output),
             endpoint: String::new(),
-            _backend: None,
+            backend: None,
         };
         server.endpoint = serde_json::from_value(server.call("endpoint", Value::Null)?)?;
         Ok(server)

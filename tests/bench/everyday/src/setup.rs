@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 use std::{env, fs};
@@ -12,7 +13,9 @@ use anyhow::{Context, Result, anyhow};
 use pumphouse_test_brokers::{Certificate, Fauxqs};
 
 use crate::process::Process;
-use crate::rows::{Broker, Handler};
+use crate::rows::{Broker, Entrant, Handler, Language, PYTHON_FETCH, Runner};
+
+const ROUNDS: usize = 5;
 
 pub(crate) fn sources() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -22,9 +25,28 @@ pub(crate) fn repository() -> &'static Path {
     sources().ancestors().nth(3).unwrap_or(sources())
 }
 
+/// A `pumphouse` program.
+pub(crate) struct Program {
+    name: &'static str,
+    pub(crate) path: PathBuf,
+    /// Has its copy of the handlers, and the components that it has built.
+    folder: PathBuf,
+}
+
+impl Program {
+    fn from_variable(variable: &str, name: &'static str, parent: &Path) -> Result<Option<Self>> {
+        let Some(path) = env::var_os(variable) else { return Ok(None) };
+        let folder = parent.join(name);
+        copy_folder(&sources().join("handlers"), &folder)?;
+        Ok(Some(Self { name, path: absolute(path)?, folder }))
+    }
+}
+
 pub(crate) struct Setup {
     pub(crate) is_quick: bool,
-    pub(crate) pumphouse: PathBuf,
+    pub(crate) rounds: usize,
+    current: Program,
+    pub(crate) baseline: Option<Program>,
     pub(crate) folder: PathBuf,
     pub(crate) fauxqs: PathBuf,
     pub(crate) node: PathBuf,
@@ -35,14 +57,16 @@ pub(crate) struct Setup {
 
 impl Setup {
     pub(crate) fn new(is_quick: bool) -> Result<Self> {
-        let pumphouse = env::var_os("PUMPHOUSE_BINARY")
-            .context("set PUMPHOUSE_BINARY, or run `cargo xtask bench everyday`")?;
+        let rounds = match env::var("PUMPHOUSE_ROUNDS") {
+            Ok(text) => text.parse::<NonZeroUsize>().context("invalid PUMPHOUSE_ROUNDS")?.get(),
+            Err(_) if is_quick => 1,
+            Err(_) => ROUNDS,
+        };
         let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
         let folder = repository().join(target).join("everyday");
-        for part in ["handlers", "workers"] {
-            copy_folder(&sources().join(part), &folder.join(part))
-                .with_context(|| format!("can't copy {part} to {}", folder.display()))?;
-        }
+        let current = Program::from_variable("PUMPHOUSE_BINARY", "current", &folder)?
+            .context("set PUMPHOUSE_BINARY, or run `cargo xtask bench everyday`")?;
+        copy_folder(&sources().join("workers"), &folder.join("workers"))?;
         fs::create_dir_all(folder.join("logs"))?;
 
         // `sqs-consumer` needs Node 22, which fauxqs brings along.
@@ -50,7 +74,9 @@ impl Setup {
         let node = fauxqs.join("node_modules/.bin/node");
         Ok(Self {
             is_quick,
-            pumphouse: absolute(pumphouse)?,
+            rounds,
+            current,
+            baseline: Program::from_variable("PUMPHOUSE_BASELINE", "baseline", &folder)?,
             certificate: Certificate::make(&folder, "service")?,
             node: if node.exists() { node } else { "node".into() },
             folder,
@@ -63,19 +89,68 @@ impl Setup {
         self.folder.join(format!("logs/{name}.log"))
     }
 
-    /// Builds the handler, and returns the path of its component.
-    pub(crate) fn component(&self, handler: Handler) -> Result<PathBuf> {
-        let component = self.folder.join(format!("{}.wasm", handler.folder));
-        let mut build = Command::new(&self.pumphouse);
-        build.args(["build", "-C"]).arg(self.project(handler)).arg("-o").arg(&component);
-        self.run_once(&format!("build-{}", handler.folder), &mut build)?;
+    pub(crate) fn program(&self, runner: Runner) -> &Program {
+        match (runner, &self.baseline) {
+            (Runner::Baseline, Some(baseline)) => baseline,
+            _ => &self.current,
+        }
+    }
+
+    /// Pumphouse, followed by the baseline if there is one.
+    pub(crate) fn hosts(&self) -> &'static [Runner] {
+        match self.baseline {
+            Some(_) => &[Runner::Pumphouse, Runner::Baseline],
+            None => &[Runner::Pumphouse],
+        }
+    }
+
+    /// Builds the handler with the runner's program, and returns the path of its component.
+    pub(crate) fn component(&self, runner: Runner, handler: Handler) -> Result<PathBuf> {
+        let program = self.program(runner);
+        if handler.language == Language::Rust {
+            self.complete_rust_project(program, handler.folder)?;
+        }
+        self.build(program, handler.folder, handler.folder)
+    }
+
+    /// Builds a Python handler whose code differs for each number.
+    pub(crate) fn numbered_component(&self, runner: Runner, number: usize) -> Result<PathBuf> {
+        let program = self.program(runner);
+        let file = Path::new(PYTHON_FETCH.folder).join("lambda_function.py");
+        let code = fs::read_to_string(sources().join("handlers").join(&file))?;
+
+        let file = program.folder.join(file);
+        fs::write(&file, format!("{code}\n\nHEADERS['x-handler'] = '{number}'\n"))?;
+        let component = self.build(program, PYTHON_FETCH.folder, &format!("python-{number}"));
+        fs::write(&file, code)?;
+        component
+    }
+
+    fn build(&self, program: &Program, project: &str, name: &str) -> Result<PathBuf> {
+        let component = program.folder.join(format!("{name}.wasm"));
+        let mut build = Command::new(&program.path);
+        build.args(["build", "-C"]).arg(program.folder.join(project)).arg("-o").arg(&component);
+        self.run_once(&format!("build-{}-{name}", program.name), &mut build)?;
         Ok(component)
     }
 
+    /// Adds the manifest, the flags and the library that this program gives to new projects.
+    fn complete_rust_project(&self, program: &Program, name: &str) -> Result<()> {
+        let parent = program.folder.join("new");
+        clear_folder(&parent)?;
+        let mut new = Command::new(&program.path);
+        Process::start(new.args(["new", name]).current_dir(&parent), &self.log("new"))?.finish()?;
+
+        let (template, project) = (parent.join(name), program.folder.join(name));
+        fs::copy(template.join("Cargo.toml"), project.join("Cargo.toml"))?;
+        copy_folder(&template.join(".cargo"), &project.join(".cargo"))?;
+        copy_folder(&template.join("sdk"), &project.join("sdk"))
+    }
+
     /// Installs the plain worker for the handler, and returns the start of its command.
-    pub(crate) fn worker(&self, handler: Handler, broker: Broker) -> Result<Command> {
+    pub(crate) fn worker(&self, Entrant { runner, handler, load }: Entrant) -> Result<Command> {
         let mut command;
-        if handler.is_python {
+        if handler.language == Language::Python {
             let folder = self.folder.join("workers/python");
             let python = folder.join("venv/bin/python");
             let mut venv = Command::new("python3");
@@ -86,8 +161,14 @@ impl Setup {
 
             command = Command::new(python);
             command.arg(folder.join("worker.py"));
+        } else if runner == Runner::Workerd {
+            let folder = self.folder.join("workers/workerd");
+            self.install_packages("npm-workerd", &folder)?;
+
+            command = Command::new(&self.node);
+            command.arg(folder.join("worker.mjs"));
         } else {
-            let folder = self.node_worker(broker)?;
+            let folder = self.node_worker(load.broker)?;
             self.install_packages(&format!("npm-{}", handler.folder), &self.project(handler))?;
 
             command = Command::new(&self.node);
@@ -106,7 +187,7 @@ impl Setup {
     }
 
     fn project(&self, handler: Handler) -> PathBuf {
-        self.folder.join("handlers").join(handler.folder)
+        self.current.folder.join(handler.folder)
     }
 
     fn install_packages(&self, step: &str, folder: &Path) -> Result<()> {
@@ -126,8 +207,16 @@ impl Setup {
     }
 }
 
+/// Leaves an empty folder.
+pub(crate) fn clear_folder(folder: &Path) -> Result<()> {
+    if folder.exists() {
+        fs::remove_dir_all(folder)?;
+    }
+    Ok(fs::create_dir_all(folder)?)
+}
+
 fn copy_folder(from: &Path, to: &Path) -> Result<()> {
-    fs::create_dir_all(to)?;
+    fs::create_dir_all(to).with_context(|| format!("can't create {}", to.display()))?;
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let copy = to.join(entry.file_name());

@@ -4,7 +4,6 @@
 //! call show what a message costs. What the other intervals used beyond that counts as starting,
 //! and so does the start of the host itself.
 
-use std::thread::sleep;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -16,6 +15,7 @@ use crate::servers::Servers;
 use crate::setup::Setup;
 use crate::throughput::median;
 
+const BACKLOG: u32 = 2_000;
 const INTERVAL: Duration = Duration::from_secs(5);
 const INTERVALS: usize = 60;
 const QUICK_INTERVALS: usize = 10;
@@ -34,12 +34,12 @@ pub(crate) fn measure(setup: &Setup, servers: &mut Servers) -> Result<Cells> {
     drop(Contestant::start(setup, servers, entrant, 1)?);
     let mut host = Contestant::start(setup, servers, entrant, 1)?;
 
-    host.begin_turn(servers)?;
+    servers.reset(entrant.load)?;
     let mut before = host.sample(servers)?;
     let mut intervals =
         vec![Interval { cpu_seconds: before.cpu_seconds, messages: 1.0, first_calls: 1.0 }];
     for _ in 0..if setup.is_quick { QUICK_INTERVALS } else { INTERVALS } {
-        sleep(INTERVAL);
+        host.supply(servers, BACKLOG, INTERVAL)?;
         let after = host.sample(servers)?;
         let interval = Interval {
             cpu_seconds: after.cpu_seconds - before.cpu_seconds,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Result;
 
 use crate::contestant::Contestant;
-use crate::report::Cells;
+use crate::report::{Cells, Change};
 use crate::rows::{Entrant, FAST, JS_FETCH, Load, Runner};
 use crate::servers::Servers;
 use crate::setup::Setup;
@@ -23,13 +23,21 @@ const MIN_HANDLED_SHARE: f64 = 0.9;
 /// The least that a worker with full batches can have.
 const LOAD: Load = Load { concurrency: 10, ..FAST };
 
-pub(crate) fn measure(setup: &Setup, servers: &mut Servers) -> Result<Cells> {
+pub(crate) fn measure(
+    setup: &Setup,
+    servers: &mut Servers,
+    changes: &mut Vec<Change>,
+) -> Result<Cells> {
     let tenants = if setup.is_quick { QUICK_TENANTS } else { TENANTS };
     let entrant = |runner| Entrant { runner, handler: JS_FETCH, load: LOAD };
 
     eprintln!("starting a host with {tenants} tenants; the first run compiles for each");
     let host = Contestant::start(setup, servers, entrant(Runner::Pumphouse), tenants)?;
     let ours = memory_in_light_use(servers, vec![host])?;
+    if setup.baseline.is_some() {
+        let host = Contestant::start(setup, servers, entrant(Runner::Baseline), tenants)?;
+        changes.push(Change::new("MiB", ours, memory_in_light_use(servers, vec![host])?));
+    }
 
     eprintln!("the host needs {ours:.0} MiB; starting {tenants} workers");
     let workers =
@@ -49,7 +57,7 @@ fn memory_in_light_use(servers: &mut Servers, mut contestants: Vec<Contestant>) 
     servers.reset(LOAD)?;
     let queues: Vec<_> = contestants.iter().flat_map(|it| it.queues.clone()).collect();
     for _ in 0..MESSAGES {
-        queues.iter().try_for_each(|queue| servers.send(queue))?;
+        queues.iter().try_for_each(|queue| servers.send(queue, 1).map(drop))?;
         sleep(Duration::from_secs(1));
     }
 

@@ -1,34 +1,50 @@
-//! Measures messages per second. The contestants of one load keep running, and take turns: only
+//! Measures messages per second. The contestants of one heat keep running, and take turns: only
 //! one has messages at a time.
 
+use std::fmt;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 
-use crate::contestant::Contestant;
-use crate::rows::Entrant;
+use crate::contestant::{Contestant, POLL_INTERVAL};
+use crate::packets::Packets;
+use crate::rows::{Entrant, Language, Runner};
 use crate::servers::Servers;
 use crate::setup::Setup;
 
-const ROUNDS: usize = 3;
-/// The start of a turn isn't measured: the calls start, and open their connections.
-const RAMP_UP: Duration = Duration::from_secs(1);
-const MEASURED_TIME: Duration = Duration::from_secs(4);
+/// The start of a turn isn't measured. A host may have stopped its idle worker since its last turn,
+/// so instances start again, and open their connections.
+const RAMP_UP: Duration = Duration::from_secs(3);
+/// The first turn doesn't count. For V8, its ramp-up is long enough to optimize the code.
+const V8_WARM_UP: Duration = Duration::from_secs(20);
+const MAX_MEASURED_TIME: Duration = Duration::from_secs(4);
 
-/// A warm-up lets instances start and Node compile. It lasts this many messages, within the limits
-/// of time below.
-const WARM_UP_MESSAGES: f64 = 2_500.0;
-const MIN_WARM_UP: Duration = Duration::from_secs(3);
-const MAX_WARM_UP: Duration = Duration::from_secs(25);
+/// Publishing stops before a measurement, so that it isn't part of the broker's processor time.
+const BACKLOG: u32 = 7_000;
+/// Kafka can't take records back, and the worker that keeps order would need long for the rest.
+const ORDERED_BACKLOG: u32 = 3_000;
+/// A measurement ends early at this backlog, before a partition runs empty.
+const MIN_BACKLOG: u32 = 1_500;
 
 /// One turn of a contestant.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Round {
     pub(crate) per_second: f64,
     pub(crate) cpu_millis: f64,
+    pub(crate) broker_cpu_millis: f64,
+    /// TCP packets with data to the broker, for one message.
+    pub(crate) packets: f64,
     pub(crate) memory_mib: f64,
     pub(crate) max_open: f64,
+}
+
+impl fmt::Display for Round {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { per_second, cpu_millis, broker_cpu_millis, packets, memory_mib, .. } = self;
+        write!(f, "{per_second:.0}/s, CPU {cpu_millis:.3} ms, {memory_mib:.0} MiB; ")?;
+        write!(f, "broker: CPU {broker_cpu_millis:.3} ms, {packets:.3} packets")
+    }
 }
 
 /// All turns of a contestant.
@@ -56,27 +72,25 @@ pub(crate) fn median(values: impl Iterator<Item = f64>) -> Option<f64> {
 pub(crate) type Outcome = (Entrant, Option<Figures>);
 
 /// A contestant that fails drops out, and the others continue.
-pub(crate) fn measure(setup: &Setup, servers: &mut Servers, entrants: &[Entrant]) -> Vec<Outcome> {
-    let mut outcomes = Vec::new();
-    for heat in entrants.chunk_by(|one, next| one.load == next.load) {
-        let mut running: Vec<_> = heat
-            .iter()
-            .map(|&entrant| (entrant, report(entrant, warm_up(setup, servers, entrant))))
-            .collect();
+pub(crate) fn measure(setup: &Setup, servers: &mut Servers, heat: &[Entrant]) -> Vec<Outcome> {
+    let mut running: Vec<_> = heat
+        .iter()
+        .map(|&entrant| (entrant, report(entrant, warm_up(setup, servers, entrant))))
+        .collect();
 
-        for _ in 0..if setup.is_quick { 1 } else { ROUNDS } {
-            for (entrant, state) in &mut running {
-                let Some((contestant, figures)) = state else { continue };
-                let turn = take_turn(servers, *entrant, contestant, figures);
-                if report(*entrant, turn).is_none() {
-                    *state = None;
+    for number in 1..=setup.rounds {
+        for (entrant, state) in &mut running {
+            let Some((contestant, figures)) = state else { continue };
+            match report(*entrant, take_turn(servers, contestant, figures, RAMP_UP)) {
+                Some(round) => {
+                    eprintln!("round {number}: {entrant}: {round}");
+                    figures.rounds.push(round);
                 }
+                None => *state = None,
             }
         }
-        outcomes
-            .extend(running.into_iter().map(|(entrant, state)| (entrant, state.map(|it| it.1))));
     }
-    outcomes
+    running.into_iter().map(|(entrant, state)| (entrant, state.map(|it| it.1))).collect()
 }
 
 fn report<T>(entrant: Entrant, result: Result<T>) -> Option<T> {
@@ -89,54 +103,53 @@ fn warm_up(
     entrant: Entrant,
 ) -> Result<(Contestant, Figures)> {
     let mut contestant = Contestant::start(setup, servers, entrant, 1)?;
-    let messages = if setup.is_quick { 0.0 } else { WARM_UP_MESSAGES };
+    let is_v8 = entrant.runner.is_worker() && entrant.handler.language == Language::JavaScript;
+    let ramp_up = if is_v8 && !setup.is_quick { V8_WARM_UP } else { RAMP_UP };
 
-    let started = Instant::now();
-    contestant.begin_turn(servers)?;
-    sleep(MIN_WARM_UP);
-    while contestant.sample(servers)?.counts.orders < messages && started.elapsed() < MAX_WARM_UP {
-        sleep(Duration::from_millis(200));
-    }
-
-    let counts = contestant.end_turn(servers)?;
-    eprintln!("{entrant}: warmed up with {} messages in {:.0?}", counts.orders, started.elapsed());
-    let figures =
-        Figures { rounds: Vec::new(), messages: counts.orders, connections: counts.connections };
+    let mut figures = Figures::default();
+    let round = take_turn(servers, &mut contestant, &mut figures, ramp_up)?;
+    eprintln!("warm-up: {entrant}: {round}");
     Ok((contestant, figures))
 }
 
 fn take_turn(
     servers: &mut Servers,
-    entrant: Entrant,
     contestant: &mut Contestant,
     figures: &mut Figures,
-) -> Result<()> {
-    contestant.begin_turn(servers)?;
-    sleep(RAMP_UP);
+    ramp_up: Duration,
+) -> Result<Round> {
+    let Entrant { runner, load, .. } = contestant.entrant;
+    let backlog = if runner == Runner::OrderedWorker { ORDERED_BACKLOG } else { BACKLOG };
+    servers.reset(load)?;
+    contestant.supply(servers, backlog, ramp_up)?;
+
+    let process = contestant.process.child.id();
+    let packets_before = Packets::read(process, servers.broker_endpoint())?;
     let before = contestant.sample(servers)?;
-    sleep(MEASURED_TIME);
+    let started = Instant::now();
+    ensure!(servers.backlog()? > MIN_BACKLOG, "publishing was too slow to build a backlog");
+    while started.elapsed() < MAX_MEASURED_TIME && servers.backlog()? > MIN_BACKLOG {
+        sleep(POLL_INTERVAL);
+    }
     let after = contestant.sample(servers)?;
+
+    // Reading the packets takes a while, in which more messages pass.
+    let packets = Packets::read(process, servers.broker_endpoint())?.since(&packets_before);
+    let packets = packets as f64 / (servers.counts()?.progress - before.counts.progress);
     let memory_mib = contestant.process.memory_mib()?;
     let counts = contestant.end_turn(servers)?;
+    figures.messages += counts.orders;
+    figures.connections += counts.connections;
 
     let messages = Some(after.counts.progress - before.counts.progress).filter(|it| *it >= 1.0);
     let messages = messages.with_context(|| contestant.process.error("it sent no requests"))?;
     let millis_per_message = |seconds: f64| seconds * 1_000.0 / messages;
-    let round = Round {
+    Ok(Round {
         per_second: messages / (after.counts.seconds - before.counts.seconds),
         cpu_millis: millis_per_message(after.cpu_seconds - before.cpu_seconds),
+        broker_cpu_millis: millis_per_message(after.broker_cpu_seconds - before.broker_cpu_seconds),
+        packets,
         memory_mib,
         max_open: counts.max_open,
-    };
-    eprintln!(
-        "{entrant}: {:.0} messages per second, CPU {:.2} ms, and {:.2} ms in the two servers",
-        round.per_second,
-        round.cpu_millis,
-        millis_per_message(after.servers_cpu_seconds - before.servers_cpu_seconds)
-    );
-
-    figures.rounds.push(round);
-    figures.messages += counts.orders;
-    figures.connections += counts.connections;
-    Ok(())
+    })
 }

@@ -1,17 +1,40 @@
-const { SERVICE_URL, SERVICE_TOKEN } = process.env;
+const { SERVICE_URL, SERVICE_TOKEN, VARIANT } = process.env;
+const TIMEOUT_MS = 5000;
+const authorization = `Bearer ${SERVICE_TOKEN}`;
+
+async function check(response) {
+  if (!response.ok || !(await response.json()).accepted) {
+    throw new Error(`the service refused an order with status ${response.status}`);
+  }
+}
+
+async function post(path, summary) {
+  const options = {
+    method: "POST",
+    headers: { authorization, "content-type": "application/json" },
+    body: JSON.stringify(summary),
+  };
+  if (VARIANT !== "plain") options.signal = AbortSignal.timeout(TIMEOUT_MS);
+  await check(await fetch(`${SERVICE_URL}${path}`, options));
+}
+
+async function get(path, { id, cents }) {
+  const options = { headers: { authorization }, signal: AbortSignal.timeout(TIMEOUT_MS) };
+  await check(await fetch(`${SERVICE_URL}${path}?id=${id}&cents=${cents}`, options));
+}
 
 export const handler = async (event) => {
   for (const record of event.Records) {
     const order = JSON.parse(record.body);
     const cents = order.items.reduce((sum, item) => sum + item.quantity * item.cents, order.shipping);
+    const summary = { id: order.id, cents };
 
-    const response = await fetch(`${SERVICE_URL}/orders`, {
-      method: "POST",
-      headers: { authorization: `Bearer ${SERVICE_TOKEN}`, "content-type": "application/json" },
-      body: JSON.stringify({ id: order.id, cents }),
-    });
-    if (!response.ok || !(await response.json()).accepted) {
-      throw new Error(`the service refused order ${order.id} with status ${response.status}`);
+    if (VARIANT === "get") {
+      await get("/orders", summary);
+    } else if (VARIANT === "two") {
+      await Promise.all([post("/orders", summary), post("/audit", summary)]);
+    } else {
+      await post("/orders", summary);
     }
   }
 };

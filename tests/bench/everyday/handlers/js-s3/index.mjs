@@ -9,6 +9,7 @@ export const handler = async (event) => {
     const cents = order.items.reduce((sum, item) => sum + item.quantity * item.cents, order.shipping);
 
     const summary = JSON.stringify({ id: order.id, cents });
-    await s3.send(new PutObjectCommand({ Bucket: BUCKET, Key: `${order.id}.json`, Body: summary }));
+    const command = new PutObjectCommand({ Bucket: BUCKET, Key: `${order.id}.json`, Body: summary });
+    await s3.send(command, { abortSignal: AbortSignal.timeout(5000) });
   }
 };

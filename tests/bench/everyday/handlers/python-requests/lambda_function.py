@@ -14,7 +14,7 @@ def lambda_handler(event, context):
         order = json.loads(record["body"])
         cents = order["shipping"] + sum(item["quantity"] * item["cents"] for item in order["items"])
 
-        response = session.post(URL, headers=HEADERS, json={"id": order["id"], "cents": cents}, timeout=20)
+        response = session.post(URL, headers=HEADERS, json={"id": order["id"], "cents": cents}, timeout=5)
         response.raise_for_status()
         if not response.json()["accepted"]:
             raise RuntimeError(f"the service refused order {order['id']}")

@@ -3,10 +3,11 @@ import json
 import os
 
 import boto3
+from botocore.config import Config
 
 BUCKET = os.environ["BUCKET"]
 
-s3 = boto3.client("s3")
+s3 = boto3.client("s3", config=Config(connect_timeout=5, read_timeout=5))
 # Lets the service count the instances: each has one first call.
 calls = itertools.count(1)
 

@@ -1,0 +1,7 @@
+use pumphouse_sdk::{Message, Outcome};
+
+pumphouse_sdk::handler!(handle);
+
+fn handle(_message: Message) -> Outcome {
+    Outcome::ack()
+}
