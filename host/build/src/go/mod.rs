@@ -1,7 +1,7 @@
 //! Builds projects in Go.
 //!
 //! Go's target for WASI has no network. So the build overlays a few files of the standard library,
-//! which make `net/http` use `wasi:http` (ADR 41). A Lambda function also gets a runtime, and a file
+//! which make `net/http` call the host (ADR 41). A Lambda function also gets a runtime, and a file
 //! that starts it (ADR 73). Neither Go's installation nor the project is changed.
 
 mod packages;

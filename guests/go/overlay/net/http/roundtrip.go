@@ -17,7 +17,7 @@ import (
 // WASILocalServers answer the requests for their hosts inside the component, whichever Transport sends them.
 var WASILocalServers = map[string]RoundTripper{}
 
-// RoundTrip sends the request through wasi:http. The host connects, so the Transport's dialer isn't used.
+// RoundTrip passes the request to the host. The host connects, so the Transport's dialer isn't used.
 func (t *Transport) RoundTrip(req *Request) (*Response, error) {
 	if req.URL != nil && WASILocalServers[req.URL.Host] != nil {
 		return WASILocalServers[req.URL.Host].RoundTrip(req)

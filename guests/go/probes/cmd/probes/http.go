@@ -36,10 +36,16 @@ var httpProbes = map[string]func() string{
 	"refused":  refused,
 	"timeouts": timeouts,
 	"together": together,
-	"dialogue": dialogue,
+	"dialogue": func() string { return dialogue(-1) + " " + dialogue(8) },
 	"large":    large,
 	"broken":   broken,
 	"unclosed": unclosed,
+	"sizes":    sizes,
+	"crowd":    crowd,
+	"latin1":   latin1,
+	"length":   wrongLength,
+	"stalled":  stalled,
+	"path":     relativePath,
 	"zone":     zone,
 }
 
@@ -61,6 +67,12 @@ func must[T any](value T, err error) T {
 		panic(err)
 	}
 	return value
+}
+
+func post(path string, body io.Reader, length int64) (*http.Response, error) {
+	request := must(http.NewRequest("POST", server+path, body))
+	request.ContentLength = length
+	return http.DefaultClient.Do(request)
 }
 
 func packed() string {
@@ -127,10 +139,10 @@ func together() string {
 }
 
 // dialogue sends each line only after the echo of the one before.
-func dialogue() (echoed string) {
+func dialogue(length int64) (echoed string) {
 	reader, writer := io.Pipe()
 	defer writer.Close()
-	response := must(http.Post(server+"/echo", "text/plain", reader))
+	response := must(post("/echo", reader, length))
 	defer response.Body.Close()
 
 	lines := bufio.NewScanner(response.Body)
@@ -154,6 +166,65 @@ func large() string {
 	return fmt.Sprint(must(io.Copy(io.Discard, response.Body)) >> 20)
 }
 
+// sizes crosses the limits for a whole response and for a whole request.
+func sizes() string {
+	digits := strings.Repeat("0123456789", 30_000)
+	for _, size := range []int{0, 1, 64<<10 - 1, 64 << 10, 64<<10 + 1, 256 << 10, 256<<10 + 1} {
+		sent := digits[:size]
+		if echoed := text(http.Post(server+"/echo", "", strings.NewReader(sent))); echoed != sent {
+			return fmt.Sprintf("sent %d bytes, received %d: %.200s", size, len(echoed), echoed)
+		}
+	}
+	return "all equal"
+}
+
+// crowd sends different bodies concurrently, and collects garbage before it reads their echoes.
+func crowd() string {
+	var equal atomic.Int32
+	var group sync.WaitGroup
+	for number := range 8 {
+		group.Go(func() {
+			sent := strings.Repeat(fmt.Sprint(number), 1000)
+			response, err := http.Post(server+"/echo", "", strings.NewReader(sent))
+			runtime.GC()
+			if text(response, err) == sent {
+				equal.Add(1)
+			}
+		})
+	}
+	group.Wait()
+	return fmt.Sprint(equal.Load(), " equal")
+}
+
+func latin1() string {
+	request := must(http.NewRequest("GET", server+"/headers", nil))
+	request.Header["X-Tag"] = []string{"a:\xe9", "", "é"}
+	return fmt.Sprintf("%q", must(http.DefaultClient.Do(request)).Header["X-Tag"])
+}
+
+func wrongLength() string {
+	return text(post("/describe", strings.NewReader("body"), 3))
+}
+
+// stalled sends a small body whose bytes never come.
+func stalled() string {
+	reader, writer := io.Pipe()
+	defer writer.Close()
+	request := must(http.NewRequest("POST", server+"/describe", io.NopCloser(reader)))
+	request.ContentLength = 4
+	_, err := (&http.Client{Timeout: 50 * time.Millisecond}).Do(request)
+	return fmt.Sprint(os.IsTimeout(err))
+}
+
+// relativePath moves the port's last digit to the path.
+func relativePath() string {
+	last := len(server) - 1
+	request := must(http.NewRequest("GET", server[:last], nil))
+	request.URL.Path = server[last:] + "/hello"
+	_, err := http.DefaultClient.Do(request)
+	return fmt.Sprint("failed: ", err != nil)
+}
+
 func broken() string {
 	body := io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("the source failed")))
 	return text(http.Post(server+"/describe", "", body))
@@ -162,7 +233,7 @@ func broken() string {
 // unclosed drops more responses than the host allows at a time.
 func unclosed() (status string) {
 	for range 40 {
-		status = must(http.Get(server + "/hello")).Status
+		status = must(http.Get(server + "/long")).Status
 	}
 	return status
 }

@@ -51,7 +51,13 @@ probes! {
     a_denied_request_names_the_grant: "denied" => "HTTP-request-denied: `grants.http`";
     timers_end_a_wait: "timeouts" => "true true true";
     goroutines_send_concurrently: "together" => "40";
-    both_bodies_are_streams: "dialogue" => "onetwo";
+    both_bodies_are_streams: "dialogue" => "onetwo onetwo";
+    bodies_arrive_on_both_sides_of_each_size_limit: "sizes" => "all equal";
+    concurrent_requests_keep_their_own_bodies: "crowd" => "8 equal";
+    headers_keep_their_bytes: "latin1" => r#"["a:\xe9" "" "é"]"#;
+    a_wrong_length_fails_the_request: "length" => "ContentLength=3 with Body length 4";
+    a_timeout_ends_the_wait_for_a_small_body: "stalled" => "true";
+    a_path_does_not_become_part_of_the_authority: "path" => "failed: true";
     bodies_may_be_larger_than_the_memory: "large" => "40";
     an_error_of_the_body_fails_the_request: "broken" => "the source failed";
     forgotten_bodies_are_closed: "unclosed" => "200 OK";
@@ -179,6 +185,8 @@ async fn start_server() -> String {
         .route("/redirect", get(Redirect::to("/hello")))
         .route("/gzip", get(([("content-encoding", "gzip")], PACKED)))
         .route("/describe", any(describe))
+        .route("/headers", get(async |headers: HeaderMap| headers))
+        .route("/long", get(async || vec![0_u8; 1024 * 1024]))
         .route("/silent", get(std::future::pending::<()>))
         .route("/barrier", get(wait_for_others))
         .route("/echo", post(async |body: Body| body));

@@ -1,4 +1,4 @@
-// Package wasi sends HTTP requests through wasi:http 0.2.
+// Package wasi sends HTTP requests through pumphouse:requests and wasi:http 0.2.
 package wasi
 
 import (
@@ -6,10 +6,13 @@ import (
 	"unsafe"
 )
 
-// This file has the canonical ABI of the functions in wit/wasi that the package calls.
+// This file has the canonical ABI of the functions in wit/ that the package calls.
 
 // handle refers to one of the host's resources. A resource must be dropped before the one that it came from.
 type handle uint32
+
+// none is never the handle of a resource.
+const none handle = 0
 
 // result is the memory for a function's result. Its methods take the offsets of the canonical ABI.
 type result struct {
@@ -18,6 +21,7 @@ type result struct {
 }
 
 func (r *result) tag(at int) uint8     { return *(*uint8)(unsafe.Add(unsafe.Pointer(r), at)) }
+func (r *result) uint16(at int) uint16 { return *(*uint16)(unsafe.Add(unsafe.Pointer(r), at)) }
 func (r *result) handle(at int) handle { return *(*handle)(unsafe.Add(unsafe.Pointer(r), at)) }
 func (r *result) list(at int) list     { return *(*list)(unsafe.Add(unsafe.Pointer(r), at)) }
 
@@ -28,7 +32,7 @@ func listOf(text string) list {
 	return list{uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), uint32(len(text))}
 }
 
-// items returns the host's data without copying it. It is valid until the next call of release.
+// items returns the host's data without copying it. Call it before the next release; the slice then keeps the data.
 func items[T any](l list) []T {
 	if l.len == 0 {
 		return nil
@@ -47,6 +51,18 @@ func child(get func(handle, *result), parent handle) handle {
 //
 //go:linkname release
 func release()
+
+// These are cases of the variant `body`.
+const (
+	emptyBody uint32 = 0
+	bytesBody uint32 = 2
+)
+
+//go:wasmimport pumphouse:requests/client@1.0.0 start
+func startRequest(method, url, headers string, kind uint32, body *byte, count, connectTimeout, readTimeout uint32) handle
+
+//go:wasmimport pumphouse:requests/client@1.0.0 finish
+func finishRequest(pollable handle, to *result)
 
 //go:wasmimport wasi:http/types@0.2.12 [static]fields.from-list
 func fieldsFromList(entries unsafe.Pointer, count uint32, to *result)

@@ -3,6 +3,7 @@ package wasi
 import (
 	"context"
 	"errors"
+	"io"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -24,20 +25,22 @@ type Body struct {
 	cancel context.CancelCauseFunc
 
 	// mutex keeps the stream from being dropped while a read waits for it.
-	mutex        sync.Mutex
-	body, stream handle
+	mutex sync.Mutex
+	// buffered has the unread bytes that came with the headers.
+	buffered []byte
+	// stream has the rest, or is none. It has a parent only if it is from wasi:http.
+	stream, parent handle
 	// err is set when the handles are dropped.
 	err error
 }
 
-func newBody(ctx context.Context, cancel context.CancelCauseFunc, body handle) *Body {
-	b := &Body{ctx: ctx, cancel: cancel, body: body, stream: child(incomingBodyStream, body)}
-	context.AfterFunc(ctx, func() { b.Close() })
+func (b *Body) open(stream handle) {
+	b.stream = stream
+	context.AfterFunc(b.ctx, func() { b.Close() })
 
 	if openBodies.Add(1)%bodiesPerCollection == 0 {
 		runtime.GC()
 	}
-	return b
 }
 
 // Read waits until some bytes have arrived.
@@ -50,6 +53,16 @@ func (b *Body) Read(buffer []byte) (int, error) {
 		release()
 		if b.ctx.Err() != nil {
 			b.end(context.Cause(b.ctx))
+			break
+		}
+
+		if len(b.buffered) > 0 {
+			count := copy(buffer, b.buffered)
+			b.buffered = b.buffered[count:]
+			return count, nil
+		}
+		if b.stream == none {
+			b.end(io.EOF)
 			break
 		}
 
@@ -78,9 +91,13 @@ func (b *Body) Close() error {
 }
 
 func (b *Body) end(err error) {
-	b.err = err
-	dropInput(b.stream)
-	dropIncomingBody(b.body)
-	openBodies.Add(-1)
+	b.err, b.buffered = err, nil
+	if b.stream != none {
+		dropInput(b.stream)
+		openBodies.Add(-1)
+	}
+	if b.parent != none {
+		dropIncomingBody(b.parent)
+	}
 	b.cancel(errClosed)
 }

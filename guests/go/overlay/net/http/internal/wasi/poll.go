@@ -18,7 +18,10 @@ var waiting struct {
 // wait blocks only this goroutine, until the pollable is ready or the context ends. It drops the pollable.
 func wait(ctx context.Context, pollable handle) error {
 	defer dropPollable(pollable)
+	return waitAndKeep(ctx, pollable)
+}
 
+func waitAndKeep(ctx context.Context, pollable handle) error {
 	select {
 	case <-add(pollable):
 		return nil

@@ -12,7 +12,7 @@ import (
 // Header is one line of a request's or response's headers.
 type Header struct{ Name, Value string }
 
-// Request is a request whose header names are valid.
+// Request is a request whose headers are valid.
 type Request struct {
 	Method    string
 	IsHTTPS   bool
@@ -34,6 +34,8 @@ type Response struct {
 	Body    *Body
 }
 
+var errInvalidTarget = errors.New("net/http: invalid method or URL")
+
 // unanswered makes further requests wait, because each needs up to five of an instance's 1,024 handles.
 var unanswered = make(chan struct{}, 128)
 
@@ -46,6 +48,13 @@ func Send(ctx context.Context, cancel context.CancelCauseFunc, request *Request)
 	case <-ctx.Done():
 	}
 
+	if canSendWhole(request) {
+		return sendWhole(ctx, cancel, request)
+	}
+	return sendStreamed(ctx, cancel, request)
+}
+
+func sendStreamed(ctx context.Context, cancel context.CancelCauseFunc, request *Request) (*Response, error) {
 	future, body, err := start(ctx, request)
 	if err != nil {
 		if request.Body != nil {
@@ -81,7 +90,7 @@ func start(ctx context.Context, request *Request) (future, body handle, err erro
 	outgoing := newRequest(fields)
 	if !setTarget(outgoing, request) {
 		dropRequest(outgoing)
-		return 0, 0, errors.New("net/http: invalid method or URL")
+		return 0, 0, errInvalidTarget
 	}
 	if request.Body != nil {
 		body = child(requestBody, outgoing)
@@ -148,6 +157,7 @@ func receive(ctx context.Context, cancel context.CancelCauseFunc, future handle)
 		response.Headers = append(response.Headers, header)
 	}
 
-	response.Body = newBody(ctx, cancel, child(responseBody, incoming))
+	response.Body = &Body{ctx: ctx, cancel: cancel, parent: child(responseBody, incoming)}
+	response.Body.open(child(incomingBodyStream, response.Body.parent))
 	return response, nil
 }

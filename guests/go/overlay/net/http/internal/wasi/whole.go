@@ -1,0 +1,149 @@
+package wasi
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+	"sync"
+	"unicode/utf8"
+	"unsafe"
+)
+
+// This file sends a whole request in one call of pumphouse:requests.
+
+// maxWholeBytes is the host's limit for the body. More would trap.
+const maxWholeBytes = 256 << 10
+
+// buffers are reused, because many concurrent requests could fill the memory before the next collection.
+var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+func canSendWhole(request *Request) bool {
+	// A pipe's writer may wait for the response.
+	if _, isPipe := request.Body.(*io.PipeReader); isPipe {
+		return false
+	}
+	if request.Length < 0 || request.Length > maxWholeBytes {
+		return false
+	}
+
+	// The host must find the same authority and path in the joined URL.
+	return !strings.ContainsAny(request.Authority, `/\?#@`) &&
+		strings.HasPrefix(request.Path, "/") && !strings.Contains(request.Path, "#")
+}
+
+func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Request) (*Response, error) {
+	pollable, err := readAndStart(ctx, cancel, request)
+	if err != nil {
+		return nil, err
+	}
+	request.OnSent()
+
+	if err := waitAndKeep(ctx, pollable); err != nil {
+		dropPollable(pollable)
+		return nil, err
+	}
+
+	var answer result
+	finishRequest(pollable, &answer)
+	if answer.tag(0) != 0 {
+		return nil, errorAt(&answer, 8)
+	}
+
+	headers, buffered := items[byte](answer.list(12)), items[byte](answer.list(20))
+	body := &Body{ctx: ctx, cancel: cancel, buffered: buffered}
+	if hasRest := answer.tag(28) != 0; hasRest {
+		body.open(answer.handle(32))
+	}
+	return &Response{Status: int(answer.uint16(8)), Headers: decodeHeaders(headers), Body: body}, nil
+}
+
+// readAndStart reads the body in another goroutine, because a read may block beyond the end of the context.
+func readAndStart(ctx context.Context, cancel context.CancelCauseFunc, request *Request) (handle, error) {
+	if request.Body == nil {
+		return startWhole(ctx, request)
+	}
+
+	started := make(chan handle)
+	go func() {
+		defer request.Body.Close()
+		pollable, err := startWhole(ctx, request)
+		if err != nil {
+			cancel(err)
+			return
+		}
+
+		select {
+		case started <- pollable:
+		case <-ctx.Done():
+			dropPollable(pollable)
+		}
+	}()
+
+	select {
+	case pollable := <-started:
+		return pollable, nil
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
+}
+
+func startWhole(ctx context.Context, request *Request) (pollable handle, err error) {
+	release()
+	scheme := "http://"
+	if request.IsHTTPS {
+		scheme = "https://"
+	}
+	url := scheme + request.Authority + request.Path
+	// A string that isn't UTF-8 would trap.
+	if !utf8.ValidString(request.Method) || !utf8.ValidString(url) {
+		return none, errInvalidTarget
+	}
+
+	body := buffers.Get().(*bytes.Buffer)
+	defer buffers.Put(body)
+	body.Reset()
+	if request.Body != nil && ctx.Err() == nil {
+		body.Grow(int(request.Length) + bytes.MinRead)
+		if err := copyBody(body, request); err != nil {
+			return none, err
+		}
+	}
+	if ctx.Err() != nil {
+		return none, context.Cause(ctx)
+	}
+
+	kind := emptyBody
+	if body.Len() > 0 {
+		kind = bytesBody
+	}
+	headers := encodeHeaders(request.Headers)
+	return startRequest(request.Method, url, headers, kind, unsafe.SliceData(body.Bytes()), uint32(body.Len()), 0, 0), nil
+}
+
+// encodeHeaders turns each byte of a value into one character.
+func encodeHeaders(headers []Header) string {
+	var lines strings.Builder
+	for _, header := range headers {
+		lines.WriteString(header.Name)
+		lines.WriteByte(':')
+		for _, octet := range []byte(header.Value) {
+			lines.WriteRune(rune(octet))
+		}
+		lines.WriteByte('\n')
+	}
+	return lines.String()
+}
+
+func decodeHeaders(encoded []byte) (headers []Header) {
+	lines := make([]byte, 0, len(encoded))
+	for _, character := range string(encoded) {
+		lines = append(lines, byte(character))
+	}
+
+	for line := range strings.Lines(string(lines)) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ":")
+		headers = append(headers, Header{name, value})
+	}
+	return headers
+}
