@@ -209,6 +209,11 @@ impl Runner {
         let run = AssertUnwindSafe(|| self.runtime.block_on(self.run_case(trial)));
         let outcome = catch_unwind(run).unwrap_or_else(|_| bail!("the trial panicked"));
 
+        if let Err(error) = &outcome {
+            // The harness explains failures only at the end of a run, which may never come.
+            let _ = writeln!(stdout(), "{}: {}", trial.name(), error.root_cause());
+        }
+
         let mark = match outcome {
             Ok(Verdict::Holds) => Mark::Holds,
             Ok(Verdict::NotApplicable) => Mark::NotApplicable,

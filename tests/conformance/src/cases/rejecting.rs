@@ -1,7 +1,6 @@
 //! C-10, C-12: the destinations of rejected messages.
 
 use anyhow::{Context, Result};
-use futures_util::future::try_join_all;
 use pumphouse_contract::Delivery;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::Source;
@@ -45,8 +44,10 @@ const LEFT_TO_BROKER: &str =
 
 async fn routing(fixture: Fixture) -> Result<Verdict> {
     let (dead, invalid) = (Some(Role::DeadLetter), Some(Role::Invalid));
-    let choices = [(dead, invalid), (dead, None), (None, invalid), (None, None)];
-    try_join_all(choices.map(|(dead, invalid)| check_routing(&fixture, dead, invalid))).await?;
+    // One host at a time. With four for each trial, a full run starves its brokers on two cores.
+    for (dead, invalid) in [(dead, invalid), (dead, None), (None, invalid), (None, None)] {
+        check_routing(&fixture, dead, invalid).await?;
+    }
     Ok(Holds)
 }
 
