@@ -7,7 +7,7 @@ use std::{env, fs};
 
 use wit_bindgen_core::wit_parser::Resolve;
 use wit_bindgen_core::{Files, WorldGenerator};
-use wit_bindgen_rust::Opts;
+use wit_bindgen_rust::{Opts, WithOption};
 
 const WRITE: &str = "PUMPHOUSE_WRITE_BINDINGS";
 
@@ -38,11 +38,18 @@ fn the_bindings_for_requests_are_current() {
     let paths = [
         "../wit/wasi/io.wit",
         "../wit/wasi/clocks.wit",
-        "testing/requests/wit/http.wit",
+        "../wit/wasi/http.wit",
         "../wit/native/requests.wit",
         "testing/requests/wit/world.wit",
     ];
-    check("testing/requests/src/bindings.rs", &generate(&paths, "requests", Opts::default()));
+
+    // The crate `wasip2` has the bindings of WASI.
+    let mut options = Opts::default();
+    for name in ["io/error", "io/poll", "io/streams", "clocks/monotonic-clock", "http/types"] {
+        let module = format!("wasip2::{}", name.replace('/', "::").replace('-', "_"));
+        options.with.push((format!("wasi:{name}@0.2.12"), WithOption::Path(module)));
+    }
+    check("testing/requests/src/bindings.rs", &generate(&paths, "requests", options));
 }
 
 /// Each path comes after those that it uses. The last one has the world.

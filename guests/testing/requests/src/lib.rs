@@ -9,12 +9,12 @@ mod bindings;
 use std::cell::RefCell;
 
 use bindings::pumphouse::requests::client::{self, Body};
-use bindings::wasi::clocks::monotonic_clock;
-use bindings::wasi::http::types::http_error_code;
-use bindings::wasi::io::poll::Pollable;
-use bindings::wasi::io::streams::{InputStream, StreamError};
 use pumphouse_sdk::{Failure, Message, Outcome};
 use serde::Deserialize;
+use wasip2::clocks::monotonic_clock;
+use wasip2::http::types::http_error_code;
+use wasip2::io::poll::Pollable;
+use wasip2::io::streams::{InputStream, StreamError};
 
 pumphouse_sdk::handler!(handle);
 
