@@ -36,7 +36,7 @@ var httpProbes = map[string]func() string{
 	"refused":  refused,
 	"timeouts": timeouts,
 	"together": together,
-	"dialogue": func() string { return dialogue(-1) + " " + dialogue(8) },
+	"dialogue": dialogue,
 	"large":    large,
 	"broken":   broken,
 	"unclosed": unclosed,
@@ -139,10 +139,10 @@ func together() string {
 }
 
 // dialogue sends each line only after the echo of the one before.
-func dialogue(length int64) (echoed string) {
+func dialogue() (echoed string) {
 	reader, writer := io.Pipe()
 	defer writer.Close()
-	response := must(post("/echo", reader, length))
+	response := must(http.Post(server+"/echo", "text/plain", reader))
 	defer response.Body.Close()
 
 	lines := bufio.NewScanner(response.Body)

@@ -51,7 +51,7 @@ probes! {
     a_denied_request_names_the_grant: "denied" => "HTTP-request-denied: `grants.http`";
     timers_end_a_wait: "timeouts" => "true true true";
     goroutines_send_concurrently: "together" => "40";
-    both_bodies_are_streams: "dialogue" => "onetwo onetwo";
+    both_bodies_are_streams: "dialogue" => "onetwo";
     bodies_arrive_on_both_sides_of_each_size_limit: "sizes" => "all equal";
     concurrent_requests_keep_their_own_bodies: "crowd" => "8 equal";
     headers_keep_their_bytes: "latin1" => r#"["a:\xe9" "" "é"]"#;

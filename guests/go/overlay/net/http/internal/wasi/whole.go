@@ -3,7 +3,6 @@ package wasi
 import (
 	"bytes"
 	"context"
-	"io"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -19,10 +18,6 @@ const maxWholeBytes = 256 << 10
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func canSendWhole(request *Request) bool {
-	// A pipe's writer may wait for the response.
-	if _, isPipe := request.Body.(*io.PipeReader); isPipe {
-		return false
-	}
 	if request.Length < 0 || request.Length > maxWholeBytes {
 		return false
 	}
