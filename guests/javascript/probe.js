@@ -11,6 +11,7 @@ import { useHttp } from "./probe/http.js";
 import { libraries } from "./probe/libraries.js";
 import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
+import { readNotes, sendBadHeaders, sendOnly } from "./probe/requests.js";
 import { checkSharing } from "./probe/sharing.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
@@ -46,6 +47,9 @@ const cases = {
     for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`);
     return ack();
   },
+  send: (message) => sendOnly(message.json()).then(() => ack()),
+  notes: async () => reject(await readNotes()),
+  "bad-headers": async (message) => reject(await sendBadHeaders(message.json())),
   occupy: (message) => (occupyHandles(message.json()), ack()),
   handles: () => useHandles().then(() => ack()),
   random: () => reject(Math.random()),

@@ -274,6 +274,8 @@ export class ClientRequest extends Stream {
     this.#open(bytes.length > 0);
 
     const finish = () => {
+      // In Node, "finish" means that the request was sent. Our host may not even have connected yet.
+      if (!this.res) this.#exchange.isUnconfirmed = true;
       this.writableFinished = true;
       this.emit("finish");
     };
@@ -316,7 +318,7 @@ export class ClientRequest extends Stream {
         onError: (error) => this.destroy(error),
       },
     );
-    // By then, most clients have written their whole body, which makes the request cheaper.
+    // Most clients write their body before the next tick. The request can then be sent whole, which is cheaper.
     process.nextTick(() => this.#exchange.start());
   }
 

@@ -43,12 +43,12 @@ async function startOfLargeGzip() {
   for await (const chunk of (await fetch(at("/zeros"))).body) if ((length += chunk.length) > 3_000_000) return "streamed";
 }
 
-/** A response above 64 KiB continues as a stream, and a request above 256 KiB uses wasi:http. */
+/** A response above 64 KiB continues as a stream, and a request above 64 KiB uses wasi:http. */
 async function sizes() {
   const options = { method: "POST", headers: { "x-note": "content-encoding: é", connection: "keep-alive" } };
-  const texts = [0, 65_535, 65_536, 65_537, 262_144, 262_145].map((length) => "".padEnd(length, "abcdefg"));
+  const texts = [0, 65_535, 65_536, 65_537, 300_000].map((length) => "".padEnd(length, "abcdefg"));
   const results = [];
-  for (const body of [...texts, "中".repeat(87_381), "中".repeat(87_382), "\ud800"]) {
+  for (const body of [...texts, "中".repeat(21_845), "中".repeat(21_846), "\ud800"]) {
     const response = await fetch(at("/mirror"), { ...options, body });
     results.push(response.headers.get("x-length"), response.headers.get("x-note"), (await response.text()) === body.toWellFormed());
 

@@ -6,6 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 
 const waiting = [];
+const notes = [];
 
 async function answer(request, response) {
   const { pathname, searchParams } = new URL(request.url, "http://server");
@@ -20,6 +21,11 @@ async function answer(request, response) {
     }
     case "/mirror":
       return response.setHeader("x-length", headers["content-length"] ?? "none").setHeader("x-note", headers["x-note"] ?? "").end(body);
+    case "/notes":
+      if (method === "POST") notes.push(body.length);
+      return response.end(notes.join(" "));
+    case "/reset":
+      return response.destroy();
     case "/redirect":
       return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url }).end();
     case "/gzip":

@@ -21,7 +21,7 @@ const MAX_SHORT_TIMER_ROUNDS = 20;
 /** Sorted by the time when they are due. */
 let timers = [];
 let lastTimerId = 0;
-/** The host's pollables, each with the other arguments of `watch`. */
+/** Maps each pollable that we wait for to `{ callback, canBlock }`. See `watch`. */
 const watchers = new Map();
 /**
  * A pollable that becomes ready at `alarmDue`, to end a wait for a timer. It outlives its timer and its message. Most
@@ -218,21 +218,24 @@ function clearAlarm() {
   alarmDue = Infinity;
 }
 
-/** Blocks until a pollable is ready, and runs the callbacks. Returns whether the optional pollable `limit` is ready. */
-function poll(limit) {
+/**
+ * Blocks until a watched pollable is ready, and runs the callbacks. The optional `timerPollable` also ends the wait.
+ * Returns whether that one is ready.
+ */
+function poll(timerPollable) {
   const pollables = [...watchers.keys()];
-  if (limit) pollables.push(limit);
+  if (timerPollable) pollables.push(timerPollable);
   const ready = io.poll(pollables);
 
-  let hasReachedLimit = false;
+  let isTimerReady = false;
   for (let at = 0; at < ready.length; at++) {
     const pollable = pollables[ready[at]];
     const watcher = watchers.get(pollable);
     // An earlier callback may have dropped it.
     if (watchers.delete(pollable)) watcher.callback();
-    else if (pollable === limit) hasReachedLimit = true;
+    else if (pollable === timerPollable) isTimerReady = true;
   }
-  return hasReachedLimit;
+  return isTimerReady;
 }
 
 function fire(timer) {

@@ -217,7 +217,7 @@ def body_sizes():
 
     outgoing_handler.handle = record
     try:
-        for size in (0, 1, 65_535, 65_536, 65_537, 262_144, 262_145):
+        for size in (0, 1, 65_535, 65_536, 65_537):
             body = LARGE[:size]
             assert fetch(url, body=body).body == body, size
             assert fetch(url, body=body, timeout=60).body == body, size
@@ -226,7 +226,11 @@ def body_sizes():
                 assert connection.getresponse().read() == body, size
     finally:
         outgoing_handler.handle = handle
-    assert streamed == [262_145] * 4, streamed
+    assert streamed == [65_537] * 4, streamed
+
+
+def large_fetch():
+    assert len(fetch(f"http://{os.environ['SERVER']}/large").body) == 30 << 20
 
 
 def stalled_response():
@@ -251,7 +255,7 @@ def header_bytes():
         assert (response.headers["x-name"], response.read()) == ("é:ü", b"\xe9:\xfc")
 
         # The last byte of "Å" is a line break in Latin-1.
-        response = fetch(url, body=body, headers={"X-Name": "Å:€"})
+        response = fetch(url, body=body, headers={"X-Name": "Å:€", "TE": "trailers"})
         assert response.header("x-name") == response.text() == "Å:€"
 
         for headers in ({"x-name": "a\nb:c"}, {"x-name:a": "b"}, {"a\nx-name": "b"}):

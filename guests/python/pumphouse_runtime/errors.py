@@ -94,7 +94,8 @@ def advice(error: BaseException, frames) -> str:
         return f"; {explanation}"
     # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
-        # The host doesn't see lookups of variables. After this one, it adds how to set the value.
+        # The host doesn't see lookups in `os.environ`. So we ask it for the missing setting, which makes it add
+        # advice on setting the value to the error.
         pumphouse.setting(to_text(error.args[0]), None)
         return "; no setting or secret has this name"
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):

@@ -31,10 +31,10 @@ READ_BYTES = 64 * 1024
 MAX_SECONDS = 10**9
 #: The longest timeout and the largest body that `client.start` accepts.
 MAX_MILLISECONDS = 2**31 - 1
-MAX_WHOLE_BODY = 256 * 1024
+MAX_WHOLE_BODY = 64 * 1024
 
 #: The largest body of a short request. The host can write this much to its socket in one step. A larger upload could
-#: stall halfway and cause a read timeout, although the server doesn't have the whole request.
+#: stall halfway and cause a read timeout, although the server doesn't have all of the request.
 MAX_SHORT_BODY = 16 * 1024
 #: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
 UNREAD_TIMEOUT = 0.25
@@ -81,10 +81,10 @@ class Exchange:
     _is_started = _has_response = False
     #: Whether a poll has found `_pending` ready. That saves asking the host again.
     _is_ready = False
-    #: Whether the library has written the whole request, but hasn't asked for the response.
+    #: Whether the library has written all of the request, but hasn't asked for the response.
     _is_unread = False
     #: In seconds. Set if the host measures the time until the response.
-    _read_timeout = None
+    _first_byte_timeout = None
 
     def __init__(self, method, scheme, authority, path, headers, length, connect_timeout=None):
         """`headers` are pairs of a lowercase name and a value, in which each character is one byte.
@@ -127,8 +127,8 @@ class Exchange:
     def flush_or_hold(self) -> bool:
         """Like `flush`, but holds two kinds of request back.
 
-        A short one waits so that `start_read` can still give it a timeout. One that can go whole waits for the rest of
-        its body, because libraries write files and forms in pieces.
+        A short request waits so that `start_read` can still give it a timeout. A request that announces at most
+        `MAX_WHOLE_BODY` bytes waits for all of them, so that it is sent whole. Libraries write files in pieces.
         """
         is_collecting = not self._is_body_complete and self._length <= MAX_WHOLE_BODY and self._can_start()
         is_accepted = is_collecting or self._is_short_and_unstarted() or self.flush()
@@ -146,8 +146,8 @@ class Exchange:
         """
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
-            self._read_timeout = timeout
-        return None if self._read_timeout and not self._has_response else timeout
+            self._first_byte_timeout = timeout
+        return None if self._first_byte_timeout and not self._has_response else timeout
 
     def timeout_error(self) -> OSError:
         """Returns the error for a read whose `wait` has timed out.
@@ -165,7 +165,7 @@ class Exchange:
         if self._is_unread and not self._has_response and self in _open:
             self.start_read(UNREAD_TIMEOUT)
             # If the host doesn't measure the time, we wait as long as the library would wait to connect.
-            timeout = None if self._read_timeout else self._connect_timeout or None
+            timeout = None if self._first_byte_timeout else self._connect_timeout or None
             try:
                 while self.read_head() is None:
                     if not poll_exchanges([self], timeout):
@@ -199,12 +199,14 @@ class Exchange:
             "".join([f"{name}:{value}\n" for name, value in self._headers]),
             client.Body_Bytes(body) if body else client.Body_Empty(),
             to_milliseconds(self._connect_timeout),
-            to_milliseconds(self._read_timeout),
+            to_milliseconds(self._first_byte_timeout),
         )
 
     def _start_streamed(self, body: bytes):
+        # The host drops `te` only from whole requests.
+        headers = [(name, value.encode("latin-1")) for name, value in self._headers if name != "te"]
         try:
-            fields = http.Fields.from_list([(name, value.encode("latin-1")) for name, value in self._headers])
+            fields = http.Fields.from_list(headers)
         except Err:
             self.close()
             raise self._header_error() from None

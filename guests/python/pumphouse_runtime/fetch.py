@@ -1,9 +1,11 @@
 """Implements `pumphouse.fetch`."""
 
 import gzip
+import io
 import re
 import time
 import zlib
+from itertools import chain
 
 from pumphouse import FetchError, FetchTimeout, Response
 
@@ -15,6 +17,9 @@ URL = re.compile(r"(https?)://([\w.:\[\]-]+)([/?][^\x00-\x20#]*)?(?:#.*)?", re.A
 
 #: Doesn't repeat the URL, because it may contain a password.
 INVALID_URL = "invalid URL; expected one like https://api.example.com/path, without spaces or a user name"
+
+#: A server may announce more bytes than Python can count.
+MAX_RESERVED_BYTES = 2**30
 
 
 def fetch(method: str, url: str, headers: dict[str, str], body: bytes, timeout: float | None) -> Response:
@@ -46,13 +51,28 @@ def send(method, url, headers, body, timeout) -> Response:
     try:
         exchange.send(body, is_last=True)
         status, fields = repeat_until_done(exchange.read_head, exchange, deadline)
-        pieces = []
-        while piece := repeat_until_done(exchange.read_body, exchange, deadline):
-            pieces.append(piece)
+        content = read_body(exchange, fields, deadline)
     finally:
         exchange.close()
 
-    return Response(status, b"".join(pieces), [(name, value.decode(errors="replace")) for name, value in fields])
+    return Response(status, content, [(name, value.decode(errors="replace")) for name, value in fields])
+
+
+def read_body(exchange: Exchange, fields: list[tuple[str, bytes]], deadline: float | None) -> bytes:
+    first = repeat_until_done(exchange.read_body, exchange, deadline)
+    if not first or not (piece := repeat_until_done(exchange.read_body, exchange, deadline)):
+        return first
+
+    length = dict(fields).get("content-length", b"")
+    pieces = chain([first, piece], iter(lambda: repeat_until_done(exchange.read_body, exchange, deadline), b""))
+    if not length.isdigit():
+        return b"".join(pieces)
+
+    # Joining needs twice the body's size, and so may a growing buffer. `BytesIO` fills and returns this one in place.
+    buffer = io.BytesIO(bytes(min(int(length), MAX_RESERVED_BYTES)))
+    buffer.writelines(pieces)
+    buffer.truncate()
+    return buffer.getvalue()
 
 
 def repeat_until_done(step, exchange: Exchange, deadline: float | None):

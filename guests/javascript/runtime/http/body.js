@@ -5,7 +5,7 @@ import { concat, decode, encode, toBytes } from "../text.js";
 import { HREF, PASSWORD, URLSearchParams, USERNAME, parseUrl } from "../url.js";
 import { Download } from "./download.js";
 import { Blob, FormData, bytesOf, toMultipart } from "./forms.js";
-import { Headers, findHeader, pairsOf, receivedHeaders } from "./headers.js";
+import { Headers, checkValue, findHeader, pairsOf, receivedHeaders } from "./headers.js";
 import { STATUS_CODES } from "./status.js";
 
 const isStream = (body) => typeof body.getReader === "function";
@@ -21,7 +21,8 @@ export function extractBody(body, headers) {
     if (Symbol.asyncIterator in body) return ReadableStream.from(body);
 
     if (body instanceof FormData) body = toMultipart(body);
-    if (body instanceof Blob) type = body.type;
+    // A blob's type is writable, so the constructor's check isn't enough.
+    if (body instanceof Blob) type = checkValue("content-type", body.type || "");
     else if (body instanceof URLSearchParams) type = "application/x-www-form-urlencoded;charset=UTF-8";
     else if (body.toString === Object.prototype.toString)
       throw new TypeError("the body is an object: use JSON.stringify()");

@@ -32,8 +32,13 @@ const ERRORS = {
   undefined: INVALID_TARGET,
 };
 
+const isForbidden = ([name]) => name === "proxy-authorization" || name === "proxy-authenticate";
+
 /** The text has no path, which may contain a secret. */
-export function networkError(reason, { method, protocol, host }) {
+export function networkError(reason, { method, protocol, host, headers }) {
+  // For a whole request, the host has no separate code for these headers.
+  if (reason?.tag === "internal-error" && headers.some(isForbidden)) reason = { tag: "forbidden" };
+
   const detail = typeof reason?.val === "string" ? reason.val : reason?.tag;
   const [code, text] = ERRORS[reason?.tag] ?? ["EPROTO", `failed: ${detail}`];
   return Object.assign(new Error(`${method} ${protocol}//${host} ${text}`), { code });

@@ -1,15 +1,15 @@
 // An exchange is one request and its response. `fetch` and `node:http` build on it.
 //
-// If the request's body is known and small, it needs two calls of the host: `start` and `finish`. Otherwise upload.js
-// does the same with wasi:http, which needs many more.
+// A request whose body is complete and has at most MAX_WHOLE_BODY_BYTES goes to the host *whole*. That takes two calls:
+// `start` and `finish`. upload.js *streams* other requests through wasi:http, which needs many more.
 //
 // Its steps are `#send`, `#receive` for the start of the response, and `#read` for the rest of its body. If one can't
 // continue, `#when` lets the event loop call it later.
 import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
-import { dropPollable, openResources, watch } from "../event-loop.js";
-import { scope } from "../promise.js";
+import { dropPollable, openResources, runShortTimers, runUntil, watch } from "../event-loop.js";
+import { lateErrors, scope } from "../promise.js";
 import { encode } from "../text.js";
 import { networkError } from "./errors.js";
 import { formatHeaders } from "./headers.js";
@@ -18,7 +18,7 @@ import { Upload } from "./upload.js";
 const DROP = Symbol.dispose;
 
 /** The most that `client.start` accepts. */
-const MAX_BODY_BYTES = 256 * 1024;
+const MAX_WHOLE_BODY_BYTES = 64 * 1024;
 const EMPTY_BODY = { tag: "empty" };
 /** Timeouts are timers in the event loop, because handlers can change and clear them. */
 const NO_TIMEOUT = 0;
@@ -34,6 +34,30 @@ const queue = new Set();
 
 export const countUnanswered = () => unanswered;
 
+/** Whether `confirmRequests` is running. */
+let isConfirming = false;
+
+const isAllConfirmed = () => unanswered === 0 || ![...openResources].some((resource) => resource.isUnconfirmed);
+
+/**
+ * Called before an ack. Waits until each unconfirmed request has a response or has failed, because `endMessage` could
+ * abort it unsent. Throws the errors that the handler doesn't handle.
+ */
+export function confirmRequests() {
+  if (isAllConfirmed()) return;
+
+  isConfirming = true;
+  try {
+    while (!isAllConfirmed()) {
+      runUntil(isAllConfirmed);
+      runShortTimers();
+    }
+  } finally {
+    isConfirming = false;
+    lateErrors.clear();
+  }
+}
+
 const MAX_UNCOPIED_BYTES = 4096;
 
 /**
@@ -43,6 +67,9 @@ const MAX_UNCOPIED_BYTES = 4096;
 const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
 export class Exchange {
+  /** Whether we have reported the request as sent to the handler, but no response has proved that yet. */
+  isUnconfirmed = false;
+
   #request;
   #listener;
   #scope = scope.current;
@@ -53,7 +80,7 @@ export class Exchange {
   /** Only set if the request uses wasi:http. */
   #upload;
   // Handles: the pollable for the response's arrival, the stream with the rest of its body, and that stream's pollable.
-  #answered;
+  #arrival;
   #input;
   #readable;
   #isPaused = false;
@@ -63,7 +90,7 @@ export class Exchange {
    * is null, text, bytes or an Upload. Its `url` is undefined if no URL can express the host and the path.
    *
    * `listener` gets `onResponse(status, text for parseHeaders)`, `onData(bytes)` and `onEnd()`, or at any time
-   * `onError(error)`. If it has `onWholeResponse(status, text, bytes)`, a response in one piece goes only there.
+   * `onError(error)`. If it has `onCompleteResponse(status, text, bytes)`, a response in one piece goes only there.
    */
   constructor(request, listener) {
     this.#request = request;
@@ -95,7 +122,7 @@ export class Exchange {
     if (this.#isClosed) return;
     this.#isClosed = true;
     // The order matters: the host ends the instance if a handle is dropped before those that were made from it.
-    if (this.#answered) dropPollable(this.#answered);
+    if (this.#arrival) dropPollable(this.#arrival);
     if (this.#readable) dropPollable(this.#readable);
     this.#input?.[DROP]();
     this.#upload?.close();
@@ -129,7 +156,10 @@ export class Exchange {
   #fail(reason) {
     if (this.#isClosed) return;
     this.close();
-    this.#listener.onError(networkError(reason, this.#request));
+    const error = networkError(reason, this.#request);
+    // Otherwise `request.on("error", reject).end(body, resolve)` would hide the failure.
+    if (isConfirming && this.isUnconfirmed) lateErrors.add(error);
+    this.#listener.onError(error);
   }
 
   #when(pollable, step, canBlock) {
@@ -144,29 +174,30 @@ export class Exchange {
     const { method, url, headers, body } = this.#request;
     if (body instanceof Upload) body.onError = (reason) => this.#fail(reason);
 
-    const small = url === undefined ? undefined : toSmallBody(body, headers);
-    if (small) {
-      this.#answered = client.start(method, url.toWellFormed(), formatHeaders(headers), small, NO_TIMEOUT, NO_TIMEOUT);
-      return this.#when(this.#answered, this.#receive, true);
+    const whole = url === undefined ? undefined : toWholeBody(body, headers);
+    if (whole) {
+      this.#arrival = client.start(method, url.toWellFormed(), formatHeaders(headers), whole, NO_TIMEOUT, NO_TIMEOUT);
+      return this.#when(this.#arrival, this.#receive, true);
     }
 
     this.#upload = body instanceof Upload ? body : Upload.of(body);
     this.#upload.onError ??= (reason) => this.#fail(reason);
-    this.#answered = this.#upload.start(this.#request);
-    this.#when(this.#answered, this.#receive, false);
+    this.#arrival = this.#upload.start(this.#request);
+    this.#when(this.#arrival, this.#receive, false);
     this.#upload.flush();
   }
 
   #receive() {
-    // `finish` takes the handle, even if it fails.
-    const answered = this.#answered;
-    this.#answered = undefined;
-    const { status, headers, body, rest } = (this.#upload ?? client).finish(answered);
+    // Both functions take the handle, even if they fail.
+    const arrival = this.#arrival;
+    this.#arrival = undefined;
+    const { status, headers, body, rest } = this.#upload ? this.#upload.takeResponse(arrival) : client.finish(arrival);
+    this.isUnconfirmed = false;
 
     const listener = this.#listener;
-    if (!rest && listener.onWholeResponse) {
+    if (!rest && listener.onCompleteResponse) {
       this.close();
-      return listener.onWholeResponse(status, headers, copyForGc(body));
+      return listener.onCompleteResponse(status, headers, copyForGc(body));
     }
 
     this.#input = rest;
@@ -204,19 +235,19 @@ function startNext() {
 }
 
 /** Returns the body as `client.start` takes it, or undefined if it is too large or incomplete. */
-function toSmallBody(body, headers) {
+function toWholeBody(body, headers) {
   if (body === null) return EMPTY_BODY;
   if (body instanceof Upload) {
-    const bytes = body.takeWhole(headers, MAX_BODY_BYTES);
+    const bytes = body.takeWhole(headers, MAX_WHOLE_BODY_BYTES);
     if (!bytes) return undefined;
     return bytes.length === 0 ? EMPTY_BODY : { tag: "bytes", val: bytes };
   }
 
-  if (body.length > MAX_BODY_BYTES) return undefined;
+  if (body.length > MAX_WHOLE_BODY_BYTES) return undefined;
   if (typeof body !== "string") return { tag: "bytes", val: body };
   // A unit of a string needs at most three bytes, so short texts needn't be encoded to find out.
-  if (body.length * 3 <= MAX_BODY_BYTES) return { tag: "text", val: body.toWellFormed() };
-  return toSmallBody(encode(body), headers);
+  if (body.length * 3 <= MAX_WHOLE_BODY_BYTES) return { tag: "text", val: body.toWellFormed() };
+  return toWholeBody(encode(body), headers);
 }
 
 /** Returns the bytes that have arrived, which may be none, or undefined at the body's end. */

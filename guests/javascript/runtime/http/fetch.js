@@ -65,13 +65,13 @@ class Fetch {
     this.exchange.start();
   }
 
-  onWholeResponse(status, headers, body) {
+  onCompleteResponse(status, headers, body) {
     this.release();
     this.onResponse(status, headers, body);
   }
 
-  /** `whole` is the body, if it has already arrived. */
-  onResponse(status, headers, whole) {
+  /** `completeBody` is set if all of the body has already arrived. */
+  onResponse(status, headers, completeBody) {
     const { method, redirect } = this.request;
     if (status >= 300 && redirect !== "manual" && REDIRECTS.includes(status)) {
       const location = findHeader(parseHeaders(headers), "location");
@@ -82,10 +82,10 @@ class Fetch {
     const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
     // Searching first saves parsing the headers of most responses.
     const encoding = hasBody && headers.indexOf(ENCODING) >= 0 && receivedHeaders(headers).get(ENCODING);
-    let body = whole;
-    if (!whole || encoding) {
+    let body = completeBody;
+    if (!completeBody || encoding) {
       this.download = new Download(this.exchange);
-      if (whole) this.download.end(body);
+      if (completeBody) this.download.end(body);
       body = encoding ? require("./unpack.js").unpack(this.download, encoding) : this.download;
     }
 

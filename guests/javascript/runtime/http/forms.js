@@ -2,6 +2,7 @@
 import { randomUUID } from "../random.js";
 import { concat, decode, encode, toBytes } from "../text.js";
 import { makeIterable } from "../url.js";
+import { checkValue } from "./headers.js";
 
 /** Returns a blob's bytes immediately, and without copying them. */
 export let bytesOf;
@@ -107,11 +108,9 @@ export function toMultipart(form) {
   const parts = [...form].flatMap(([name, value]) => {
     const start = `--${boundary}\r\nContent-Disposition: form-data; name=${quote(lines(name))}`;
     if (typeof value === "string") return `${start}\r\n\r\n${lines(value)}\r\n`;
-    return [
-      `${start}; filename=${quote(value.name)}\r\nContent-Type: ${value.type || "application/octet-stream"}\r\n\r\n`,
-      value,
-      "\r\n",
-    ];
+
+    const type = checkValue("content-type", value.type || "application/octet-stream");
+    return [`${start}; filename=${quote(value.name)}\r\nContent-Type: ${type}\r\n\r\n`, value, "\r\n"];
   });
   return new Blob([...parts, `--${boundary}--\r\n`], { type: `multipart/form-data; boundary=${boundary}` });
 }

@@ -9,9 +9,11 @@ export function checkName(name) {
   let lowercase = knownNames.get(name);
   if (lowercase) return lowercase;
 
-  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(name))
+  // Converted only once, because an object could return another text after the check.
+  const text = String(name);
+  if (!/^[\w!#$%&'*+.^`|~-]+$/.test(text))
     throw Object.assign(new TypeError(`invalid header name "${name}"`), { code: "ERR_INVALID_HTTP_TOKEN" });
-  lowercase = String(name).toLowerCase();
+  lowercase = text.toLowerCase();
   if (knownNames.size < MAX_KNOWN_NAMES) knownNames.set(name, lowercase);
   return lowercase;
 }
@@ -56,7 +58,10 @@ export function findHeader(pairs, name) {
   for (let at = 0; at < pairs.length; at++) if (pairs[at][0] === name) return pairs[at][1];
 }
 
-/** The host takes and returns headers as one text, which is much cheaper to pass than a list. */
+/**
+ * The host takes and returns headers as one text, which is much cheaper to pass than a list. A handler's names and
+ * values must come from `checkName` and `checkValue`, because a line break would add a header.
+ */
 export function formatHeaders(pairs) {
   let text = "";
   for (let at = 0; at < pairs.length; at++) text += pairs[at][0] + ":" + pairs[at][1] + "\n";

@@ -37,7 +37,7 @@ export class Upload {
   #response;
   #incomingBody;
 
-  /** Takes a whole body: null, text or bytes. */
+  /** Takes a complete body: null, text or bytes. */
   static of(body) {
     const upload = new Upload();
     if (body !== null) upload.write(typeof body === "string" ? encode(body) : body);
@@ -58,12 +58,13 @@ export class Upload {
     this.flush();
   }
 
+  /** Marks the end of the request's body. */
   end() {
     this.#isEnded = true;
     this.flush();
   }
 
-  /** Returns the body if it is complete and small enough. It then counts as written, and the caller must send it. */
+  /** Returns the body if the request can be sent whole. It then counts as written, and the caller must send it. */
   takeWhole(headers, maxBytes) {
     // Clients such as axios call `end` only after their body has been written.
     const isComplete = this.#isEnded || findHeader(headers, "content-length") === String(this.#length);
@@ -127,8 +128,8 @@ export class Upload {
   }
 
   /** Like `finish` of pumphouse:requests, but the pollable must be ready. */
-  finish(answered) {
-    answered[DROP]();
+  takeResponse(arrival) {
+    arrival[DROP]();
     // There are two results, one inside the other. The outer one fails only if we ask twice. We throw the inner error
     // as a function of the host would.
     const result = this.#future.get().val;
@@ -142,7 +143,7 @@ export class Upload {
     return { status: response.status(), headers, body: new Uint8Array(), rest: this.#incomingBody.stream() };
   }
 
-  /** The caller must first drop the handles that `start` and `finish` have returned. */
+  /** The caller must first drop the handles that `start` and `takeResponse` have returned. */
   close() {
     if (this.#body) this.#closeOutput();
     this.#incomingBody?.[DROP]();

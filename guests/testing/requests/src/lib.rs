@@ -46,7 +46,7 @@ struct Request {
     text: Option<String>,
     /// The length of a binary body.
     bytes: Option<usize>,
-    read_timeout: u32,
+    first_byte_timeout: u32,
 }
 
 #[derive(Default)]
@@ -121,7 +121,7 @@ fn start(request: &Request) -> Pollable {
         (None, None) => Body::Empty,
     };
     let method = request.method.as_deref().unwrap_or("GET");
-    client::start(method, &request.url, &request.headers, &body, 0, request.read_timeout)
+    client::start(method, &request.url, &request.headers, &body, 0, request.first_byte_timeout)
 }
 
 fn read(stream: &InputStream, mut length: usize) -> String {

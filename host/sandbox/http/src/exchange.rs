@@ -24,7 +24,7 @@ use crate::connection::{Connection, SendError};
 use crate::errors::{self, Failure};
 use crate::open_requests::count_bytes;
 use crate::request_body::{Progress, RequestBody};
-use crate::response_body::{ResponseBody, Source, TimeoutBody};
+use crate::response_body::{ResponseBody, Source};
 use crate::traffic::header_size;
 use crate::{mock, pool, receipt_handles};
 
@@ -133,8 +133,7 @@ impl Exchange<'_> {
         call.traffic.add_received(header_size(&head.headers));
         let (body, driver) =
             self.finish(body, connection, permit, pool::idle_timeout(&head.headers));
-        let body = ResponseBody::new(body, call.clone());
-        let body = TimeoutBody::new(body, self.options.between_bytes_timeout);
+        let body = ResponseBody::new(body, self.options.between_bytes_timeout, call.clone());
         Ok((Response::from_parts(head, body.boxed_unsync()), driver))
     }
 

@@ -77,18 +77,30 @@ fn convert(frame: Option<Result<Frame<Bytes>, hyper::Error>>) -> Next {
 pub(crate) struct ResponseBody {
     /// `None` after the end of the body.
     source: Option<Source>,
+    between_bytes_timeout: Option<Duration>,
+    /// Runs only while the guest waits for the server.
+    timer: Option<Pin<Box<Sleep>>>,
     call: Arc<Call>,
     _memory: MemoryGuard,
 }
 
 impl ResponseBody {
-    pub(crate) fn new(source: Source, call: Arc<Call>) -> Self {
+    pub(crate) fn new(
+        source: Source,
+        between_bytes_timeout: Option<Duration>,
+        call: Arc<Call>,
+    ) -> Self {
         let bytes = match source {
             Source::Complete(_) => READ_BUFFER,
             Source::ReadAhead(_) => READ_BUFFER + MAX_READ_AHEAD,
         };
         let _memory = MemoryGuard::new(&call.requests, bytes);
-        Self { source: Some(source), call, _memory }
+        Self { source: Some(source), between_bytes_timeout, timer: None, call, _memory }
+    }
+
+    fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(timeout) = self.between_bytes_timeout else { return Poll::Pending };
+        self.timer.get_or_insert_with(|| Box::pin(sleep(timeout))).as_mut().poll(cx)
     }
 }
 
@@ -98,7 +110,11 @@ impl Body for ResponseBody {
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Next> {
         let Some(source) = &mut self.source else { return Poll::Ready(None) };
-        let next = ready!(source.poll_next(cx));
+        let Poll::Ready(next) = source.poll_next(cx) else {
+            ready!(self.poll_timeout(cx));
+            return Poll::Ready(Some(Err(Error::ConnectionReadTimeout)));
+        };
+        self.timer = None;
 
         match &next {
             Some(Ok(frame)) => {
@@ -108,35 +124,5 @@ impl Body for ResponseBody {
             None => self.source = None,
         }
         Poll::Ready(next)
-    }
-}
-
-/// Fails if its reader waits too long for the next frame.
-pub(crate) struct TimeoutBody<B> {
-    body: B,
-    timeout: Option<Duration>,
-    /// Runs only while the guest waits for the server.
-    timer: Option<Pin<Box<Sleep>>>,
-}
-
-impl<B> TimeoutBody<B> {
-    pub(crate) fn new(body: B, timeout: Option<Duration>) -> Self {
-        Self { body, timeout, timer: None }
-    }
-}
-
-impl<B: Body<Data = Bytes, Error = Error> + Unpin> Body for TimeoutBody<B> {
-    type Data = Bytes;
-    type Error = Error;
-
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Next> {
-        if let Poll::Ready(next) = Pin::new(&mut self.body).poll_frame(cx) {
-            self.timer = None;
-            return Poll::Ready(next);
-        }
-
-        let Some(timeout) = self.timeout else { return Poll::Pending };
-        ready!(self.timer.get_or_insert_with(|| Box::pin(sleep(timeout))).as_mut().poll(cx));
-        Poll::Ready(Some(Err(Error::ConnectionReadTimeout)))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler};
 use serde_json::{Value, json};
@@ -59,15 +60,15 @@ async fn a_request_arrives_with_its_length_and_without_connection_headers() {
         (json!({ "headers": format!("{dropped}A:1\na:2\n") }), "GET / 0 bytes; a=1 a=2"),
         (json!({ "method": "POST" }), "POST / 0 bytes; content-length=0"),
         (json!({ "text": "é" }), "GET / 2 bytes; content-length=2"),
-        (json!({ "bytes": 262_144 }), "GET / 262144 bytes; content-length=262144"),
+        (json!({ "bytes": 65_536 }), "GET / 65536 bytes; content-length=65536"),
     ] {
         let answer = run(&handler, json!([start(server, request), "finish"])).await;
         assert!(answer.ends_with(&format!("{echo} host={server}")), "{answer}");
     }
 
-    let too_large = json!([start(server, json!({ "bytes": 262_145 }))]);
+    let too_large = json!([start(server, json!({ "bytes": 65_537 }))]);
     let detail = fault(&handler, &too_large.to_string()).await.detail;
-    assert!(detail.contains("larger than 256KiB"), "{detail}");
+    assert!(detail.contains("larger than 64KiB"), "{detail}");
 }
 
 #[tokio::test]
@@ -120,17 +121,28 @@ async fn a_response_of_more_than_64_kib_continues_in_a_stream() {
 async fn a_slow_or_broken_response_is_an_error() {
     let silent = open_server(String::new()).await;
     let handler = load(silent).await;
-    let steps = json!([start(silent, json!({ "read_timeout": 50 })), "finish"]);
+    let steps = json!([start(silent, json!({ "first_byte_timeout": 50 })), "finish"]);
     assert!(run(&handler, steps).await.contains("ConnectionReadTimeout"));
 
-    let stalling = open_server(UNFINISHED.to_owned()).await;
     let (closing, _) = server(UNFINISHED.as_bytes()).await;
-    for (server, error) in [(stalling, "ReadTimeout"), (closing, "HttpResponseIncomplete")] {
-        let handler = load(server).await;
-        let steps = json!([start(server, json!({ "read_timeout": 1_000 })), "finish", "read"]);
-        let answer = run(&handler, steps).await;
-        assert!(answer.contains("ok... | ") && answer.contains(error), "{answer}");
-    }
+    let handler = load(closing).await;
+    let answer = run(&handler, json!([get(closing), "finish", "read"])).await;
+    assert!(answer.contains("ok... | ") && answer.contains("HttpResponseIncomplete"), "{answer}");
+}
+
+#[tokio::test]
+async fn the_first_byte_timeout_does_not_limit_the_body() {
+    let server = raw_server(|mut stream, _| async move {
+        let _ = stream.write_all(UNFINISHED.as_bytes()).await;
+        tokio::time::sleep(Duration::from_millis(1_500)).await;
+        let _ = stream.write_all(b" so far").await;
+    })
+    .await;
+
+    let handler = load(server).await;
+    let steps = json!([start(server, json!({ "first_byte_timeout": 1_000 })), "finish", "read"]);
+    let answer = run(&handler, steps).await;
+    assert!(answer.ends_with("| 9 bytes"), "{answer}");
 }
 
 #[tokio::test]

@@ -127,9 +127,9 @@ fn whole_requests() -> Vec<Row> {
     vec![
         memory_row(
             "burst of uploads",
-            "starts 32 large uploads, and never waits",
-            32,
-            start("/silent", r#","method":"POST","bytes":262144"#),
+            "starts 128 large uploads, and never waits",
+            128,
+            start("/silent", r#","method":"POST","bytes":65536"#),
         ),
         memory_row(
             "long paths",

@@ -94,7 +94,8 @@ func wasiHeaders(header Header) (headers []wasi.Header, err error) {
 
 	for name, values := range header {
 		switch strings.ToLower(name) {
-		case "host", "content-length", "transfer-encoding", "trailer", "connection", "keep-alive":
+		case "host", "content-length", "transfer-encoding", "trailer", "connection", "keep-alive",
+			"te", "proxy-connection", "http2-settings", "upgrade":
 			continue // they describe the connection, which belongs to the host
 		}
 
@@ -123,12 +124,12 @@ func wasiSetBody(outgoing *wasi.Request, req *Request) error {
 		outgoing.Body, outgoing.Length = req.Body, -1
 	default:
 		// Without a length, the host would leave out the body of a GET.
-		whole, err := io.ReadAll(req.Body)
+		content, err := io.ReadAll(req.Body)
 		if err != nil {
 			return err
 		}
 		req.closeBody()
-		outgoing.Body, outgoing.Length = io.NopCloser(bytes.NewReader(whole)), int64(len(whole))
+		outgoing.Body, outgoing.Length = io.NopCloser(bytes.NewReader(content)), int64(len(content))
 	}
 
 	if outgoing.Length > 0 || outgoing.Length == 0 && usuallyHasBody {

@@ -43,6 +43,7 @@ var httpProbes = map[string]func() string{
 	"sizes":    sizes,
 	"crowd":    crowd,
 	"latin1":   latin1,
+	"dropped":  droppedHeaders,
 	"length":   wrongLength,
 	"stalled":  stalled,
 	"path":     relativePath,
@@ -166,10 +167,10 @@ func large() string {
 	return fmt.Sprint(must(io.Copy(io.Discard, response.Body)) >> 20)
 }
 
-// sizes crosses the limits for a whole response and for a whole request.
+// sizes crosses the limits for a whole request, and for a response without a stream.
 func sizes() string {
 	digits := strings.Repeat("0123456789", 30_000)
-	for _, size := range []int{0, 1, 64<<10 - 1, 64 << 10, 64<<10 + 1, 256 << 10, 256<<10 + 1} {
+	for _, size := range []int{0, 1, 64<<10 - 1, 64 << 10, 64<<10 + 1, len(digits)} {
 		sent := digits[:size]
 		if echoed := text(http.Post(server+"/echo", "", strings.NewReader(sent))); echoed != sent {
 			return fmt.Sprintf("sent %d bytes, received %d: %.200s", size, len(echoed), echoed)
@@ -200,6 +201,19 @@ func latin1() string {
 	request := must(http.NewRequest("GET", server+"/headers", nil))
 	request.Header["X-Tag"] = []string{"a:\xe9", "", "é"}
 	return fmt.Sprintf("%q", must(http.DefaultClient.Do(request)).Header["X-Tag"])
+}
+
+// droppedHeaders sends headers about the connection in a whole request, and in a streamed one.
+func droppedHeaders() string {
+	var answers []string
+	for _, size := range []int{1, 64<<10 + 1} {
+		request := must(http.NewRequest("POST", server+"/te", bytes.NewReader(make([]byte, size))))
+		for _, name := range []string{"TE", "Proxy-Connection", "HTTP2-Settings"} {
+			request.Header.Set(name, "trailers")
+		}
+		answers = append(answers, text(http.DefaultClient.Do(request)))
+	}
+	return strings.Join(answers, " ")
 }
 
 func wrongLength() string {

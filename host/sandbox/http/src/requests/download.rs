@@ -3,7 +3,6 @@
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use bytes::Bytes;
 use http_body::{Body, Frame};
@@ -15,7 +14,7 @@ use wasmtime_wasi_http::{Error, WasiBody};
 
 use crate::exchange::Driver;
 use crate::open_requests::OpenRequests;
-use crate::response_body::{Next, TimeoutBody};
+use crate::response_body::Next;
 
 /// Maximum size of the part that the guest gets together with the headers.
 const MAX_FIRST_BYTES: usize = 64 * 1024;
@@ -73,12 +72,12 @@ impl Download {
     }
 
     /// Returns `None` if the whole body was read.
-    pub(super) fn into_stream(self, timeout: Option<Duration>) -> Option<DynInputStream> {
+    pub(super) fn into_stream(self) -> Option<DynInputStream> {
         if self.is_complete {
             return None;
         }
 
-        let body = TimeoutBody::new(self, timeout).boxed_unsync();
+        let body = self.boxed_unsync();
         let stream: DynInputStream = Box::new(HostIncomingBody::new(body).take_stream()?);
         Some(stream)
     }

@@ -11,7 +11,8 @@ use crate::traffic::header_size;
 /// More than `wasi:http` allows, and far less than the number at which a map panics.
 const MAX_HEADERS: usize = 1024;
 
-/// Errors quote no value, which may be secret. They shorten names, because they wait in the host.
+/// Errors quote neither values nor invalid names, which may be parts of a secret. They shorten valid
+/// names, because the host keeps an error in memory until the guest calls `finish`.
 pub(super) fn parse(lines: &str) -> Result<HeaderMap, String> {
     if lines.chars().count() > MAX_HEADER_BYTES {
         return Err(format!("the headers are larger than {}KiB", MAX_HEADER_BYTES / 1024));
@@ -21,7 +22,7 @@ pub(super) fn parse(lines: &str) -> Result<HeaderMap, String> {
     for line in lines.split_terminator('\n') {
         let (text, value) = line.split_once(':').ok_or("a header has no value")?;
         let Ok(name) = HeaderName::try_from(text) else {
-            return Err(format!("invalid header name `{text:.100}`"));
+            return Err("invalid header name; look for spaces and special characters".to_owned());
         };
         if name == PROXY_AUTHORIZATION || name == PROXY_AUTHENTICATE {
             return Err(format!("handlers can't set the header `{name}`; remove it"));
@@ -68,6 +69,12 @@ pub(super) fn format(headers: &HeaderMap) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_invalid_name_is_not_quoted() {
+        let error = parse("Bearer secret:rest\n").unwrap_err();
+        assert!(!error.contains("secret"), "{error}");
+    }
 
     #[test]
     fn each_character_is_one_byte() {

@@ -20,7 +20,8 @@ use request::Content;
 
 const INTERFACE: &str = "pumphouse:requests/client@1.0.0";
 
-const MAX_BODY_BYTES: usize = 256 * 1024;
+/// The host collects bodies of up to this size for `wasi:http` too.
+const MAX_BODY_BYTES: usize = 64 * 1024;
 
 /// Links `pumphouse:requests`. Its handles are those of `wasi:io`.
 pub fn add_requests_to_linker<T: HttpGuest>(linker: &mut Linker<T>) -> wasmtime::Result<()> {
@@ -49,7 +50,6 @@ struct StartedRequest {
     indexes: Option<Indexes>,
     /// Dropping the receiver aborts the request.
     response: MaybeDone<oneshot::Receiver<SendResult>>,
-    read_timeout: Option<Duration>,
 }
 
 /// Positions in the guest's table.
@@ -108,18 +108,16 @@ type StartParameters = (String, String, String, Content, u32, u32);
 
 fn start<T: HttpGuest>(
     mut store: StoreContextMut<'_, T>,
-    (method, url, headers, content, connect_timeout, read_timeout): StartParameters,
+    (method, url, headers, content, connect_timeout, first_byte_timeout): StartParameters,
 ) -> wasmtime::Result<(Resource<DynPollable>,)> {
     let body = content.into_bytes();
     if body.as_ref().is_some_and(|body| body.len() > MAX_BODY_BYTES) {
         wasmtime::bail!("the body is larger than {}KiB; use `wasi:http`", MAX_BODY_BYTES / 1024);
     }
 
-    let read_timeout = to_timeout(read_timeout);
     let options = RequestOptions {
         connect_timeout: to_timeout(connect_timeout),
-        first_byte_timeout: read_timeout,
-        // `finish` adds it to the stream, so that it doesn't start before the guest reads.
+        first_byte_timeout: to_timeout(first_byte_timeout),
         between_bytes_timeout: None,
     };
 
@@ -129,7 +127,7 @@ fn start<T: HttpGuest>(
         Ok(request) => maybe_done(start_request(state.call(), request, options)),
         Err(error) => MaybeDone::Done(Ok(Err(error))),
     };
-    let pollable = StartedRequest { indexes: None, response, read_timeout }.insert(table)?;
+    let pollable = StartedRequest { indexes: None, response }.insert(table)?;
 
     guest.check_request_memory()?;
     Ok((pollable,))
@@ -145,7 +143,6 @@ async fn finish<T: HttpGuest>(
 ) -> wasmtime::Result<Result<GuestResponse, ErrorCode>> {
     let (state, table) = guest.begin_host_call();
     let request = StartedRequest::remove(table, pollable)?;
-    let read_timeout = request.read_timeout;
     let (response, driver) = match request.wait().await {
         Ok(parts) => parts,
         Err(error) => return Ok(Err(to_code(state.view(table), error)?)),
@@ -155,7 +152,7 @@ async fn finish<T: HttpGuest>(
     let mut download = Download::new(body, driver);
     let requests = &state.call().requests;
     let body = download.read_arrived(requests).await;
-    let rest = match download.into_stream(read_timeout) {
+    let rest = match download.into_stream() {
         Some(stream) => Some(table.push(stream)?),
         None => None,
     };

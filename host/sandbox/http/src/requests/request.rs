@@ -1,4 +1,5 @@
-//! Checks a guest's request. The result holds only memory that is counted.
+//! Checks the arguments of `start`, and builds a request from them. The request keeps no spare
+//! capacity, because that wouldn't count towards `limits.memory`.
 
 use bytes::Bytes;
 use http::header::CONTENT_LENGTH;

@@ -55,6 +55,7 @@ probes! {
     bodies_arrive_on_both_sides_of_each_size_limit: "sizes" => "all equal";
     concurrent_requests_keep_their_own_bodies: "crowd" => "8 equal";
     headers_keep_their_bytes: "latin1" => r#"["a:\xe9" "" "é"]"#;
+    connection_headers_are_dropped_at_every_size: "dropped" => "None None";
     a_wrong_length_fails_the_request: "length" => "ContentLength=3 with Body length 4";
     a_timeout_ends_the_wait_for_a_small_body: "stalled" => "true";
     a_path_does_not_become_part_of_the_authority: "path" => "failed: true";
@@ -186,6 +187,10 @@ async fn start_server() -> String {
         .route("/gzip", get(([("content-encoding", "gzip")], PACKED)))
         .route("/describe", any(describe))
         .route("/headers", get(async |headers: HeaderMap| headers))
+        .route(
+            "/te",
+            post(async |headers: HeaderMap, _: String| format!("{:?}", headers.get("te"))),
+        )
         .route("/long", get(async || vec![0_u8; 1024 * 1024]))
         .route("/silent", get(std::future::pending::<()>))
         .route("/barrier", get(wait_for_others))

@@ -173,6 +173,46 @@ async fn abandoned_requests_free_their_handles() {
     }
 }
 
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_request_that_has_emitted_finish_is_sent_before_the_ack() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    for size in [0, 1, 70_000] {
+        let request = json!({ "path": "/notes", "size": size }).to_string();
+        assert_eq!(probe.call("send", &request).await.result, Ok(Outcome::Ack));
+    }
+    assert_eq!(description(&probe.call("notes", "").await), "0 1 70000");
+
+    let endless = json!({ "path": "/unfinished", "size": 1 }).to_string();
+    assert_eq!(probe.call("send", &endless).await.result, Ok(Outcome::Ack));
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_failure_after_finish_fails_the_call_unless_it_is_handled() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    let request =
+        |on_error: &str| json!({ "path": "/reset", "size": 1, "onError": on_error }).to_string();
+    for on_error in ["", "reject"] {
+        let fault = probe.fault("send", &request(on_error)).await;
+        assert!(fault.detail.contains("POST http://127.0.0.1"), "{fault:?}");
+    }
+    assert_eq!(probe.call("send", &request("ignore")).await.result, Ok(Outcome::Ack));
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn whole_and_streamed_requests_refuse_the_same_headers() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    let expected = "ERR_INVALID_CHAR ERR_INVALID_CHAR clean ERR_INVALID_HTTP_TOKEN";
+    for size in ["1", "70000"] {
+        assert_eq!(description(&probe.call("bad-headers", size).await), expected, "{size}");
+    }
+}
+
 /// The host replaces an instance that keeps more than 512 handles. It starts with 450, so one leak
 /// in each round is enough, and the count would start again.
 #[tokio::test]

@@ -48,6 +48,7 @@ checks! {
     only_large_uploads_are_streamed_and_bodies_stay_complete: "body_sizes",
     a_response_can_be_read_before_its_end: "stalled_response",
     headers_keep_their_bytes_and_cannot_add_others: "header_bytes",
+    fetch_does_not_copy_a_response_of_known_length: "large_fetch",
     bodies_are_streams: "bodies_larger_than_the_memory",
     network_errors_can_be_caught_and_say_what_to_do: "network_errors",
     requests_and_timers_leak_no_handles: "handles_are_returned",
@@ -88,6 +89,7 @@ async fn probe_with_server() -> Probe {
         Body::from_stream(stream::iter([Ok::<_, Infallible>("start")]).chain(stream::pending()))
     };
     let header = async |headers: HeaderMap, _: Bytes| {
+        assert!(!headers.contains_key("te"));
         ([("x-name", headers["x-name"].clone())], headers["x-name"].as_bytes().to_vec())
     };
     let router = Router::new()
@@ -98,6 +100,7 @@ async fn probe_with_server() -> Probe {
         .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
         .route("/header", post(header))
         .route("/incomplete", get(incomplete))
+        .route("/large", get(async || vec![0_u8; 30 << 20]))
         .route("/never", get(std::future::pending::<()>))
         .route("/note", post(note))
         .route("/pair", get(pair))
@@ -169,7 +172,7 @@ async fn a_connect_timeout_is_not_a_read_timeout() {
 async fn a_response_that_fills_the_memory_is_a_memory_fault() {
     let probe = probe_with_server().await;
     // The MiB that the handler already uses, and those of the response. The first response fits
-    // once, but not with Python's copy. The others don't fit at all.
+    // once, but not with the copy that an unknown length needs. The others don't fit at all.
     for mebibytes in ["0 30", "28 30", "0 60"] {
         let fault = probe.fault("download", mebibytes).await;
         assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");

@@ -59,7 +59,7 @@ const (
 )
 
 //go:wasmimport pumphouse:requests/client@1.0.0 start
-func startRequest(method, url, headers string, kind uint32, body *byte, count, connectTimeout, readTimeout uint32) handle
+func startRequest(method, url, headers string, kind uint32, body *byte, count, connectTimeout, firstByteTimeout uint32) handle
 
 //go:wasmimport pumphouse:requests/client@1.0.0 finish
 func finishRequest(pollable handle, to *result)

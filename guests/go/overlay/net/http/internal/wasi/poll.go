@@ -18,10 +18,11 @@ var waiting struct {
 // wait blocks only this goroutine, until the pollable is ready or the context ends. It drops the pollable.
 func wait(ctx context.Context, pollable handle) error {
 	defer dropPollable(pollable)
-	return waitAndKeep(ctx, pollable)
+	return waitWithoutDropping(ctx, pollable)
 }
 
-func waitAndKeep(ctx context.Context, pollable handle) error {
+// waitWithoutDropping is like wait, but the caller still owns the pollable afterwards.
+func waitWithoutDropping(ctx context.Context, pollable handle) error {
 	select {
 	case <-add(pollable):
 		return nil

@@ -23,7 +23,7 @@ type Request struct {
 	Body io.ReadCloser
 	// Length is that of the body, or -1 if it is unknown.
 	Length int64
-	// OnSent is called when the host has the whole request.
+	// OnSent is called when the host has all of the request.
 	OnSent func()
 }
 

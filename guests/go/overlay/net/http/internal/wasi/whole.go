@@ -9,16 +9,17 @@ import (
 	"unsafe"
 )
 
-// This file sends a whole request in one call of pumphouse:requests.
+// This file sends a whole request in one call of pumphouse:requests. Its body is complete, and has at most
+// maxWholeBodyBytes. Other requests are streamed.
 
-// maxWholeBytes is the host's limit for the body. More would trap.
-const maxWholeBytes = 256 << 10
+// maxWholeBodyBytes is the host's limit for the body. More would trap.
+const maxWholeBodyBytes = 64 << 10
 
 // buffers are reused, because many concurrent requests could fill the memory before the next collection.
 var buffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
 func canSendWhole(request *Request) bool {
-	if request.Length < 0 || request.Length > maxWholeBytes {
+	if request.Length < 0 || request.Length > maxWholeBodyBytes {
 		return false
 	}
 
@@ -34,7 +35,7 @@ func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Req
 	}
 	request.OnSent()
 
-	if err := waitAndKeep(ctx, pollable); err != nil {
+	if err := waitWithoutDropping(ctx, pollable); err != nil {
 		dropPollable(pollable)
 		return nil, err
 	}
