@@ -177,7 +177,7 @@ impl CauseCode {
     #[must_use]
     pub fn fault_offset(self) -> Option<u32> {
         match self {
-            // All such descriptions start alike, so the header needs no offset.
+            // The prefix has a fixed length, so the header needs no offset.
             Self::Committed => RejectionCause::Committed(String::new()).fault_offset(),
             Self::Undecodable => None,
             Self::Fault(offset) => Some(offset),
@@ -232,8 +232,8 @@ impl RejectionMetadata {
             let position = match cause {
                 // Only the reason matters more, because it identifies a dead letter.
                 CauseCode::Committed | CauseCode::Undecodable => 1,
-                // Right before the description, which it explains.
-                CauseCode::Fault(_) => 4,
+                // Right after the description, which it points into.
+                CauseCode::Fault(_) => 5,
             };
             pairs.insert(position, (names::REJECTION_CAUSE, cause.wire_value()));
         }

@@ -87,7 +87,7 @@ pub struct Fault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MissingGrant {
     /// A setting or a secret. The fault's text says how to add it on a host.
-    Value,
+    SettingOrSecret,
     /// Any other grant, or one that may not have caused the fault.
     Other,
 }

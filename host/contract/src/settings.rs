@@ -36,7 +36,7 @@ pub struct TenantLimits {
     pub max_running: usize,
     /// `limits.concurrency`: maximum number of concurrent instances in each pool. At least 1; by
     /// default a quarter of the pool. Further calls wait. A pool that is smaller than
-    /// `host.max_instances` lowers the limit in proportion, down to that quarter.
+    /// `host.max_instances` lowers the limit in proportion, but not below the default.
     pub instances: Option<usize>,
     /// `limits.log_rate`: average log output per second, in bytes.
     pub log_bytes_per_second: u64,

@@ -12,6 +12,9 @@ const MAX_LINGER: Duration = Duration::from_millis(20);
 /// If the processors are free, a request lingers for a tenth of the time that a message takes.
 const DURATION_DIVISOR: u32 = 10;
 
+/// The maximum of that tenth. A request that delays no message may always linger this long.
+pub(crate) const SHORT_LINGER: Duration = Duration::from_millis(5);
+
 /// The averages follow roughly this many recent messages.
 const AVERAGED_MESSAGES: u32 = 16;
 
@@ -22,7 +25,7 @@ pub(crate) struct Batching {
     average: Mutex<Option<Timing>>,
     /// The number of messages that will probably be settled soon.
     expected_settlements: AtomicUsize,
-    has_backlog: AtomicBool,
+    was_last_receive_full: AtomicBool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -34,13 +37,17 @@ struct Timing {
 }
 
 impl Batching {
-    /// How long a request may linger from now.
+    /// How long a request may linger if the next message waits for it.
     ///
     /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
-    /// other message is likely to finish in that time.
-    pub(crate) fn linger(&self) -> Duration {
+    /// other message is likely to finish in that time, or if the source has no backlog.
+    pub(crate) fn max_linger(&self) -> Duration {
+        if !self.was_last_receive_full.load(Ordering::Relaxed) {
+            return Duration::ZERO;
+        }
         let Some(Timing { duration, waited }) = *self.average.lock() else { return Duration::ZERO };
-        let linger = MAX_LINGER.min(waited + duration / DURATION_DIVISOR);
+        let tenth = SHORT_LINGER.min(duration / DURATION_DIVISOR);
+        let linger = MAX_LINGER.min(waited + tenth);
 
         let running = u32::try_from(self.expected_settlements()).unwrap_or(u32::MAX);
         match duration.checked_div(running) {
@@ -49,14 +56,8 @@ impl Batching {
         }
     }
 
-    /// Whether the last receive has got all the messages that it asked for. If not, the handler has
-    /// free slots, and a request that the next message depends on must not linger.
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.has_backlog.load(Ordering::Relaxed)
-    }
-
     pub(crate) fn record_receive(&self, requested: usize, received: usize) {
-        self.has_backlog.store(received >= requested, Ordering::Relaxed);
+        self.was_last_receive_full.store(received >= requested, Ordering::Relaxed);
     }
 
     pub(crate) fn record_message(&self, duration: Duration, waited: Duration) {

@@ -34,9 +34,6 @@ const queue = new Set();
 
 export const countUnanswered = () => unanswered;
 
-/** Whether `confirmRequests` is running. */
-let isConfirming = false;
-
 const isAllConfirmed = () => unanswered === 0 || ![...openResources].some((resource) => resource.isUnconfirmed);
 
 /**
@@ -44,17 +41,9 @@ const isAllConfirmed = () => unanswered === 0 || ![...openResources].some((resou
  * abort it unsent. Throws the errors that the handler doesn't handle.
  */
 export function confirmRequests() {
-  if (isAllConfirmed()) return;
-
-  isConfirming = true;
-  try {
-    while (!isAllConfirmed()) {
-      runUntil(isAllConfirmed);
-      runShortTimers();
-    }
-  } finally {
-    isConfirming = false;
-    lateErrors.clear();
+  while (!isAllConfirmed()) {
+    runUntil(isAllConfirmed);
+    runShortTimers();
   }
 }
 
@@ -158,7 +147,7 @@ export class Exchange {
     this.close();
     const error = networkError(reason, this.#request);
     // Otherwise `request.on("error", reject).end(body, resolve)` would hide the failure.
-    if (isConfirming && this.isUnconfirmed) lateErrors.add(error);
+    if (this.isUnconfirmed) lateErrors.add(error);
     this.#listener.onError(error);
   }
 

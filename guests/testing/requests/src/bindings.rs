@@ -72,22 +72,27 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Never blocks and never fails: `finish` reports all errors, with the codes that `wasi:http` gives. The pollable is
-            /// ready when the response's headers have arrived, or the request has failed. Dropping it aborts the request.
+            /// Starts a whole request: one whose body is complete and has at most 64 KiB. Use `wasi:http` for other uploads.
+            ///
+            /// Never blocks. Traps if the body is larger, or if the guest exceeds its limit for memory or handles. `finish` reports
+            /// all other errors, with the codes of `wasi:http`. The pollable is ready when the response's headers have arrived, or
+            /// the request has failed. Dropping it aborts the request.
             ///
             /// `method` is sent as it is. `url` is absolute, without a user name or a fragment.
             ///
-            /// `headers` has `name:value\n` for each header, and each character is one byte (Latin-1). So the guest must refuse a
-            /// name with `:`, and a name or value with `\n`. The host checks everything else. It reports `internal-error` with an
-            /// explanation for an invalid header, for `proxy-authorization` and `proxy-authenticate`, and for more than 1,024
-            /// headers or 32 KiB. It drops `connection`, `expect`, `host`, `http2-settings`, `keep-alive`, `proxy-connection`,
-            /// `te`, `transfer-encoding` and `upgrade`.
+            /// `headers` has `name:value\n` for each header, and each character is one byte (Latin-1). The guest must refuse a
+            /// name with `:`, and a name or value with `\n`. The host would read them as separators, so untrusted text could add
+            /// headers.
             ///
-            /// The host sets `content-length` unless the body is `empty`, and for an `empty` POST, PUT or PATCH. If the guest gives
-            /// another length, that is `HTTP-request-body-size`. A body of more than 256 KiB traps. Use `wasi:http` for larger and
-            /// streamed uploads.
+            /// The host checks everything else. It reports `internal-error` with an explanation for an invalid header, for
+            /// `proxy-authorization` and `proxy-authenticate`, and for more than 1,024 headers or 32 KiB. It drops `connection`,
+            /// `expect`, `host`, `http2-settings`, `keep-alive`, `proxy-connection`, `te`, `transfer-encoding` and `upgrade`.
             ///
-            /// Timeouts are milliseconds, and 0 means none. `read-timeout` limits the wait for the first byte, and between bytes.
+            /// The host adds `content-length` if the request has a body, or is a POST, PUT or PATCH. If the guest sets that header
+            /// to a wrong length, the request fails with `HTTP-request-body-size`.
+            ///
+            /// Timeouts are milliseconds, and 0 means none. `first-byte-timeout` starts when the request has a connection, and ends
+            /// with the response's headers. No timeout applies to the response's body.
             #[allow(async_fn_in_trait)]
             pub fn start(
                 method: &str,
@@ -95,7 +100,7 @@ pub mod pumphouse {
                 headers: &str,
                 body: &Body,
                 connect_timeout: u32,
-                read_timeout: u32,
+                first_byte_timeout: u32,
             ) -> Pollable {
                 unsafe {
                     let vec0 = method;
@@ -167,7 +172,7 @@ pub mod pumphouse {
                         result5_1,
                         result5_2,
                         _rt::as_i32(&connect_timeout),
-                        _rt::as_i32(&read_timeout),
+                        _rt::as_i32(&first_byte_timeout),
                     );
                     super::super::super::__with_name0::Pollable::from_handle(ret as u32)
                 }
@@ -874,8 +879,8 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6483] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd41\x01A\x02\x01A\x12\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6489] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xda1\x01A\x02\x01A\x12\
 \x01B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\x16[\
 method]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]pollab\
 le.block\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\x03\
@@ -999,11 +1004,11 @@ e\x01B\x13\x02\x03\x02\x01\x03\x04\0\x08pollable\x03\0\0\x02\x03\x02\x01\x07\x04
 p}\x01q\x03\x05empty\0\0\x04text\x01s\0\x05bytes\x01\x06\0\x04\0\x04body\x03\0\x07\
 \x01i\x03\x01k\x09\x01r\x04\x06status{\x07headerss\x04body\x06\x04rest\x0a\x04\0\
 \x08response\x03\0\x0b\x01i\x01\x01@\x06\x06methods\x03urls\x07headerss\x04body\x08\
-\x0fconnect-timeouty\x0cread-timeouty\0\x0d\x04\0\x05start\x01\x0e\x01j\x01\x0c\x01\
-\x05\x01@\x01\x07request\x0d\0\x0f\x04\0\x06finish\x01\x10\x03\0\x1fpumphouse:re\
-quests/client@1.0.0\x05\x0b\x04\0\x19testing:requests/requests\x04\0\x0b\x0e\x01\
-\0\x08requests\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x07\
-0.258.3\x10wit-bindgen-rust\x060.61.1";
+\x0fconnect-timeouty\x12first-byte-timeouty\0\x0d\x04\0\x05start\x01\x0e\x01j\x01\
+\x0c\x01\x05\x01@\x01\x07request\x0d\0\x0f\x04\0\x06finish\x01\x10\x03\0\x1fpump\
+house:requests/client@1.0.0\x05\x0b\x04\0\x19testing:requests/requests\x04\0\x0b\
+\x0e\x01\0\x08requests\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-co\
+mponent\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

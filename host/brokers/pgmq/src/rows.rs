@@ -31,7 +31,7 @@ const MAX_SMALL_BYTES: usize = 256 << 10;
 const MAX_JSONB_BYTES: usize = 10 * MAX_BODY_BYTES;
 const MAX_DEPTH: usize = 1_000;
 /// A batch prints this much `jsonb` per row without checking it. A level takes 8 bytes, so it can't
-/// exceed `MAX_DEPTH`. The longest number takes 16, so its text has at most 34 MB.
+/// exceed `MAX_DEPTH`. The longest number takes 16, so the row's text has at most 34 MB.
 const MAX_UNCHECKED_BYTES: usize = 4 << 10;
 
 /// From this delivery on, a large row whose statement runs out of time counts as too large.

@@ -11,7 +11,7 @@ use tokio_postgres::{Client, Error, Row, Statement};
 /// A plan for an empty table may read a whole index, and the server keeps it while the table grows.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// Bounds the server's memory for a connection. Busy queues tend to refill the cache first.
+/// Bounds the server's memory for a connection.
 const MAX_PREPARED: usize = 32;
 
 /// A statement needs only one round trip if the client says the types of its parameters.

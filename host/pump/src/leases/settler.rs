@@ -13,7 +13,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::keeper::LeaseSettings;
-use crate::batching::Batching;
+use crate::batching::{Batching, SHORT_LINGER};
 
 /// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
 /// pump receives less.
@@ -139,13 +139,13 @@ impl Settler {
     /// Collects a batch. Lingers while more settlements are expected.
     async fn collect(&self, first: Pending, queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
         let max = self.source.capabilities().settle_batch;
-        let linger = self.linger();
+        let linger = self.max_linger();
         let until = Instant::now() + linger;
         let mut batch = Vec::with_capacity(max.min(64));
         batch.push(first);
 
-        // Yield, so that finished calls are collected together. Otherwise the wait below collects
-        // them. Doing both would cut the throughput on SQS by a tenth.
+        // Yield, so that finished calls are collected together. A batch that lingers needs no
+        // yield, which would cut the throughput on SQS by a tenth.
         if linger.is_zero() {
             yield_now().await;
         }
@@ -165,13 +165,12 @@ impl Settler {
         batch
     }
 
-    fn linger(&self) -> Duration {
-        // An ordered source delivers the next message of a key only after this settlement.
-        let is_ordered = self.source.capabilities().ordering == Ordering::Key;
-        if is_ordered && !self.batching.has_backlog() {
-            return Duration::ZERO;
+    fn max_linger(&self) -> Duration {
+        match self.source.capabilities().ordering {
+            // The source delivers the next message of a key only after this settlement.
+            Ordering::Key => self.batching.max_linger(),
+            Ordering::None => self.batching.max_linger().max(SHORT_LINGER),
         }
-        self.batching.linger()
     }
 
     /// Settles a batch. Retries what may still succeed.

@@ -143,13 +143,13 @@ impl Capacity {
         }
 
         let batching = &self.context.batching;
-        let linger = batching.linger();
-        if linger.is_zero() || !batching.has_backlog() {
+        let linger = batching.max_linger();
+        if linger.is_zero() {
             return;
         }
 
-        // Stop when half of the slots are free. The other half keeps the processors busy until the
-        // broker answers.
+        // Collect no more slots than there are running messages. Those keep the processors busy until
+        // the broker answers.
         let until = Instant::now() + linger;
         while slots.len() < max && slots.len() < batching.expected_settlements() {
             let Ok(slot) = timeout_at(until, self.wait_for_slot()).await else { break };

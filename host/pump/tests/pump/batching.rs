@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Capabilities;
+use pumphouse_contract::ports::{self, Capabilities};
 use tokio::time::sleep;
 
 use crate::common::{CAPABILITIES, FakeHandler, Setup, setup};
@@ -73,4 +73,22 @@ async fn a_busy_key_does_not_wait_for_other_calls() {
             assert_eq!(setup.source.settled.lock().unwrap().len(), n, "{other_calls} other calls");
         }
     }
+}
+
+/// SQS charges for each request.
+#[tokio::test(start_paused = true)]
+async fn a_few_unordered_messages_that_finish_together_share_a_settlement() {
+    let handler = FakeHandler::new(|id, _| async move {
+        sleep(Duration::from_millis(id.parse().unwrap())).await;
+        Ok(Outcome::Ack)
+    });
+    let setup = setup(Capabilities { ordering: ports::Ordering::None, ..CAPABILITIES }, 4, handler);
+    for millis in ["20", "21", "23"] {
+        setup.source.publish(millis, None);
+    }
+    let _pump = setup.start();
+
+    sleep(Duration::from_millis(24)).await;
+    assert_eq!(setup.source.left(), 0);
+    assert_eq!(*setup.source.settle_requests.lock().unwrap(), 1);
 }

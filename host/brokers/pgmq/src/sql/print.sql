@@ -27,7 +27,7 @@ FROM selected LEFT JOIN LATERAL (
         ) AS decompressed
         -- Measures a row first, because printing 74 KB of `1e131071` takes 1 GB of the server's memory.
         WHERE CASE
-            -- Ordinary rows skip the slow checks, until one row of the batch prints too long.
+            -- Ordinary rows skip the slow checks, until the batch has had one oversized row.
             WHEN coalesce(pg_column_size(message), 0) + coalesce(pg_column_size(headers), 0) <= {max_unchecked_bytes}
                 AND current_setting('pumphouse.checks_all_rows', true) IS DISTINCT FROM 'on' THEN true
             WHEN greatest(pg_column_size(message), pg_column_size(headers)) > {max_jsonb_bytes} THEN false
@@ -46,7 +46,7 @@ FROM selected LEFT JOIN LATERAL (
         END
         OFFSET 0
     ) AS texts
-    -- Always true. The setting carries the finding to the next rows, and ends with the transaction.
+    -- Always true. After an oversized row, the setting makes the rest of the transaction check all rows.
     WHERE CASE
         WHEN greatest(
             octet_length(message_text), octet_length(header_text), octet_length(original), octet_length(hash)

@@ -146,7 +146,7 @@ pub(super) fn outcome(decision: &Decision, fault: Option<&Fault>, text: &str, to
     let took = paint(Style::Dim, &format!("{:.1}ms", took.as_secs_f64() * 1000.0));
     print(format!("  {}  {took}", paint(style, &format!("{mark} {text}"))));
 
-    if fault.is_some_and(|fault| fault.missing_grant == Some(MissingGrant::Value)) {
+    if fault.is_some_and(|fault| fault.missing_grant == Some(MissingGrant::SettingOrSecret)) {
         print(
             "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
         );

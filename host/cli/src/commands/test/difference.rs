@@ -37,7 +37,7 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     let part = expected.error_contains.as_ref().map(|part| format!(" with {part:?} in its error"));
     let actual = render::result(&call.into());
     let hint = match &call.result {
-        Err(fault) if fault.missing_grant == Some(MissingGrant::Value) => VALUES_HINT,
+        Err(fault) if fault.missing_grant == Some(MissingGrant::SettingOrSecret) => VALUES_HINT,
         _ => "",
     };
     Some(format!(

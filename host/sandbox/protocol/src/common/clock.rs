@@ -13,7 +13,7 @@ thread_local! {
     static LAST_SAMPLE: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
 }
 
-/// Measures a thread's processor time, usually without a system call. Read it on the thread that
+/// Measures a thread's processor time, with few system calls. Read it on the thread that
 /// started it.
 pub struct Stopwatch {
     started: Instant,
@@ -44,12 +44,12 @@ impl Stopwatch {
             return wall_time;
         }
         // The thread may have been preempted.
-        self.read_clock()
+        self.elapsed_exact()
     }
 
     /// The processor time since the start, without the time that the thread was preempted. Needs one
     /// system call, whose result the thread's next stopwatch can start from.
-    pub fn read_clock(&self) -> Duration {
+    pub fn elapsed_exact(&self) -> Duration {
         let (now, cpu) = (Instant::now(), thread_cpu_time());
         LAST_SAMPLE.set(Some((now, cpu)));
         cpu.saturating_sub(self.cpu_before).min(now - self.started)

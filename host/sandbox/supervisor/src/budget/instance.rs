@@ -109,7 +109,7 @@ impl InstanceReservation {
         self.allowance += added;
     }
 
-    /// Takes what the call has used. That is only its worker's claim, so it never raises the allowance.
+    /// Records the call's peak memory. That is only its worker's claim, so it never raises the allowance.
     /// An instance that has outgrown its allowance asks for more when its next call starts.
     pub(crate) fn end_call(&mut self, used: u64) {
         let size = used.saturating_add(MARGIN).min(self.version.limit);

@@ -57,7 +57,7 @@ struct Shared {
 pub(crate) struct CompileRequest<'a> {
     /// Names the tenant in the cache.
     pub(crate) namespace: &'a str,
-    /// Components without an interpreter reuse the compiled functions of the same series.
+    /// The same for all versions of a handler. Without an interpreter, only they share functions.
     pub(crate) series: &'a str,
     /// Components with the same interpreter reuse each other's compiled functions.
     pub(crate) interpreter: Option<&'a str>,

@@ -36,8 +36,10 @@ pub(crate) struct RoundRobin<T> {
     waiting: HashMap<Arc<str>, VecDeque<(JobInfo, T)>>,
     /// The tenants with waiting jobs, in the order of their turns.
     order: VecDeque<Arc<str>>,
-    /// Each running job, after its tenant.
+    /// The running jobs and their tenants.
     running: Vec<(Arc<str>, JobInfo)>,
+    /// Whether the last job started before its tenant's turn.
+    has_skipped_tenant: bool,
 }
 
 impl<T> RoundRobin<T> {
@@ -48,6 +50,7 @@ impl<T> RoundRobin<T> {
             waiting: HashMap::new(),
             order: VecDeque::new(),
             running: Vec::new(),
+            has_skipped_tenant: false,
         }
     }
 
@@ -66,8 +69,7 @@ impl<T> RoundRobin<T> {
 
     /// Takes the next job that may start. It counts as running until [`RoundRobin::finish`].
     pub(crate) fn pop(&mut self) -> Option<T> {
-        let with_priority = self.find_next(|info| info.has_priority.load(Relaxed));
-        let (turn, index) = with_priority.or_else(|| self.find_next(|_| true))?;
+        let (turn, index) = self.choose()?;
         let tenant = self.order.remove(turn)?;
         let waiting = self.waiting.get_mut(&tenant)?;
         let (info, job) = waiting.remove(index)?;
@@ -101,6 +103,19 @@ impl<T> RoundRobin<T> {
 
     pub(crate) fn is_running(&self, key: &str) -> bool {
         self.running.iter().any(|(_, info)| &*info.key == key)
+    }
+
+    /// Jobs with priority go first, but they can't skip the next tenant twice in a row.
+    fn choose(&mut self) -> Option<(usize, usize)> {
+        let (turn, index) = self.find_next(|_| true)?;
+        let chosen = match self.find_next(|info| info.has_priority.load(Relaxed)) {
+            Some((its_turn, its_index)) if its_turn == turn || !self.has_skipped_tenant => {
+                (its_turn, its_index)
+            }
+            _ => (turn, index),
+        };
+        self.has_skipped_tenant = chosen.0 != turn;
+        Some(chosen)
     }
 
     /// Returns the tenant's turn and the index of the first matching job that may start.
@@ -184,6 +199,16 @@ mod tests {
 
         has_priority.store(true, Relaxed);
         assert_eq!(start_all(&mut queue), ["b2", "a1", "b1"]);
+    }
+
+    #[test]
+    fn many_handlers_with_priority_do_not_stall_another_tenant() {
+        let mut queue = queue(&["a1"]);
+        for job in ["b1", "b2", "c1", "c2"] {
+            let info = JobInfo { has_priority: Arc::new(true.into()), ..info(job) };
+            assert!(queue.push(&job[..1].into(), info, job));
+        }
+        assert_eq!(start_all(&mut queue), ["b1", "a1", "c1", "b2", "c2"]);
     }
 
     #[test]

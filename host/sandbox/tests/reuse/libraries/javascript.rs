@@ -195,8 +195,8 @@ async fn a_failure_after_finish_fails_the_call_unless_it_is_handled() {
     let probe = server.probe("webhook-key").await;
     let request =
         |on_error: &str| json!({ "path": "/reset", "size": 1, "onError": on_error }).to_string();
-    for on_error in ["", "reject"] {
-        let fault = probe.fault("send", &request(on_error)).await;
+    for (name, on_error) in [("send", ""), ("send", "reject"), ("send-and-wait", "reject")] {
+        let fault = probe.fault(name, &request(on_error)).await;
         assert!(fault.detail.contains("POST http://127.0.0.1"), "{fault:?}");
     }
     assert_eq!(probe.call("send", &request("ignore")).await.result, Ok(Outcome::Ack));

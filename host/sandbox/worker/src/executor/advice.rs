@@ -75,7 +75,7 @@ pub(super) fn add_advice(
 
     let mut advice = advise_value(text, spec, missing);
     if advice.is_some() {
-        fault.missing_grant = Some(MissingGrant::Value);
+        fault.missing_grant = Some(MissingGrant::SettingOrSecret);
     } else {
         advice = find_advice(text).or_else(|| advise_trigger(text, spec));
     }
@@ -206,7 +206,7 @@ mod tests {
             let spec = VersionSpec { takes_uploads, ..VersionSpec::default() };
             let fault = add_advice(Fault::new(FaultKind::Error, text), &spec, Some(&missing));
             assert_eq!(fault.detail, format!("{text}; {advice}"));
-            assert_eq!(fault.missing_grant, Some(MissingGrant::Value));
+            assert_eq!(fault.missing_grant, Some(MissingGrant::SettingOrSecret));
         }
     }
 

@@ -27,7 +27,7 @@ const MAX_ENGINE_HANDLES: usize = 10_000;
 /// The engine has one limit for all functions, so answers and log lines check their own size.
 const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
 
-/// The name of a missing value doesn't count as the guest's memory, so a longer one isn't kept.
+/// The longest name of a missing value that we keep. It doesn't count as the guest's memory.
 const MAX_MISSING_NAME_BYTES: usize = 256;
 
 /// An answer or a log line has more than [`MAX_RESULT_BYTES`].
@@ -178,7 +178,7 @@ impl Guest {
             || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
-    /// The limits on this memory are enforced only when the guest yields.
+    /// The allowance and the limit for requests are enforced only when the guest yields.
     fn needs_memory_check(&self) -> bool {
         self.limiter.memory.exceeds_allowance() || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }

@@ -10,8 +10,8 @@ use tokio_util::sync::PollSemaphore;
 /// With several calls, a thread still has work while some of them are in host calls.
 const MAX_CALLS_PER_THREAD: usize = 4;
 /// How long a call computes before it gives way to another call of the same tenant. Long compared
-/// with the cost of a switch, short compared with a deadline.
-const QUANTUM: Duration = Duration::from_millis(5);
+/// with the cost of a switch, short compared with a deadline. Less than a tick, so one tick is enough.
+const QUANTUM: Duration = Duration::from_millis(4);
 
 /// Why a call waits for a processor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

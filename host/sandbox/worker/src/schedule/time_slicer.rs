@@ -269,7 +269,7 @@ impl Meter {
         YIELDED.set(false);
         BLOCKED.set(Duration::ZERO);
         let output = future.poll(cx);
-        let used = stopwatch.read_clock();
+        let used = stopwatch.elapsed_exact();
 
         self.cpu += used;
         self.waited += stopwatch.time_preempted(used + BLOCKED.get());
