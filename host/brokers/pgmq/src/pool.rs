@@ -87,7 +87,10 @@ impl Pool {
         let mut begin = include_str!("sql/begin.sql").replace("{limit}", &limit);
 
         let client = &pooled.session.client;
-        let statements = pooled.statements.as_mut().filter(|_| planning == Planning::Cached);
+        let statements = match planning {
+            Planning::Cached => pooled.statements.as_mut(),
+            Planning::EachTime => None,
+        };
         if statements.is_some() {
             // Otherwise the server plans again whenever the parameters promise a cheaper plan.
             begin.push_str("; SET LOCAL plan_cache_mode = force_generic_plan");
