@@ -5,6 +5,9 @@
 //! before it acknowledges.
 #![cfg(target_family = "wasm")]
 
+#[rustfmt::skip]
+#[path = "../../requests/src/bindings.rs"]
+mod bindings;
 mod protocol;
 
 use std::env;
@@ -18,6 +21,7 @@ use pumphouse_sdk::{
 };
 use serde_json::{Value, json};
 
+use bindings::pumphouse::requests::client;
 use protocol::{
     Body, Call, FIRST_BROKEN_VERSION, Failure, PERMANENT, TEMPORARY, Until, VERSION_MARKER,
 };
@@ -71,7 +75,7 @@ fn handle(message: Message) -> Result<Outcome> {
     }
 
     if let Ok(queue_url) = env::var("DELETES_FROM") {
-        delete_message(&queue_url)?;
+        delete_message(&queue_url, body.number)?;
     }
     Ok(Outcome::ack())
 }
@@ -130,8 +134,8 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
     })
 }
 
-/// Deletes the message from SQS, as many functions for Lambda do.
-fn delete_message(queue_url: &str) -> Result<()> {
+/// Deletes the message from SQS, as many functions for Lambda do. Its number chooses the interface.
+fn delete_message(queue_url: &str, number: usize) -> Result<()> {
     let event: Value = serde_json::from_str(&lambda::event()?)?;
     let handle = &event["Records"][0]["receiptHandle"];
     let endpoint = queue_url.rsplitn(3, '/').last().unwrap_or_default();
@@ -140,6 +144,27 @@ fn delete_message(queue_url: &str) -> Result<()> {
         .header("content-type", "application/x-amz-json-1.0")
         .header("x-amz-target", "AmazonSQS.DeleteMessage")
         .body(json!({ "QueueUrl": queue_url, "ReceiptHandle": handle }).to_string());
-    // SQS refuses a handle whose lease has ended, which is no reason to fail.
+    if number % 2 == 1 {
+        return send_concurrently(&request);
+    }
     fetch(request).map(drop)
+}
+
+/// Starts three copies through `pumphouse:requests`. Aborts one, and finishes two in reverse order.
+fn send_concurrently(request: &Request) -> Result<()> {
+    let headers: String =
+        request.headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
+    let body = client::Body::Bytes(request.body.clone());
+    let start = || client::start(&request.method, &request.url, &headers, &body, 0, 0);
+
+    let first = start();
+    drop(start());
+    // This one reuses the aborted request's entries in the guest's table.
+    let last = start();
+
+    for pollable in [last, first] {
+        // The host answers for its receipt handles. SQS would refuse them.
+        assert_eq!(client::finish(pollable)?.status, 200);
+    }
+    Ok(())
 }
