@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 const MAX_LINGER: Duration = Duration::from_millis(20);
 
@@ -18,22 +19,29 @@ pub(crate) const SHORT_LINGER: Duration = Duration::from_millis(5);
 /// The averages follow roughly this many recent messages.
 const AVERAGED_MESSAGES: u32 = 16;
 
+/// After this many serial messages in a row, the other running messages count as too slow to wait for.
+/// One isn't enough, because the first message of a batch is often serial.
+const MAX_SERIAL_MESSAGES: u32 = 2;
+
 /// What one pump knows about its recent and its running messages.
 #[derive(Debug, Default)]
 pub(crate) struct Batching {
     /// `None` before the first message has finished.
-    average: Mutex<Option<Timing>>,
+    recent: Mutex<Option<Recent>>,
     /// The number of messages that will probably be settled soon.
     expected_settlements: AtomicUsize,
     was_last_receive_full: AtomicBool,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Timing {
-    /// From the start of a message's processing to its decision.
+struct Recent {
+    /// The average time from the start of a message's processing to its decision.
     duration: Duration,
     /// The part of it that its call has waited for a processor or an instance.
     waited: Duration,
+    last_finish: Instant,
+    /// How many messages in a row were *serial*: no other message finished while they ran.
+    serial_messages: u32,
 }
 
 impl Batching {
@@ -45,7 +53,13 @@ impl Batching {
         if !self.was_last_receive_full.load(Ordering::Relaxed) {
             return Duration::ZERO;
         }
-        let Some(Timing { duration, waited }) = *self.average.lock() else { return Duration::ZERO };
+        let Some(Recent { duration, waited, serial_messages, .. }) = *self.recent.lock() else {
+            return Duration::ZERO;
+        };
+        if serial_messages >= MAX_SERIAL_MESSAGES {
+            return Duration::ZERO;
+        }
+
         let tenth = SHORT_LINGER.min(duration / DURATION_DIVISOR);
         let linger = MAX_LINGER.min(waited + tenth);
 
@@ -63,11 +77,16 @@ impl Batching {
     pub(crate) fn record_message(&self, duration: Duration, waited: Duration) {
         // A compromised worker can report any wait.
         let waited = waited.min(duration);
-        let mut average = self.average.lock();
-        let old = average.unwrap_or(Timing { duration, waited });
-        *average = Some(Timing {
+        let mut recent = self.recent.lock();
+        let now = Instant::now();
+        let old =
+            recent.unwrap_or(Recent { duration, waited, last_finish: now, serial_messages: 0 });
+        let is_serial = now - old.last_finish >= duration;
+        *recent = Some(Recent {
             duration: update_average(old.duration, duration),
             waited: update_average(old.waited, waited),
+            last_finish: now,
+            serial_messages: if is_serial { old.serial_messages.saturating_add(1) } else { 0 },
         });
     }
 

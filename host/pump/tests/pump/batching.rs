@@ -75,6 +75,22 @@ async fn a_busy_key_does_not_wait_for_other_calls() {
     }
 }
 
+/// Each receive asks for one message and gets it, which looks like a backlog.
+#[tokio::test(start_paused = true)]
+async fn a_busy_key_in_the_last_free_slot_does_not_wait_for_long_calls() {
+    let handler = FakeHandler::new(|id, _| async move {
+        sleep(Duration::from_millis(if id.starts_with("key") { 50 } else { 9_000 })).await;
+        Ok(Outcome::Ack)
+    });
+    let setup = setup(LARGE_BATCHES, 50, handler);
+    (0..49).for_each(|n| setup.source.publish(&format!("a{n}"), None));
+    (0..100).for_each(|n| setup.source.publish(&format!("key{n:02}"), Some("busy")));
+    let _pump = setup.start();
+
+    sleep(Duration::from_millis(5_100)).await;
+    assert_eq!(setup.source.settled.lock().unwrap().len(), 100);
+}
+
 /// SQS charges for each request.
 #[tokio::test(start_paused = true)]
 async fn a_few_unordered_messages_that_finish_together_share_a_settlement() {

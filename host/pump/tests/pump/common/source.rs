@@ -259,6 +259,9 @@ impl FakeSource {
                 sleep(after).await;
                 back();
             });
+        } else {
+            // The next message of its key can now be received.
+            self.arrived.notify_one();
         }
         Ok(())
     }
