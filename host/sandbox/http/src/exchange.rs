@@ -31,6 +31,10 @@ use crate::{mock, pool, receipt_handles};
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
 const MAX_INTERIM_RESPONSES: usize = 16;
 
+/// An early response stops waiting for an upload that has made no progress for this long. The server
+/// may not want the rest, or the guest may wait for the response before it writes more.
+const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(1);
+
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
 
@@ -127,12 +131,19 @@ impl Exchange<'_> {
 
         let permit = timeout_at(self.connect_deadline(), call.client.active_limit.acquire()).await;
         let permit = permit.ok().flatten().ok_or(Error::ConnectionLimitReached)?;
+        // The connection drops the body when it has taken all of it.
+        let unfinished_upload = body.progress().as_ref().map(Arc::downgrade);
         let (response, connection) = self.send(Request::from_parts(head, body), rule).await?;
 
         let (head, body) = response.into_parts();
         call.traffic.add_received(header_size(&head.headers));
-        let (body, driver) =
+        let (body, mut driver) =
             self.finish(body, connection, permit, pool::idle_timeout(&head.headers));
+        if head.status.is_success()
+            && let Some(progress) = unfinished_upload.and_then(|upload| upload.upgrade())
+        {
+            driver = finish_upload(driver, progress).await;
+        }
         let body = ResponseBody::new(body, self.options.between_bytes_timeout, call.clone());
         Ok((Response::from_parts(head, body.boxed_unsync()), driver))
     }
@@ -240,6 +251,16 @@ impl Exchange<'_> {
         let end =
             self.options.connect_timeout.and_then(|timeout| Instant::now().checked_add(timeout));
         end.map_or(self.call.deadline, |end| end.min(self.call.deadline))
+    }
+}
+
+/// Delays a success that has arrived during the upload. The guest would drop the request when it sees
+/// the status, and the server would never get the rest.
+async fn finish_upload(driver: Driver, progress: Progress) -> Driver {
+    let mut driver = Box::into_pin(driver);
+    tokio::select! {
+        result = &mut driver => Box::new(ready(result)),
+        () = wait_for_idle_timeout(Some(MAX_UPLOAD_PAUSE), Some(progress)) => Box::new(driver),
     }
 }
 

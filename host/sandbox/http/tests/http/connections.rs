@@ -8,7 +8,7 @@ use wasmtime_wasi_http::RequestOptions;
 
 use crate::client::{Handler, fetch_request, private, public, request, text, upload};
 use crate::host::Host;
-use crate::server::Server;
+use crate::server::{LARGE, Server};
 
 #[tokio::test]
 async fn the_calls_of_a_handler_share_a_connection() {
@@ -132,6 +132,21 @@ async fn a_connection_with_an_unfinished_body_is_not_reused() {
 
     assert_eq!(handler.get(&server.url("/")).await, "ok");
     assert_eq!(server.accepted(), 3);
+}
+
+#[tokio::test]
+async fn an_early_success_does_not_cut_off_the_upload() {
+    let server = Server::start();
+    let handler = Handler::of(&server);
+    let (early, sender) = upload(&server.url("/early"), Some(LARGE));
+    tokio::spawn(async move {
+        for _ in 0..LARGE >> 16 {
+            sender.send(vec![0; 1 << 16].into()).await.unwrap();
+        }
+    });
+
+    assert_eq!(handler.send(early).await, "ok");
+    server.wait_until(|log| log.bodies == [LARGE]).await;
 }
 
 #[tokio::test]
