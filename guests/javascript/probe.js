@@ -48,7 +48,6 @@ const cases = {
     return ack();
   },
   send: (message) => sendOnly(message.json()).then(() => ack()),
-  "send-and-wait": (message) => sendOnly(message.json()).then(() => new Promise((resolve) => setTimeout(resolve, 5000, ack()))),
   notes: async () => reject(await readNotes()),
   "bad-headers": async (message) => reject(await sendBadHeaders(message.json())),
   occupy: (message) => (occupyHandles(message.json()), ack()),

@@ -6,6 +6,7 @@ import { Exchange } from "../runtime/http/exchange.js";
 import { checkHost, checkName, checkValue, parseHeaders } from "../runtime/http/headers.js";
 import { STATUS_CODES } from "../runtime/http/status.js";
 import { Upload } from "../runtime/http/upload.js";
+import { runMicrotasks, scope } from "../runtime/promise.js";
 import { asBuffer } from "./buffer.js";
 import { abortError } from "./events.js";
 import Stream from "./stream.js";
@@ -141,6 +142,8 @@ export class ClientRequest extends Stream {
   #upload = null;
   #timeout;
   #onClose;
+  #isSent = false;
+  #onSent = [];
 
   constructor(options) {
     super();
@@ -255,7 +258,8 @@ export class ClientRequest extends Stream {
     this.#open(true);
     this.#upload.write(typeof chunk === "string" ? Buffer.from(chunk, encoding) : chunk, () => {
       this.#timeout?.refresh();
-      done?.();
+      if (done && this.writableEnded) this.#afterSent(done);
+      else done?.();
       this.emit("drain");
     });
     // Asks the writer to wait for "drain", so that a large upload doesn't pile up in memory.
@@ -274,15 +278,22 @@ export class ClientRequest extends Stream {
     this.#open(bytes.length > 0);
 
     const finish = () => {
-      // In Node, "finish" means that the request was sent. Our host may not even have connected yet.
-      if (!this.res) this.#exchange.isUnconfirmed = true;
       this.writableFinished = true;
       this.emit("finish");
     };
-    if (bytes.length > 0) this.#upload.write(bytes, finish);
-    else process.nextTick(finish);
+    if (bytes.length > 0) this.#upload.write(bytes, () => this.#afterSent(finish));
+    else process.nextTick(() => this.#afterSent(finish));
     this.#upload?.end();
     return this;
+  }
+
+  /**
+   * Handlers may acknowledge as soon as we report a request as sent. Only a response proves that, because the host takes
+   * a request before it has connected.
+   */
+  #afterSent(callback) {
+    if (this.#isSent) callback();
+    else this.#onSent.push(callback);
   }
 
   /** The host would drop the body of a GET without a length. */
@@ -323,6 +334,14 @@ export class ClientRequest extends Stream {
   }
 
   #receive(statusCode, headers) {
+    this.#isSent = true;
+    for (const callback of this.#onSent) callback();
+    // Code that has awaited "finish" may now add its listener for "response".
+    const requestScope = scope.current;
+    runMicrotasks();
+    scope.current = requestScope;
+    if (this.destroyed) return;
+
     const response = createResponse(this.#exchange, statusCode, headers, () => this.#close());
     Object.assign(response, { req: this, socket: this.socket, connection: this.socket });
 

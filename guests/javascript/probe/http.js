@@ -107,6 +107,12 @@ function send(path, options, start = (request) => request.end()) {
   return new Promise((resolve, reject) => start(http.request(at(path), options, resolve).on("error", reject)));
 }
 
+async function listenAfterFinish() {
+  const request = http.request(at("/echo"), { method: "POST" });
+  await new Promise((resolve) => request.end("a", resolve));
+  return new Promise((resolve) => request.on("response", resolve));
+}
+
 async function nodeClient() {
   const response = await send("/echo", { method: "POST", auth: "a:b" }, (request) => request.end("é"));
   const twoBytes = { method: "PUT", headers: { "content-length": 2 } };
@@ -118,6 +124,7 @@ async function nodeClient() {
     await text(await send("/echo", { method: "PUT" }, (request) => (request.write("a"), request.end("b")))),
     await text(await send("/echo", twoBytes, (request) => request.write("ab", () => request.end()))),
     await text(await send("/echo", twoBytes, (request) => request.write("a", () => request.end("b")))),
+    await text(await listenAfterFinish()),
     // The path must not become a part of the server's address.
     await send("", { port: port.slice(0, -1), path: `${port.at(-1)}/echo`, signal: AbortSignal.timeout(1000) }).then((it) => it.statusCode === 200, () => false),
     (await text(await send("/large", {}))).length,

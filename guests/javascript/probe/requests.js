@@ -4,11 +4,11 @@ import http from "node:http";
 const at = (path) => process.env.SERVER_URL + path;
 
 /** Waits for "finish", but not for the response. */
-export function sendOnly({ path, size, onError }) {
+export function sendOnly({ path, size, timeout = 20_000 }) {
   return new Promise((resolve, reject) => {
-    const request = http.request(at(path), { method: "POST" });
-    if (onError) request.on("error", onError === "reject" ? reject : () => {});
-    request.end(Buffer.alloc(size), resolve);
+    const request = http.request(at(path), { method: "POST", signal: AbortSignal.timeout(timeout) });
+    request.on("error", (error) => reject(new Error(`not sent: ${error.message}`)));
+    request.end(Buffer.alloc(size), () => resolve(request.destroy()));
   });
 }
 

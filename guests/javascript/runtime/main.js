@@ -47,7 +47,7 @@ import {
   startMessage,
 } from "./event-loop.js";
 import { readFile } from "./files.js";
-import { confirmRequests, countUnanswered } from "./http/exchange.js";
+import { countUnanswered } from "./http/exchange.js";
 import { callLambda } from "./lambda.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
 import { Message } from "./message.js";
@@ -89,7 +89,6 @@ function handle(fields) {
     const outcome = callHandler(fields);
     runShortTimers();
     if (openResources.size > 0 && outcome.tag === "ack") {
-      confirmRequests();
       // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
       for (const resource of openResources) resource.checkAck?.();
     }

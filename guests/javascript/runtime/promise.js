@@ -29,8 +29,6 @@ export const scope = { current: undefined };
 
 /** Rejected promises that nothing waits for, with their errors. */
 export const unhandled = new Map();
-/** Rejecting a fulfilled promise usually does nothing. With one of these errors, it counts as an unhandled rejection. */
-export const lateErrors = new WeakSet();
 
 /**
  * The queue of tasks, from `nextMicrotask` up to `microtaskCount`. We move these indexes, because changing an array's
@@ -207,15 +205,7 @@ Object.setPrototypeOf(Promise.prototype, globalThis.Promise.prototype);
 /** Calls `executor(resolve, reject)` for a promise. The method `then` of a foreign promise has the same form. */
 function runExecutor(promise, executor) {
   let calls = 0; // only the first counts
-  let isRejected = false;
-  const reject = (error) => {
-    if (calls++ === 0) {
-      isRejected = true;
-      fail(promise, error);
-    } else if (!isRejected && lateErrors.has(error)) {
-      unhandled.set(promise, error);
-    }
-  };
+  const reject = (error) => void (calls++ === 0 && fail(promise, error));
   try {
     executor((value) => void (calls++ === 0 && fulfill(promise, value)), reject);
   } catch (error) {

@@ -8,8 +8,8 @@
 import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
-import { dropPollable, openResources, runShortTimers, runUntil, watch } from "../event-loop.js";
-import { lateErrors, scope } from "../promise.js";
+import { dropPollable, openResources, watch } from "../event-loop.js";
+import { scope } from "../promise.js";
 import { encode } from "../text.js";
 import { networkError } from "./errors.js";
 import { formatHeaders } from "./headers.js";
@@ -23,6 +23,8 @@ const EMPTY_BODY = { tag: "empty" };
 /** Timeouts are timers in the event loop, because handlers can change and clear them. */
 const NO_TIMEOUT = 0;
 const READ_SIZE = 64n * 1024n;
+/** The event loop then gets a turn, so that a fast download can't delay timers. */
+const MAX_READS_IN_A_ROW = 4;
 
 /**
  * The host sends at most this many requests concurrently. Further ones wait in `queue`. If they waited in the host, a
@@ -34,19 +36,6 @@ const queue = new Set();
 
 export const countUnanswered = () => unanswered;
 
-const isAllConfirmed = () => unanswered === 0 || ![...openResources].some((resource) => resource.isUnconfirmed);
-
-/**
- * Called before an ack. Waits until each unconfirmed request has a response or has failed, because `endMessage` could
- * abort it unsent. Throws the errors that the handler doesn't handle.
- */
-export function confirmRequests() {
-  while (!isAllConfirmed()) {
-    runUntil(isAllConfirmed);
-    runShortTimers();
-  }
-}
-
 const MAX_UNCOPIED_BYTES = 4096;
 
 /**
@@ -56,9 +45,6 @@ const MAX_UNCOPIED_BYTES = 4096;
 const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
 export class Exchange {
-  /** Whether we have reported the request as sent to the handler, but no response has proved that yet. */
-  isUnconfirmed = false;
-
   #request;
   #listener;
   #scope = scope.current;
@@ -145,10 +131,7 @@ export class Exchange {
   #fail(reason) {
     if (this.#isClosed) return;
     this.close();
-    const error = networkError(reason, this.#request);
-    // Otherwise `request.on("error", reject).end(body, resolve)` would hide the failure.
-    if (this.isUnconfirmed) lateErrors.add(error);
-    this.#listener.onError(error);
+    this.#listener.onError(networkError(reason, this.#request));
   }
 
   #when(pollable, step, canBlock) {
@@ -181,7 +164,6 @@ export class Exchange {
     const arrival = this.#arrival;
     this.#arrival = undefined;
     const { status, headers, body, rest } = this.#upload ? this.#upload.takeResponse(arrival) : client.finish(arrival);
-    this.isUnconfirmed = false;
 
     const listener = this.#listener;
     if (!rest && listener.onCompleteResponse) {
@@ -199,7 +181,9 @@ export class Exchange {
   }
 
   #read() {
-    while (this.#input && !this.#isPaused) {
+    for (let reads = 0; this.#input && !this.#isPaused; reads++) {
+      if (reads === MAX_READS_IN_A_ROW) return this.#waitForData();
+
       const bytes = readChunk(this.#input);
       if (bytes === undefined) return this.#end();
       if (bytes.length === 0) return this.#waitForData();

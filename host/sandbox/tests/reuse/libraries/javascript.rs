@@ -190,16 +190,16 @@ async fn a_request_that_has_emitted_finish_is_sent_before_the_ack() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn a_failure_after_finish_fails_the_call_unless_it_is_handled() {
+async fn a_request_without_a_response_fails_instead_of_emitting_finish() {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
-    let request =
-        |on_error: &str| json!({ "path": "/reset", "size": 1, "onError": on_error }).to_string();
-    for (name, on_error) in [("send", ""), ("send", "reject"), ("send-and-wait", "reject")] {
-        let fault = probe.fault(name, &request(on_error)).await;
-        assert!(fault.detail.contains("POST http://127.0.0.1"), "{fault:?}");
+    for request in [
+        json!({ "path": "/reset", "size": 1 }),
+        json!({ "path": "/never", "size": 1, "timeout": 50 }),
+    ] {
+        let fault = probe.fault("send", &request.to_string()).await;
+        assert!(fault.detail.contains("not sent"), "{fault:?}");
     }
-    assert_eq!(probe.call("send", &request("ignore")).await.result, Ok(Outcome::Ack));
 }
 
 #[tokio::test]
