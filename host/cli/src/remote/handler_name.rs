@@ -60,7 +60,10 @@ fn complete(wanted: &str, all: &[String], owner: &str) -> Result<String> {
 
     match matches.as_slice() {
         [only] => Ok(only.clone()),
-        [] => bail!("{owner} has no handler {wanted:?}; use --handler with {}", choices(all)),
+        [] => bail!(
+            "{owner} has no handler {wanted:?}; add it to the configuration, or use --handler with {}",
+            choices(all)
+        ),
         _ => bail!("several tenants have {wanted:?}; use --handler with {}", choices(&matches)),
     }
 }
