@@ -9,7 +9,7 @@ import { serve, sharedClock } from "./control.mjs";
 import { expectedCents } from "./order.mjs";
 
 // Not parsed as JSON, because an AWS SDK may frame the body.
-const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)(?:, ?"call": ?(\d+))?/;
+const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)/;
 const QUERY = /\?id=(\d+)&cents=(\d+)$/;
 
 const open = new Set();
@@ -19,11 +19,11 @@ reset(0);
 
 function reset(delay) {
   delayMs = delay;
-  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, firstCalls: 0, orders: new Map() };
+  counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, orders: new Map() };
 }
 
 function answer(request, body, response) {
-  const [, id, cents, call] = SUMMARY.exec(body) ?? QUERY.exec(request.url) ?? [];
+  const [, id, cents] = SUMMARY.exec(body) ?? QUERY.exec(request.url) ?? [];
   if (Number(cents) !== expectedCents(Number(id)) || !request.headers.authorization) {
     counts.invalid++;
     console.error(`invalid request: ${request.method} ${request.url} ${body.slice(0, 200)}`);
@@ -35,7 +35,6 @@ function answer(request, body, response) {
   open.add(entry);
   counts.maxOpen = Math.max(counts.maxOpen, open.size);
   if (entry.isCounted && !counts.orders.has(Number(id))) counts.orders.set(Number(id), sharedClock());
-  if (call === "1") counts.firstCalls++;
 
   setTimeout(() => {
     open.delete(entry);

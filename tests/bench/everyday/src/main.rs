@@ -18,7 +18,6 @@ mod report;
 mod rows;
 mod servers;
 mod setup;
-mod starting;
 mod tenants;
 mod throughput;
 
@@ -109,7 +108,6 @@ fn measure(
         Test::RequestCost { ours, plain } => report::request_cost(outcomes, ours, plain),
         Test::Delay(broker) => delay::measure(setup, servers, broker, changes),
         Test::NewHost => new_host::measure(setup, servers, changes),
-        Test::Starting => starting::measure(setup, servers),
         Test::Tenants => tenants::measure(setup, servers, changes),
         Test::Embedded => embedded::throughput(&Options::new(setup)?, changes),
         Test::FirstMessage => embedded::first_message(&Options::new(setup)?, changes),

@@ -13,11 +13,7 @@ pub(crate) fn write<'a>(lines: impl Iterator<Item = &'a Line>) -> Result<()> {
     let path = repository().join(PAGE);
     let mut page = fs::read_to_string(&path).with_context(|| format!("can't read {PAGE}"))?;
     for line in lines {
-        // The page shows only some of the results.
-        match replace_row(&page, line) {
-            Ok(new) => page = new,
-            Err(error) => eprintln!("warning: {error}"),
-        }
+        page = replace_row(&page, line)?;
     }
     fs::write(path, page).with_context(|| format!("can't write {PAGE}"))
 }
@@ -34,18 +30,15 @@ fn replace_row(page: &str, line: &Line) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::{ROWS, heats};
+    use crate::rows::ROWS;
 
     #[test]
     fn each_result_replaces_one_row_of_the_page() {
-        let rows: Vec<_> = ROWS.iter().collect();
-        let mut labels: Vec<_> = rows.iter().map(|row| row.label.to_owned()).collect();
-        labels.extend(heats(&rows, true).iter().flatten().map(ToString::to_string));
-        let page = format!("\n| {} | old |\n", labels.join(" | old |\n| "));
+        let page = fs::read_to_string(repository().join(PAGE)).unwrap();
 
-        for label in labels {
+        for label in ROWS.iter().map(|row| row.label) {
             assert_eq!(page.matches(&format!("| {label} |")).count(), 1, "{label}");
-            let line = Line::new(label, Ok(vec!["new".to_owned()]));
+            let line = Line::new(label.to_owned(), Ok(vec!["new".to_owned()]));
             let new = replace_row(&page, &line).unwrap();
             let changed = new.lines().zip(page.lines()).filter(|(new, old)| new != old);
             assert_eq!(Vec::from_iter(changed.map(|(new, _)| new)), [line.to_string()]);

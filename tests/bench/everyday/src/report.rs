@@ -88,9 +88,9 @@ impl Report {
         }
     }
 
-    /// The lines without the targets and the comparisons with the baseline.
+    /// The lines without the details, the targets and the comparisons with the baseline.
     pub(crate) fn lines_for_page(&self) -> impl Iterator<Item = &Line> {
-        self.tables.range(..=Table::Details).flat_map(|(_, lines)| lines)
+        self.tables.range(..Table::Details).flat_map(|(_, lines)| lines)
     }
 
     pub(crate) fn has_failed(&self) -> bool {

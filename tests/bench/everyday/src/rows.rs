@@ -38,7 +38,7 @@ const JS_S3: Handler = Handler::new("js-s3", Language::JavaScript, "AWS SDK");
 pub(crate) const PYTHON_FETCH: Handler =
     Handler::new("python-fetch", Language::Python, "our `fetch`");
 const PYTHON_REQUESTS: Handler = Handler::new("python-requests", Language::Python, "`requests`");
-pub(crate) const PYTHON_S3: Handler = Handler::new("python-s3", Language::Python, "boto3");
+const PYTHON_S3: Handler = Handler::new("python-s3", Language::Python, "boto3");
 /// Our library for Rust can't set a timeout for a request.
 const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
 pub(crate) const RUST_EMPTY: Handler = Handler::new("rust-empty", Language::Rust, "empty");
@@ -200,7 +200,6 @@ pub(crate) enum Test {
     },
     Delay(Broker),
     NewHost,
-    Starting,
     Tenants,
     Embedded,
     FirstMessage,
@@ -234,7 +233,7 @@ impl Row {
             Test::Backlog(_) => &["backlog"],
             Test::RequestCost { .. } => &["everyday"],
             Test::Delay(_) => &["everyday", "delay"],
-            Test::Starting | Test::NewHost => &["everyday-long"],
+            Test::NewHost => &["everyday-long"],
             Test::Tenants => &["everyday-long", "isolation"],
         }
     }
@@ -382,11 +381,6 @@ pub(crate) static ROWS: &[Row] = &[
     Row { name: "delay-rabbitmq", label: "delay on RabbitMQ", test: Test::Delay(Broker::Rabbitmq) },
     Row { name: "delay-kafka", label: "delay on Kafka", test: Test::Delay(Broker::Kafka) },
     Row { name: "new-host", label: "ten Python handlers", test: Test::NewHost },
-    Row {
-        name: "starting",
-        label: "Python with boto3 for five minutes: CPU for starting instances",
-        test: Test::Starting,
-    },
     Row { name: "tenants", label: "memory for 50 tenants with JavaScript", test: Test::Tenants },
     Row {
         name: "js-isolation",

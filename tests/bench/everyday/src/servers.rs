@@ -30,8 +30,6 @@ pub(crate) struct Counts {
     pub(crate) connections: f64,
     /// Maximum number of concurrent requests.
     pub(crate) max_open: f64,
-    /// Requests that say that they are the first of their instance.
-    pub(crate) first_calls: f64,
 }
 
 pub(crate) struct Servers {
@@ -144,7 +142,6 @@ impl Servers {
             invalid: number("invalid")?,
             connections: number("connections")?,
             max_open: number("maxOpen")?,
-            first_calls: number("firstCalls")?,
         })
     }
 

@@ -1,4 +1,3 @@
-import itertools
 import json
 import os
 
@@ -8,8 +7,6 @@ from botocore.config import Config
 BUCKET = os.environ["BUCKET"]
 
 s3 = boto3.client("s3", config=Config(connect_timeout=5, read_timeout=5))
-# Lets the service count the instances: each has one first call.
-calls = itertools.count(1)
 
 
 def lambda_handler(event, context):
@@ -17,5 +14,5 @@ def lambda_handler(event, context):
         order = json.loads(record["body"])
         cents = order["shipping"] + sum(item["quantity"] * item["cents"] for item in order["items"])
 
-        summary = json.dumps({"id": order["id"], "cents": cents, "call": next(calls)})
+        summary = json.dumps({"id": order["id"], "cents": cents})
         s3.put_object(Bucket=BUCKET, Key=f"{order['id']}.json", Body=summary)
