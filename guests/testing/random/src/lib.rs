@@ -21,6 +21,10 @@ use pumphouse_sdk::{
 };
 use serde_json::{Value, json};
 
+// The bindings, which belong to another guest, use these two.
+use wasip2 as _;
+use wit_bindgen as _;
+
 use bindings::pumphouse::requests::client;
 use protocol::{
     Body, Call, FIRST_BROKEN_VERSION, Failure, PERMANENT, TEMPORARY, Until, VERSION_MARKER,
