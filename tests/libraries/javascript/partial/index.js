@@ -20,8 +20,8 @@ const jobs = {
 
     assert.equal(await Sentry.wrapHandler(status)(event, context), 200);
     await assert.rejects(Sentry.wrapHandler(async () => BigInt("many"))(event, context), SyntaxError);
-    // Sentry sends the body in chunks, as it does in Node. httpbin answers all such requests with 501.
-    assert.deepEqual(statuses, [501]);
+    // Its small body is sent whole. httpbin would answer a chunked one with 501.
+    assert.deepEqual(statuses, [200]);
   },
 
   async "elastic-apm-node"(event, context) {
