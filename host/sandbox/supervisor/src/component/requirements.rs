@@ -2,7 +2,7 @@
 
 use pumphouse_protocol::PAGE_BYTES;
 use pumphouse_protocol::{LOAD_EXPORT, Profile, check_initial_memory};
-use wasmparser::{Encoding, Instance, Parser, Payload};
+use wasmparser::{ComponentInstance, Encoding, Instance, Parser, Payload};
 
 use crate::digest::sha256;
 use crate::errors::ComponentError;
@@ -24,7 +24,11 @@ pub(crate) struct Requirements {
     bytes: usize,
     /// Size of the largest module's code and data.
     max_module_bytes: usize,
+    modules: u64,
     core_instances: u64,
+    nested_components: u64,
+    component_instances: u64,
+    memories: u64,
     tables: u64,
     table_elements: u64,
     /// Whether a nested component has a module. The counts may then be too low, because a part
@@ -73,7 +77,10 @@ impl Requirements {
 
     /// Chooses the pool. The engine checks the exact limits when it loads the code.
     pub(crate) fn profile(&self) -> Profile {
-        if self.is_composed {
+        if self.is_composed && self.has_large_module() && self.parts_fit_heavy_pool() {
+            // Every JavaScript handler is such a component, and this pool has more slots.
+            Profile::Heavy
+        } else if self.is_composed {
             Profile::Composed
         } else if self.is_lean() {
             Profile::Lean
@@ -87,7 +94,7 @@ impl Requirements {
     pub(crate) fn default_policy(&self) -> InstancePolicy {
         match self.profile() {
             Profile::Heavy => InstancePolicy::Reused,
-            Profile::Composed if self.max_module_bytes > MAX_LEAN_BYTES => InstancePolicy::Reused,
+            Profile::Composed if self.has_large_module() => InstancePolicy::Reused,
             Profile::Composed | Profile::Lean => InstancePolicy::Fresh,
         }
     }
@@ -98,6 +105,7 @@ impl Requirements {
             Payload::DataSection(section) => self.bytes += section.range().len(),
             Payload::MemorySection(section) => {
                 for memory in section.into_iter().map_while(Result::ok) {
+                    self.memories += 1;
                     self.memory_pages = self.memory_pages.max(memory.initial);
                 }
             }
@@ -112,8 +120,32 @@ impl Requirements {
                 let created = instances.filter(|item| matches!(item, Instance::Instantiate { .. }));
                 self.core_instances += created.count() as u64;
             }
+            Payload::ComponentInstanceSection(section) => {
+                let instances = section.into_iter().map_while(Result::ok);
+                let created =
+                    instances.filter(|item| matches!(item, ComponentInstance::Instantiate { .. }));
+                self.component_instances += created.count() as u64;
+            }
+            Payload::ModuleSection { .. } => self.modules += 1,
+            Payload::ComponentSection { .. } => self.nested_components += 1,
             _ => {}
         }
+    }
+
+    fn has_large_module(&self) -> bool {
+        self.max_module_bytes > MAX_LEAN_BYTES
+    }
+
+    fn parts_fit_heavy_pool(&self) -> bool {
+        let heavy = Profile::Heavy.limits();
+        let repeats_a_part =
+            self.core_instances > self.modules || self.component_instances > self.nested_components;
+        // The engine adds a core instance that adapts the calls from one part to another.
+        let core_instances = self.core_instances + self.component_instances;
+        !repeats_a_part
+            && self.memories <= u64::from(heavy.memories)
+            && self.tables <= u64::from(heavy.tables)
+            && core_instances <= u64::from(heavy.core_instances)
     }
 
     fn is_lean(&self) -> bool {
@@ -186,11 +218,11 @@ mod tests {
             Requirements {
                 bytes: requirements.bytes,
                 max_module_bytes: requirements.bytes,
-                memory_pages: 0,
+                modules: 1,
                 core_instances: 2,
                 tables: 1,
                 table_elements: 7,
-                is_composed: false
+                ..Requirements::default()
             }
         );
         assert!(requirements.bytes < 10 && requirements.is_lean(), "{requirements:?}");
@@ -224,6 +256,23 @@ mod tests {
             let component = wat::parse_str(format!("(component {})", part.repeat(3))).unwrap();
             assert_eq!(Requirements::parse(&component).unwrap().default_policy(), policy);
         }
+    }
+
+    #[test]
+    fn an_interpreter_with_other_parts_is_heavy_if_their_memories_fit() {
+        let part = |bytes: usize| {
+            let module = format!("(core module (memory 1) (data \"{}\"))", "x".repeat(bytes));
+            format!("(component {module} (core instance (instantiate 0)))")
+        };
+        let two_parts =
+            [&part(MIB), &part(1), "(instance (instantiate 0)) (instance (instantiate 1))"]
+                .concat();
+        let profile =
+            |more: &str| requirements(&format!("(component {two_parts} {more})")).profile();
+
+        assert_eq!(profile(""), Profile::Heavy);
+        assert_eq!(profile("(instance (instantiate 1))"), Profile::Composed);
+        assert_eq!(profile(&format!("{} (instance (instantiate 2))", part(1))), Profile::Composed);
     }
 
     #[test]
