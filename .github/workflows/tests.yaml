@@ -29,3 +29,19 @@ jobs:
         env:
           # rust-cache already keeps the dependencies.
           PUMPHOUSE_CI_CACHE: "off"
+
+  # The README's two commands, with only the tools that it asks for.
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    env:
+      RUSTUP_TOOLCHAIN: "1.95"
+    steps:
+      - uses: actions/checkout@v5
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo xtask quickstart
+      - run: cargo xtask test

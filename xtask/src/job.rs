@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use crate::cache::search_path;
+use crate::run::with_usual_file_limit;
 use crate::summary::{Counts, Report};
 use crate::times::Times;
 
@@ -51,6 +52,9 @@ impl Job {
         let file = fs::create_dir_all(log.parent().unwrap_or(log))
             .and_then(|()| File::create(log))
             .with_context(|| format!("can't create {}", log.display()))?;
+        if cfg!(target_os = "macos") {
+            self.command = with_usual_file_limit(&self.command);
+        }
         self.command.env("PATH", search_path()?);
         self.command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
 
@@ -84,6 +88,14 @@ fn read(log: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::output;
+
+    #[test]
+    fn a_command_keeps_its_variables_and_gets_the_usual_file_limit() {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", "echo $(ulimit -Sn) $UNIT"]).env("UNIT", "files");
+        assert_eq!(output(&mut with_usual_file_limit(&shell)).unwrap(), "1024 files\n");
+    }
 
     #[test]
     fn a_command_that_runs_too_few_tests_is_a_failure() {

@@ -1,5 +1,6 @@
 //! Builds the test programs, and finds the group of each test.
 
+use std::env::consts::OS;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -77,6 +78,11 @@ fn list_tests(mut command: Command) -> Result<Vec<String>> {
     Ok(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 }
 
+/// The name must say that a test needs Linux, because ignored tests run too.
+fn runs_on(system: &str, test: &str) -> bool {
+    system == "linux" || !test.split("::").any(|name| name.starts_with("on_linux_"))
+}
+
 /// Prepares a job for each program that has tests in these groups. If both builds have a program,
 /// the full build's is used.
 pub(crate) fn jobs(minimal: &[Program], full: &[Program], groups: &[&str]) -> Result<Vec<Job>> {
@@ -147,7 +153,7 @@ impl Program {
 
     fn job(&self, is_selected: impl Fn(&str) -> bool) -> Job {
         let (selected, others): (Vec<_>, Vec<_>) =
-            self.tests.iter().partition(|test| is_selected(test));
+            self.tests.iter().partition(|test| is_selected(test) && runs_on(OS, test));
 
         let mut command = self.command();
         // Tests that need a tool are marked as ignored, for a plain `cargo test`.
@@ -219,6 +225,13 @@ mod tests {
         ] {
             assert_eq!(program(name, build, &[]).group_of(test, &minimal), group, "{name} {test}");
         }
+    }
+
+    #[test]
+    fn other_systems_skip_only_the_tests_that_need_linux() {
+        assert!(runs_on("linux", "kill::on_linux_a"));
+        assert!(!runs_on("macos", "kill::on_linux_a"));
+        assert!(runs_on("macos", "kill::a"));
     }
 
     #[test]

@@ -36,16 +36,25 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
 
 /// Returns the same command, but it gets only the processor time that others leave.
 pub(crate) fn at_low_priority(command: &Command) -> Command {
-    let mut nice = Command::new("nice");
-    nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    nice.current_dir(command.get_current_dir().unwrap_or(&root()));
+    wrap("nice", &["-n", "19"], command)
+}
+
+/// Returns the same command, with Linux's usual limit on open files. macOS starts with 256.
+pub(crate) fn with_usual_file_limit(command: &Command) -> Command {
+    wrap("sh", &["-c", r#"ulimit -Sn 1024; exec "$@""#, "sh"], command)
+}
+
+fn wrap(program: &str, arguments: &[&str], command: &Command) -> Command {
+    let mut wrapper = Command::new(program);
+    wrapper.args(arguments).arg(command.get_program()).args(command.get_args());
+    wrapper.current_dir(command.get_current_dir().unwrap_or(&root()));
     for (name, value) in command.get_envs() {
         match value {
-            Some(value) => nice.env(name, value),
-            None => nice.env_remove(name),
+            Some(value) => wrapper.env(name, value),
+            None => wrapper.env_remove(name),
         };
     }
-    nice
+    wrapper
 }
 
 /// Removes the variables that describe xtask's own package. Build scripts read them, so cargo would

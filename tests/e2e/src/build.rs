@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
+use rustix::io::Errno;
+use rustix::process::{Pid, test_kill_process};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -66,8 +68,8 @@ fn remove_stale_links(folder: &Path) {
     let entries = std::fs::read_dir(folder).expect("a folder").filter_map(Result::ok);
     for entry in entries {
         let name = entry.file_name().to_string_lossy().into_owned();
-        let id = name.strip_prefix(LINK_PREFIX);
-        if id.is_some_and(|id| !Path::new("/proc").join(id).exists()) {
+        let id = name.strip_prefix(LINK_PREFIX).and_then(|id| Pid::from_raw(id.parse().ok()?));
+        if id.is_some_and(|id| test_kill_process(id) == Err(Errno::SRCH)) {
             let _ = std::fs::remove_file(entry.path());
         }
     }

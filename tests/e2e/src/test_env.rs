@@ -38,7 +38,10 @@ impl TestEnv {
     /// Like [`TestEnv::new`], with these lines in the table `[host]`.
     #[must_use]
     pub fn with_host(host: &str, text: &str) -> Self {
-        let folder = tempfile::Builder::new().prefix("pumphouse-e2e-").tempdir().expect("a folder");
+        // Tests compare paths, and on macOS this one contains a link.
+        let parent = std::env::temp_dir().canonicalize().expect("a temporary folder");
+        let folder =
+            tempfile::Builder::new().prefix("pumphouse-e2e-").tempdir_in(parent).expect("a folder");
         let env = Self {
             folder,
             port: Port::reserve(),

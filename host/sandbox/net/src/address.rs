@@ -24,6 +24,10 @@ pub(crate) fn reaches(target: SocketAddr, listener: SocketAddr) -> bool {
 /// Only the addresses of this machine can be bound. If the system can't tell, the address counts as
 /// local.
 fn is_local(address: IpAddr) -> bool {
+    // macOS can bind only one of the loopback addresses.
+    if address.is_loopback() {
+        return true;
+    }
     UdpSocket::bind((address, 0))
         .err()
         .is_none_or(|error| error.kind() != ErrorKind::AddrNotAvailable)

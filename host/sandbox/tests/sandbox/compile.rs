@@ -110,7 +110,7 @@ async fn the_worker_reports_an_invalid_component() {
 /// If a component needs too much memory, only its own deployment fails.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-async fn the_workers_memory_is_limited() {
+async fn on_linux_the_workers_memory_is_limited() {
     let sandbox = sandbox(CompileWorker { max_memory: 128 * MIB, ..worker() });
     let heavy = heavy(50_000);
     assert_eq!(compiler_failure(&sandbox, &heavy).await, CompilerFailure::MemoryLimit(128 * MIB));
@@ -169,7 +169,7 @@ async fn a_broken_worker_fails_the_deployment() {
 /// The worker must not see the host's environment variables or open files.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-async fn a_worker_inherits_nothing() {
+async fn on_linux_a_worker_inherits_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let secret = dir.path().join("secret");
     let _open = fs::File::create(&secret).unwrap();
@@ -188,7 +188,7 @@ async fn a_worker_inherits_nothing() {
 /// The worker must end when its host dies, and do nothing if the host is already dead.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-async fn a_worker_does_not_outlive_its_host() {
+async fn on_linux_a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-test-worker");
     let orphan =
         Command::new(program).args(["1", "4294967296", "60", "9", "1", "0"]).output().unwrap();

@@ -76,7 +76,7 @@ async fn memory_ends_at_its_limit() {
 /// Eight guests allocate memory concurrently. Measures the memory of the whole process.
 #[tokio::test(flavor = "multi_thread")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-async fn concurrent_guests_stay_within_their_memory_limits() {
+async fn on_linux_concurrent_guests_stay_within_their_memory_limits() {
     let limits = Limits { memory: 32 * MIB, ..Limits::default() };
     let handler = common::load("growers", &guest("hostile"), limits).await.unwrap();
     let before = resident_bytes();

@@ -13,7 +13,7 @@ use crate::tokens::create_token;
 pumphouse_e2e::tests! {
     no_route_reads_a_body_before_it_has_checked_the_caller,
     every_route_limits_the_size_of_its_body,
-    no_field_of_any_route_expands_in_memory_or_in_the_answer,
+    on_linux_no_field_of_any_route_expands_in_memory_or_in_the_answer,
     the_largest_requests_still_fit,
     a_command_with_a_large_body_learns_why_it_was_refused,
 }
@@ -173,7 +173,7 @@ fn peak_mebibytes(host: &Host) -> u64 {
     line.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10
 }
 
-fn no_field_of_any_route_expands_in_memory_or_in_the_answer() {
+fn on_linux_no_field_of_any_route_expands_in_memory_or_in_the_answer() {
     let (env, host) = start();
     let list = |item: &str, count| format!("[{}{item}]", format!("{item},").repeat(count));
     let nested = format!("{}0{}", r#"{"":"#.repeat(100), "}".repeat(100));

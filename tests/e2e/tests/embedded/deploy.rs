@@ -108,7 +108,7 @@ fn each_edit_of_the_configuration_causes_a_reload() {
     for round in 1..=2 {
         let edit = format!("s/^concurrency = {round}$/concurrency = {}/", round + 1);
         let mut sed = std::process::Command::new("sed");
-        let _ = pumphouse_e2e::run(sed.args(["-i", &edit]).arg(env.config()), "").ok();
+        let _ = pumphouse_e2e::run(sed.args(["-i.old", &edit]).arg(env.config()), "").ok();
         host.wait_until(TIMEOUT, "the edit", || {
             host.log.with_message("configuration reloaded").len() == round
         });

@@ -15,7 +15,7 @@ pumphouse_e2e::tests! {
     counts_delays_and_order_survive_a_kill,
     kills_during_rejection_and_deduplication_lose_nothing,
     a_second_host_on_the_same_state_directory_waits_for_the_first,
-    a_killed_worker_is_replaced_and_a_killed_host_leaves_none,
+    on_linux_a_killed_worker_is_replaced_and_a_killed_host_leaves_none,
 }
 
 /// Much longer than a lease, which is 12 s.
@@ -154,7 +154,7 @@ fn a_second_host_on_the_same_state_directory_waits_for_the_first() {
     assert_eq!(second.stop(), 0);
 }
 
-fn a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
+fn on_linux_a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
     // The deadline must not end the call first.
     let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
     let host = env.start();

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::common::work;
 
 pumphouse_e2e::tests! {
-    a_busy_host_leaks_neither_memory_nor_files,
+    on_linux_a_busy_host_leaks_neither_memory_nor_files,
 }
 
 /// Messages of each kind between two measurements. To find smaller leaks, set a higher number in
@@ -22,7 +22,7 @@ const SAMPLES: usize = 3;
 const MAX_GROWTH: u64 = 10 << 20;
 
 /// The messages end in different ways. Each measurement also restarts the subscription.
-fn a_busy_host_leaks_neither_memory_nor_files() {
+fn on_linux_a_busy_host_leaks_neither_memory_nor_files() {
     let env = TestEnv::new(&configuration(1));
     let host = env.start();
     let samples: Vec<_> =

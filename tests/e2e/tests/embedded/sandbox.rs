@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::common::{header, originals, set};
 
 pumphouse_e2e::tests! {
-    the_memory_limit_bounds_the_process,
+    on_linux_the_memory_limit_bounds_the_process,
     messages_wait_for_a_free_instance,
     a_guest_cannot_read_the_environment,
     // Runs alone.
@@ -84,7 +84,7 @@ fn a_busy_tenant_starves_nobody() {
 }
 
 /// Eight concurrent calls allocate as much memory as they can.
-fn the_memory_limit_bounds_the_process() {
+fn on_linux_the_memory_limit_bounds_the_process() {
     let extra =
         "concurrency = 8\non_fault = \"reject\"\ndead_letter = { embedded.queue = \"dead\" }";
     let limits = "memory = \"16MiB\", deadline = \"20s\"";

@@ -14,7 +14,7 @@ pumphouse_e2e::tests! {
     the_tokens_of_a_removed_tenant_never_work_again,
     a_later_tenant_gets_nothing_of_an_erased_one,
     a_tenant_that_returns_waits_until_it_is_restored,
-    a_reset_replaces_the_worker_and_the_compiled_code,
+    on_linux_a_reset_replaces_the_worker_and_the_compiled_code,
     an_upload_beyond_the_quota_is_refused,
 }
 
@@ -140,7 +140,7 @@ fn a_tenant_that_returns_waits_until_it_is_restored() {
     host.wait_until(TIMEOUT, "the call", || env.done_ids().len() == 1);
 }
 
-fn a_reset_replaces_the_worker_and_the_compiled_code() {
+fn on_linux_a_reset_replaces_the_worker_and_the_compiled_code() {
     // The deadline must not end the call first.
     let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
     env.use_separate_compile_cache();

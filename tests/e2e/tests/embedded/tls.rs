@@ -11,7 +11,7 @@ use crate::common::work;
 
 pumphouse_e2e::tests! {
     commands_verify_the_certificate_and_it_can_be_renewed,
-    only_the_same_machine_may_use_plain_http,
+    on_linux_only_the_same_machine_may_use_plain_http,
     a_key_of_another_certificate_prevents_the_start,
     the_metrics_listener_needs_no_token_and_has_nothing_else,
 }
@@ -55,7 +55,7 @@ fn commands_verify_the_certificate_and_it_can_be_renewed() {
     assert!(refused.code == 1 && refused.stderr.contains("SSL_CERT_FILE"), "{refused:#?}");
 }
 
-fn only_the_same_machine_may_use_plain_http() {
+fn on_linux_only_the_same_machine_may_use_plain_http() {
     let env = with_tls();
     let _host = env.start();
     let _ = env.command("status", &[]).ok();

@@ -23,7 +23,7 @@ impl Machine {
         shutdown_seconds: u64,
         has_workers: bool,
     ) -> Self {
-        let isolation = if has_workers { "process" } else { "none" };
+        let isolation = if has_workers && cfg!(target_os = "linux") { "process" } else { "none" };
         let store = if store_url.is_some() { "store = { env = 'STORE' }" } else { "" };
         let keys = format!(
             "{store}\nsecrets_key = {{ env = 'KEY' }}\nshutdown_timeout = '{shutdown_seconds}s'\n\

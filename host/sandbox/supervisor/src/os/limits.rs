@@ -68,7 +68,7 @@ mod tests {
 
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-    fn a_limit_that_is_too_low_is_reported_with_the_value_to_set() {
+    fn on_linux_a_limit_that_is_too_low_is_reported_with_the_value_to_set() {
         assert_eq!(check_system_limits(0), Vec::<String>::new());
         let warning = check_system_limits(u32::MAX as usize).pop().unwrap();
         let (_, needed) = warning.trim_end_matches('`').split_once("vm.max_map_count=").unwrap();
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-    fn the_soft_limit_becomes_the_hard_one() {
+    fn on_linux_the_soft_limit_becomes_the_hard_one() {
         let raised = raise_open_files();
         let limits = getrlimit(Resource::Nofile);
         assert_eq!((limits.current, limits.maximum), (raised, raised));

@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 
 use pumphouse_protocol::{Command, MAX_EVENT_BYTES, encode};
+use rustix::io::Errno;
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufWriter, Interest};
 use tokio::net::UnixStream;
@@ -76,7 +77,11 @@ async fn write_with_file(
         let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
         let mut control = SendAncillaryBuffer::new(&mut space);
         control.push(SendAncillaryMessage::ScmRights(&files));
-        Ok(sendmsg(socket, &[IoSlice::new(bytes)], &mut control, SendFlags::empty())?)
+        match sendmsg(socket, &[IoSlice::new(bytes)], &mut control, SendFlags::empty()) {
+            // macOS reports this if the socket's buffer has no room for the descriptor.
+            Err(Errno::MSGSIZE) => Err(io::Error::from(io::ErrorKind::WouldBlock)),
+            result => result.map_err(io::Error::from),
+        }
     };
     socket.async_io(Interest::WRITABLE, write).await
 }
@@ -91,4 +96,29 @@ pub(super) async fn read_event_frame(input: &mut (impl AsyncRead + Unpin)) -> io
     let mut bytes = vec![0; length];
     input.read_exact(&mut bytes).await?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_file_waits_for_room_in_the_socket() {
+        let (socket, worker) = UnixStream::pair().unwrap();
+        let file = tempfile::tempfile().unwrap();
+        // Tokio must still believe that the socket is writable.
+        socket.writable().await.unwrap();
+        while rustix::io::write(&socket, &[0]).is_ok() {}
+
+        let mut write = pin!(write_with_file(&socket, b"x", file.as_fd()));
+        assert!(timeout(Duration::from_secs(1), &mut write).await.is_err());
+
+        while rustix::io::read(&worker, &mut [0_u8; 1024]).is_ok() {}
+        assert_eq!(write.await.unwrap(), 1);
+    }
 }

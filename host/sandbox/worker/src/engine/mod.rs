@@ -69,6 +69,9 @@ fn compiler_config() -> Config {
         .wasm_features(features::ALLOWED.complement(), false)
         // With line numbers, the host would have to parse a guest's debugging information.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
+        // The engine's thread for Mach ports aborts the process if a signal such as SIGCHLD
+        // interrupts it. All engines of a process must agree on this setting.
+        .macos_use_mach_ports(false)
         // Only debuggers of the host need this. Guests' backtraces work without it, and loading and
         // unloading are faster.
         .native_unwind_info(false);
