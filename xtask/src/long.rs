@@ -1,6 +1,7 @@
 //! Commands that take minutes: all conformance trials, measuring the hostile guests, running all
 //! libraries, the random test, the attack on the memory budget, and fuzzing with coverage.
 
+use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -8,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::builds::Build;
 use crate::groups::{self, QUICK};
 use crate::run::{cargo, remove_package_variables, root, run};
-use crate::{guests, tools};
+use crate::{guests, programs, tools};
 
 const BROKER_GROUPS: &[&str] = &[QUICK, "sqs", "pubsub", "rocketmq", "rabbitmq", "kafka", "pgmq"];
 const RUNS: &str = "20";
@@ -35,6 +36,14 @@ pub(crate) fn conformance(named: &[&str]) -> Result<()> {
         suite.env("PUMPHOUSE_TEST_GROUPS", named.join(","));
     }
     run(suite.env("PUMPHOUSE_WRITE_CONFORMANCE", "1"))
+}
+
+/// Runs the conformance suite in the account that the environment names.
+pub(crate) fn conformance_in_cloud(service: &str, arguments: &[&str]) -> Result<()> {
+    guests::build()?;
+    // The suite replaces this process, so that after Ctrl-C the shell waits for its cleanup.
+    let error = programs::build_conformance()?.args(["--cloud", service]).args(arguments).exec();
+    Err(error).context("can't start the conformance suite")
 }
 
 /// Measures the hostile guests, or only those whose name contains `named`, and writes their table.

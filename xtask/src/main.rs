@@ -37,6 +37,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
+  conformance --cloud sqs|pubsub [FILTER] [--list]
+                           run the suite in your cloud account, on temporary resources; tried only on emulators
+                           `--list` only prints the permissions and the trials
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
   bench                    run most benchmarks and print their tables
   bench effects|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
@@ -86,6 +89,10 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["browser", rest @ ..] => Some(browser::test(rest)),
+        ["conformance", "--cloud", service @ ("sqs" | "pubsub"), rest @ ..] => {
+            Some(long::conformance_in_cloud(service, rest))
+        }
+        ["conformance", "--cloud", ..] => None,
         ["conformance", groups @ ..] => Some(long::conformance(groups)),
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),

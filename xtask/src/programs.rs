@@ -4,7 +4,7 @@ use std::env::consts::OS;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::builds::Build;
@@ -71,6 +71,18 @@ pub(crate) fn build(build: Build, is_low_priority: bool) -> Result<Vec<Program>>
         program.tests = list_tests(program.command())?;
     }
     Ok(programs)
+}
+
+/// Builds only the conformance suite. Its command keeps the current folder, because the path of a
+/// credentials file may be relative.
+pub(crate) fn build_conformance() -> Result<Command> {
+    let format = "--message-format=json-render-diagnostics";
+    let mut cargo = Build::Full.cargo(&["build", "--test", "conformance", format]);
+    let lines = output(cargo.stderr(Stdio::inherit()))?;
+
+    let mut messages = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let program = messages.find_map(|it| Program::parse(&it, Build::Full));
+    Ok(Command::new(program.context("cargo built no conformance suite")?.executable))
 }
 
 fn list_tests(mut command: Command) -> Result<Vec<String>> {

@@ -70,6 +70,11 @@ pub trait Backend: Send + Sync {
     /// Counts the messages of a queue, including leased and delayed ones.
     async fn depth(&self, queue: &str) -> Result<u64>;
 
+    /// How long [`depth`](Self::depth) waits for a consistent count. It extends the time limits.
+    fn depth_delay(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Sends a message to the source.
     async fn send(&self, names: &QueueNames, message: Outgoing) -> Result<()> {
         self.sink(&names.of(Role::Source)).await?.publish(message).await?;

@@ -21,6 +21,8 @@ pub struct Configuration {
     pub needs_envelope: bool,
     /// Whether headers can be numbers or bytes as well as text.
     pub has_typed_headers: bool,
+    /// Whether the broker removes trailing zeros from a header that is a number.
+    pub trims_numbers: bool,
     /// The number of headers to test: the broker's maximum, if it has one.
     pub max_headers: usize,
     /// The size in bytes of the largest message, if its dead letter is never shortened.
@@ -64,6 +66,7 @@ impl Configuration {
             decodes_everything: true,
             needs_envelope: false,
             has_typed_headers: false,
+            trims_numbers: false,
             max_headers: 10,
             max_unshortened_bytes: None,
             delivery_limit: DeliveryLimit::None,

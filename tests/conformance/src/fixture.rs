@@ -247,7 +247,7 @@ impl Queues {
             if depth == messages {
                 return Ok(());
             }
-            if started.elapsed() > TIMEOUT {
+            if started.elapsed() > TIMEOUT + self.backend().depth_delay() * 3 {
                 bail!("{role:?} holds {depth} messages, expected {messages}");
             }
             sleep(pause).await;

@@ -30,6 +30,7 @@
 mod allocations;
 mod backend;
 mod cases;
+mod cloud;
 mod configuration;
 mod faulty_broker;
 mod fixture;
@@ -51,6 +52,7 @@ pub use async_trait::async_trait;
 pub use backend::{
     Backend, Fault, Operations, QueueNames, QueueOptions, QueueSettings, RawMessage, Role, Sample,
 };
+pub use cloud::{CloudRun, Resources};
 pub use configuration::{Configuration, DeliveryLimit, Dispatch};
 pub use results::{Mark, Results, Row};
 pub use suite::Suite;

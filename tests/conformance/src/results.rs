@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
@@ -45,12 +46,13 @@ pub struct Results {
     /// By operation and configuration.
     calls: Mutex<BTreeMap<(&'static str, &'static str), String>>,
     pub(crate) is_filtered: bool,
+    pub(crate) has_failed: AtomicBool,
 }
 
 impl Results {
     /// Whether no trial failed.
     pub fn has_passed(&self) -> bool {
-        !self.marks.lock().values().any(|mark| *mark == Mark::Failed)
+        !self.has_failed.load(Ordering::SeqCst)
     }
 
     /// The exit code for the test program.

@@ -3,11 +3,13 @@
 use std::io::{Write, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
+use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use parking_lot::Mutex;
 use tokio::runtime::Runtime;
 use tokio::sync::OnceCell;
@@ -15,6 +17,7 @@ use tokio::time::timeout;
 
 use crate::backend::Backend;
 use crate::cases::{self, Case, Verdict};
+use crate::cloud::CloudRun;
 use crate::configuration::{Configuration, Dispatch};
 use crate::fixture::Fixture;
 use crate::logs;
@@ -34,6 +37,11 @@ const CONCURRENCY: usize = 20;
 /// A trial that takes longer is stuck.
 const TRIAL_TIMEOUT: Duration = Duration::from_secs(180);
 
+/// A trial has additional time for this many of [`Backend::depth_delay`].
+const MAX_DEPTH_DELAYS: u32 = 30;
+
+type Test = fn() -> LocalBoxFuture<'static, Result<()>>;
+
 type Connect = dyn Fn() -> LocalBoxFuture<'static, Result<Box<dyn Backend>>> + Send + Sync;
 
 /// Names the group of a configuration, for the case with this title. See [`Suite::sample`].
@@ -50,6 +58,7 @@ struct Target {
 #[derive(Default)]
 pub struct Suite {
     targets: Vec<Arc<Target>>,
+    tests: Vec<(&'static str, Test)>,
     /// `None` if all trials run.
     sample: Option<Sample>,
 }
@@ -90,6 +99,11 @@ impl Suite {
         self.push(configuration, Some(server), Box::new(move || Box::pin(connect())));
     }
 
+    /// Adds a test that isn't a case. It is part of every sample.
+    pub fn add_test(&mut self, name: &'static str, test: Test) {
+        self.tests.push((name, test));
+    }
+
     /// Runs only a sample of the trials. Consecutive seeds rotate through all trials.
     ///
     /// `group_of` gets the title of a case and a configuration, and names a group of configurations
@@ -117,7 +131,26 @@ impl Suite {
     /// # Errors
     /// The async runtime can't start, or the program already captures its logs.
     pub fn run(self) -> Result<Arc<Results>> {
-        let mut arguments = Arguments::from_args();
+        self.run_with(Arguments::from_args(), None)
+    }
+
+    /// Like [`run`](Self::run), but the names of queues are unique across runs, and backends are
+    /// also closed after a signal. `arguments` replace the command line.
+    ///
+    /// # Errors
+    /// Also if the run was stopped, or has left resources behind.
+    pub fn run_in_cloud(self, run: &Arc<CloudRun>, arguments: &[String]) -> Result<Arc<Results>> {
+        let arguments = std::iter::once("conformance").chain(arguments.iter().map(String::as_str));
+        let results = self.run_with(Arguments::from_iter(arguments), Some(run.clone()))?;
+        run.ensure_complete()?;
+        Ok(results)
+    }
+
+    fn run_with(
+        self,
+        mut arguments: Arguments,
+        cloud: Option<Arc<CloudRun>>,
+    ) -> Result<Arc<Results>> {
         arguments.test_threads = arguments.test_threads.or(Some(CONCURRENCY));
         logs::capture()?;
 
@@ -129,10 +162,15 @@ impl Suite {
             shared: OnceCell::new(),
             results: Arc::new(results),
             retried: Mutex::default(),
+            cloud,
         });
+        if let Some(cloud) = &runner.cloud {
+            let _context = runner.runtime.enter();
+            cloud.stop_on_signals()?;
+        }
 
-        // `results` has the conclusion too.
-        let _ = libtest_mimic::run(&arguments, self.trials(&runner));
+        let conclusion = libtest_mimic::run(&arguments, self.trials(&runner));
+        runner.results.has_failed.store(conclusion.has_failed(), Ordering::SeqCst);
         for trial in runner.retried.lock().iter() {
             writeln!(stdout(), "retried: {trial}")?;
         }
@@ -153,9 +191,17 @@ impl Suite {
                     let spec =
                         TrialSpec { case, target: target.clone(), dispatch, number: trials.len() };
                     let runner = runner.clone();
-                    trials.push(Trial::test(spec.name(), move || runner.run(&spec)));
+                    trials.push(Trial::ignorable_test(spec.name(), move || runner.run(&spec)));
                 }
             }
+        }
+        for &(name, test) in &self.tests {
+            let runner = runner.clone();
+            trials.push(Trial::test(name, move || {
+                let result =
+                    runner.runtime.block_on(async { timeout(TRIAL_TIMEOUT, test()).await })?;
+                result.map_err(|error| format!("{error:#}").into())
+            }));
         }
         trials
     }
@@ -202,10 +248,17 @@ struct Runner {
     results: Arc<Results>,
     /// The name of each trial that ran twice, and the reason.
     retried: Mutex<Vec<String>>,
+    cloud: Option<Arc<CloudRun>>,
 }
 
 impl Runner {
-    fn run(&self, trial: &TrialSpec) -> Result<(), Failed> {
+    fn run(&self, trial: &TrialSpec) -> Result<Completion, Failed> {
+        if let Some(cloud) = &self.cloud
+            && let Some(reason) = cloud.reason_to_skip(&trial.case.title())
+        {
+            return Ok(Completion::ignored_with(reason));
+        }
+
         let run = AssertUnwindSafe(|| self.runtime.block_on(self.run_case(trial)));
         let outcome = catch_unwind(run).unwrap_or_else(|_| bail!("the trial panicked"));
 
@@ -220,21 +273,35 @@ impl Runner {
             Err(_) => Mark::Failed,
         };
         self.results.record(trial.case.title(), trial.target.configuration, trial.dispatch, mark);
-        outcome.map(drop).map_err(|error| format!("{}: {error:#}", trial.case.statement).into())
+        match outcome {
+            // A run in a cloud has no table that shows this.
+            Ok(Verdict::NotApplicable) if self.cloud.is_some() => {
+                Ok(Completion::Ignored { reason: trial.case.exemption.map(str::to_owned) })
+            }
+            Ok(_) => Ok(Completion::Completed),
+            Err(error) => Err(format!("{}: {error:#}", trial.case.statement).into()),
+        }
     }
 
     async fn run_case(&self, trial: &TrialSpec) -> Result<Verdict> {
         let fixture = self.new_fixture(trial, format!("t{}", trial.number)).await?;
-        let attempt = run_once(trial.case, fixture).await;
+        let attempt = run_once(trial.case, fixture, self.cloud.as_deref()).await;
         let Some(reason) = attempt.reason_to_retry() else { return attempt.into_result() };
         self.retried.lock().push(format!("{}: after a stall, {reason}", trial.name()));
 
         let fixture = self.new_fixture(trial, format!("r{}", trial.number)).await?;
-        run_once(trial.case, fixture).await.into_result()
+        run_once(trial.case, fixture, self.cloud.as_deref()).await.into_result()
     }
 
-    /// The names of its queues start with `prefix`.
-    async fn new_fixture(&self, trial: &TrialSpec, prefix: String) -> Result<Fixture> {
+    async fn new_fixture(&self, trial: &TrialSpec, id: String) -> Result<Fixture> {
+        let Some(cloud) = &self.cloud else { return self.connect(trial, id).await };
+        let connect = self.connect(trial, format!("{}{id}", cloud.prefix()));
+        // All other trials would fail for the same reason, such as missing credentials.
+        cloud.until_stopped(connect).await.inspect_err(|_| cloud.stop())
+    }
+
+    /// The names of the fixture's queues start with `prefix`.
+    async fn connect(&self, trial: &TrialSpec, prefix: String) -> Result<Fixture> {
         let TrialSpec { target, dispatch, .. } = trial;
         let shared = self.shared.get_or_try_init(|| Shared::new(self.results.clone())).await?;
         let backend = (target.connect)().await?;
@@ -242,9 +309,13 @@ impl Runner {
     }
 }
 
-async fn run_once(case: Case, fixture: Fixture) -> Attempt<Verdict> {
+async fn run_once(case: Case, fixture: Fixture, cloud: Option<&CloudRun>) -> Attempt<Verdict> {
+    let outcome = match cloud {
+        Some(cloud) => cloud.until_stopped(run_checks(case, &fixture)).await,
+        None => run_checks(case, &fixture).await,
+    };
     let attempt = Attempt {
-        outcome: run_checks(case, &fixture).await.map_err(|error| error.context(fixture.history())),
+        outcome: outcome.map_err(|error| error.context(fixture.history())),
         high_count: fixture.high_count(),
         has_stalled: fixture.stalls().has_occurred(),
     };
@@ -253,9 +324,14 @@ async fn run_once(case: Case, fixture: Fixture) -> Attempt<Verdict> {
 }
 
 async fn run_checks(case: Case, fixture: &Fixture) -> Result<Verdict> {
-    let verdict = timeout(TRIAL_TIMEOUT, (case.run)(fixture.clone()))
-        .await
-        .unwrap_or_else(|_| bail!("timed out after {} s", TRIAL_TIMEOUT.as_secs()))?;
+    let limit = TRIAL_TIMEOUT + fixture.backend().depth_delay() * MAX_DEPTH_DELAYS;
+    // The fixture must also be closed after a panic.
+    let checks = AssertUnwindSafe((case.run)(fixture.clone())).catch_unwind();
+    let verdict = match timeout(limit, checks).await {
+        Ok(Ok(result)) => result?,
+        Ok(Err(_)) => bail!("the trial panicked"),
+        Err(_) => bail!("timed out after {} s", limit.as_secs()),
+    };
     fixture.ensure_confined()?;
 
     if verdict == Verdict::NotApplicable && case.exemption.is_none() {

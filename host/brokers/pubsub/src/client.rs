@@ -127,6 +127,25 @@ impl Pubsub {
         })
     }
 
+    /// The project for ids without one.
+    #[must_use]
+    pub fn project(&self) -> Option<&str> {
+        self.project.as_deref()
+    }
+
+    /// For the conformance suite, which makes calls that a host never makes.
+    #[doc(hidden)]
+    pub async fn raw_request<T>(
+        &self,
+        message: T,
+        route: (&str, &str),
+    ) -> Result<(Channel, tonic::Request<T>), PubsubError> {
+        match self.request(message, route).await {
+            Ok(request) => Ok((self.channel.clone(), request)),
+            Err(error) => Err(PubsubError::Credentials(TextError::new(error.text))),
+        }
+    }
+
     /// Returns a clone that has a project. If none is configured, `name` must be a full name and
     /// provides it.
     pub(crate) fn with_project(&self, name: &str) -> Result<Self, ProvisionError> {

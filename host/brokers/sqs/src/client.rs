@@ -99,6 +99,13 @@ impl Sqs {
         })
     }
 
+    /// For the conformance suite, which makes calls that a host never makes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sdk_clients(&self) -> (aws_sdk_sqs::Client, aws_sdk_sns::Client) {
+        (self.client.clone(), self.sns.clone())
+    }
+
     /// The connection for a queue or topic. If its URL or ARN has a region, requests go there. The
     /// SDK would send them to the configured region.
     pub(crate) fn for_resource(&self, resource: &str) -> Self {

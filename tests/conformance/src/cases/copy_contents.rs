@@ -59,8 +59,9 @@ fn headers_of_all_types(fixture: &Fixture) -> Headers {
         ("type", HeaderValue::from("order.placed")),
         ("colour", HeaderValue::from("blå, \"quoted\" & <marked>")),
     ];
+    let price = if fixture.configuration().trims_numbers { "12.5" } else { "12.50" };
     let others = [
-        ("price", HeaderValue::Number("12.50".into())),
+        ("price", HeaderValue::Number(price.into())),
         ("raw", HeaderValue::Binary(Bytes::from_static(b"\x00\x01\xfe\xff"))),
     ];
     if !fixture.configuration().has_typed_headers {

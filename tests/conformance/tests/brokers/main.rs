@@ -9,11 +9,16 @@
 //!
 //! The number in `tests/conformance/sample-seed` selects the sample. Add one to it with each issue,
 //! so that all trials get their turn.
+//!
+//! With `--cloud sqs` or `--cloud pubsub` as its first arguments, it tests the account that the
+//! environment names instead. It then ignores these variables and the table.
 
 // The compiler exceeds its default limit when it checks that the deeply nested futures of
 // RocketMQ's client are `Send`.
 #![recursion_limit = "512"]
 
+#[cfg(any(feature = "pubsub", feature = "sqs"))]
+mod cloud;
 mod embedded;
 #[cfg(feature = "kafka")]
 mod kafka;
@@ -35,7 +40,7 @@ use std::process::ExitCode;
 #[cfg(any(feature = "pubsub", feature = "sqs"))]
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use pumphouse_conformance::{Configuration, Suite, run_if_worker};
 
 use crate::report::{Committed, Coverage};
@@ -71,6 +76,13 @@ fn main() -> Result<ExitCode> {
         return Ok(code);
     }
 
+    let arguments = Vec::from_iter(std::env::args().skip(1));
+    if let Some((first, rest)) = arguments.split_first()
+        && first == "--cloud"
+    {
+        return run_in_cloud(rest);
+    }
+
     set_aws_variables();
     let has_all_features = cfg!(all(
         feature = "sqs",
@@ -90,6 +102,19 @@ fn main() -> Result<ExitCode> {
                 (broker.add)(&mut suite, configuration);
             }
         }
+    }
+
+    #[cfg(feature = "sqs")]
+    if is_selected("sqs") {
+        suite.add_test("a cloud run removes only its resources/sqs", || {
+            Box::pin(sqs::cloud::removes_only_its_resources())
+        });
+    }
+    #[cfg(feature = "pubsub")]
+    if is_selected("pubsub") {
+        suite.add_test("a cloud run removes only its resources/pubsub", || {
+            Box::pin(pubsub::cloud::removes_only_its_resources())
+        });
     }
 
     let is_sample = is_set("PUMPHOUSE_SAMPLE");
@@ -119,6 +144,17 @@ fn main() -> Result<ExitCode> {
         )?;
     }
     Ok(results.exit_code())
+}
+
+fn run_in_cloud(arguments: &[String]) -> Result<ExitCode> {
+    match arguments {
+        #[cfg(feature = "sqs")]
+        [service, rest @ ..] if service == "sqs" => sqs::cloud::SERVICE.run(rest),
+        #[cfg(feature = "pubsub")]
+        [service, rest @ ..] if service == "pubsub" => pubsub::cloud::SERVICE.run(rest),
+        [service, ..] => bail!("this build has no cloud {service:?}"),
+        [] => bail!("--cloud needs sqs or pubsub"),
+    }
 }
 
 fn is_set(variable: &str) -> bool {

@@ -7,6 +7,7 @@
 //! Pub/Sub counts deliveries only if a subscription has a dead-letter policy, so every queue has
 //! one by default. Its limit is higher than any case needs, unless the case sets another.
 
+pub(crate) mod cloud;
 mod rest;
 mod samples;
 
@@ -206,17 +207,7 @@ impl Backend for Pubsub {
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {
-        let queue = names.of(role);
-        let mode = if self.is_stream { "stream" } else { "pull" };
-        let mut keys = format!(
-            "source.pubsub = {{ subscription = '{queue}', topic = '{queue}', mode = '{mode}', ordered = {} }}",
-            self.is_ordered
-        );
-        if let Some(policy) = self.known_spec(&queue).native {
-            keys += &format!("\nnative.max_delivery_attempts = {}", policy.max_delivery_attempts);
-            keys += &format!("\nnative.dead_letter.topic = '{UNUSED_TOPIC}'");
-        }
-        keys
+        source_keys(&self.known_spec(&names.of(role)))
     }
 
     fn sink_value(&self, queue: &str) -> String {
@@ -298,13 +289,7 @@ impl Backend for Pubsub {
     }
 
     async fn settings(&self, names: &QueueNames) -> Result<QueueSettings> {
-        let spec = self.spec(&names.of(Role::Source), Provision::Assume);
-        let found = self.client.properties(&spec).await?;
-        Ok(QueueSettings {
-            native_limit: found.native_limit,
-            retention: found.retention,
-            ..QueueSettings::default()
-        })
+        read_settings(&self.client, names).await
     }
 
     fn calls(&self) -> BTreeMap<String, u64> {
@@ -344,6 +329,32 @@ impl Backend for Pubsub {
         ensure!(counted == BrokerCount::approximate(7), "the source read {counted:?}");
         Ok(Some(allocated))
     }
+}
+
+fn source_keys(spec: &SourceSpec) -> String {
+    let SourceSpec { subscription: queue, ordered, .. } = spec;
+    let mode = if spec.mode == Mode::Stream { "stream" } else { "pull" };
+    let mut keys = format!(
+        "source.pubsub = {{ subscription = '{queue}', topic = '{queue}', mode = '{mode}', ordered = {ordered} }}"
+    );
+    if let Some(policy) = &spec.native {
+        keys += &format!("\nnative.max_delivery_attempts = {}", policy.max_delivery_attempts);
+        keys += &format!("\nnative.dead_letter.topic = '{}'", policy.dead_letter);
+    }
+    keys
+}
+
+async fn read_settings(
+    client: &pumphouse_pubsub::Pubsub,
+    names: &QueueNames,
+) -> Result<QueueSettings> {
+    let spec = SourceSpec::new(names.of(Role::Source), Provision::Assume);
+    let found = client.properties(&spec).await?;
+    Ok(QueueSettings {
+        native_limit: found.native_limit,
+        retention: found.retention,
+        ..QueueSettings::default()
+    })
 }
 
 /// Whether a request names a topic or subscription of this queue. Their full names end in the

@@ -4,6 +4,8 @@
 //! failures. The case itself reads queues without the proxy, and sends messages as another program
 //! would.
 
+pub(crate) mod cloud;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -115,20 +117,6 @@ impl Sqs {
         }))
     }
 
-    fn spec(&self, names: &QueueNames, options: QueueOptions, provision: Provision) -> SourceSpec {
-        let topic = has_topic(self.configuration).then(|| names.named("topic"));
-        let enveloped = self.configuration.needs_envelope;
-        SourceSpec {
-            topic,
-            envelope: if enveloped { Envelope::Enveloped } else { Envelope::Raw },
-            native: options.native.map(|max_receive_count| NativeRedrive {
-                max_receive_count,
-                dead_letter: names.of(Role::Native),
-            }),
-            ..SourceSpec::new(names.of(Role::Source), provision)
-        }
-    }
-
     async fn create_limited(&self, queue: &str, bytes: u32) -> Result<()> {
         let mut attributes = json!({ "MaximumMessageSize": bytes.to_string() });
         if let Some(attributes) = attributes.as_object_mut()
@@ -178,12 +166,7 @@ impl Backend for Sqs {
     }
 
     fn source_keys(&self, names: &QueueNames, role: Role) -> String {
-        let mut keys = format!("queue = '{}'", names.of(role));
-        if role == Role::Source && has_topic(self.configuration) {
-            let envelope = if self.configuration.needs_envelope { "enveloped" } else { "raw" };
-            keys += &format!(", topic = '{}', envelope = '{envelope}'", names.named("topic"));
-        }
-        format!("source.sqs = {{ {keys} }}")
+        source_keys(self.configuration, names, role)
     }
 
     fn original_topic(&self, names: &QueueNames) -> String {
@@ -206,7 +189,9 @@ impl Backend for Sqs {
         if let Some(bytes) = options.dead_letter_bytes {
             self.create_limited(&names.of(Role::DeadLetter), bytes).await?;
         }
-        self.client.source(self.spec(names, options, Provision::Create)).await?;
+        self.client
+            .source(source_spec(self.configuration, names, options, Provision::Create))
+            .await?;
         for role in [Role::DeadLetter, Role::Invalid] {
             self.client.sink(SinkSpec::new(names.of(role), Provision::Create)).await?;
         }
@@ -229,7 +214,8 @@ impl Backend for Sqs {
     }
 
     async fn source(&self, names: &QueueNames) -> Result<Arc<dyn Source>> {
-        let spec = self.spec(names, QueueOptions::default(), Provision::Assume);
+        let spec =
+            source_spec(self.configuration, names, QueueOptions::default(), Provision::Assume);
         Ok(self.client.source(spec).await?)
     }
 
@@ -270,15 +256,7 @@ impl Backend for Sqs {
     }
 
     async fn settings(&self, names: &QueueNames) -> Result<QueueSettings> {
-        let found = self
-            .client
-            .properties(&self.spec(names, QueueOptions::default(), Provision::Assume))
-            .await?;
-        Ok(QueueSettings {
-            native_limit: found.native_limit,
-            retention: found.retention,
-            ..QueueSettings::default()
-        })
+        read_settings(&self.client, names).await
     }
 
     fn calls(&self) -> BTreeMap<String, u64> {
@@ -317,11 +295,7 @@ impl Backend for Sqs {
         let answer = self.call("ReceiveMessage", input).await?;
         let message = answer.pointer("/Messages/0").context("the queue is empty")?;
         let text = |pointer: &str| message.pointer(pointer).and_then(Value::as_str);
-        let packed = text("/MessageAttributes/pumphouse/StringValue").context("no metadata")?;
-        let body = text("/Body").unwrap_or_default().to_owned();
-        let packed: Map<String, Value> = serde_json::from_str(packed)?;
-        let text = |(name, value): (String, Value)| Some((name, value.as_str()?.to_owned()));
-        Ok(Some(RawMessage { body, metadata: packed.into_iter().filter_map(text).collect() }))
+        to_raw_message(text("/Body"), text("/MessageAttributes/pumphouse/StringValue")).map(Some)
     }
 
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
@@ -333,6 +307,51 @@ impl Backend for Sqs {
         ensure!(counted == BrokerCount::approximate(7), "the source read {counted:?}");
         Ok(Some(allocated))
     }
+}
+
+fn source_spec(
+    configuration: Configuration,
+    names: &QueueNames,
+    options: QueueOptions,
+    provision: Provision,
+) -> SourceSpec {
+    let topic = has_topic(configuration).then(|| names.named("topic"));
+    let enveloped = configuration.needs_envelope;
+    SourceSpec {
+        topic,
+        envelope: if enveloped { Envelope::Enveloped } else { Envelope::Raw },
+        native: options.native.map(|max_receive_count| NativeRedrive {
+            max_receive_count,
+            dead_letter: names.of(Role::Native),
+        }),
+        ..SourceSpec::new(names.of(Role::Source), provision)
+    }
+}
+
+fn source_keys(configuration: Configuration, names: &QueueNames, role: Role) -> String {
+    let mut keys = format!("queue = '{}'", names.of(role));
+    if role == Role::Source && has_topic(configuration) {
+        let envelope = if configuration.needs_envelope { "enveloped" } else { "raw" };
+        keys += &format!(", topic = '{}', envelope = '{envelope}'", names.named("topic"));
+    }
+    format!("source.sqs = {{ {keys} }}")
+}
+
+async fn read_settings(client: &pumphouse_sqs::Sqs, names: &QueueNames) -> Result<QueueSettings> {
+    let spec = SourceSpec::new(names.of(Role::Source), Provision::Assume);
+    let found = client.properties(&spec).await?;
+    Ok(QueueSettings {
+        native_limit: found.native_limit,
+        retention: found.retention,
+        ..QueueSettings::default()
+    })
+}
+
+fn to_raw_message(body: Option<&str>, packed: Option<&str>) -> Result<RawMessage> {
+    let body = body.unwrap_or_default().to_owned();
+    let packed: Map<String, Value> = serde_json::from_str(packed.context("no metadata")?)?;
+    let text = |(name, value): (String, Value)| Some((name, value.as_str()?.to_owned()));
+    Ok(RawMessage { body, metadata: packed.into_iter().filter_map(text).collect() })
 }
 
 fn names_queue(request: &Value, queue: &str) -> bool {

@@ -1,5 +1,6 @@
 //! Uses Pub/Sub as another program would: through its REST interface, without the proxy.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -8,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use pumphouse_conformance::RawMessage;
 use pumphouse_contract::{HeaderValue, Outgoing};
 use pumphouse_test_brokers::raw;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::PROJECT;
 
@@ -83,8 +84,7 @@ pub(super) async fn create_subscription(
 
 /// Publishes a message. Headers must be text. The body needs no special encoding.
 pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Result<()> {
-    ensure!(message.rejection.is_none(), "only the host sends rejected copies");
-    let attributes = message.headers.iter().map(attribute).collect::<Result<Map<_, _>>>()?;
+    let attributes = attributes(&message)?;
     let mut sent = json!({ "data": STANDARD.encode(&message.body), "attributes": attributes });
     if let Some((sent, key)) = sent.as_object_mut().zip(message.ordering_key) {
         sent.insert("orderingKey".to_owned(), key.into());
@@ -94,7 +94,12 @@ pub(super) async fn send(endpoint: &str, queue: &str, message: Outgoing) -> Resu
     Ok(())
 }
 
-fn attribute((name, value): (&str, &HeaderValue)) -> Result<(String, Value)> {
+pub(super) fn attributes(message: &Outgoing) -> Result<HashMap<String, String>> {
+    ensure!(message.rejection.is_none(), "only the host sends rejected copies");
+    message.headers.iter().map(attribute).collect()
+}
+
+fn attribute((name, value): (&str, &HeaderValue)) -> Result<(String, String)> {
     let text = match value {
         HeaderValue::Text(text) | HeaderValue::Number(text) => text.as_str(),
         HeaderValue::Binary(_) => anyhow::bail!("the attribute {name} can't be bytes"),
