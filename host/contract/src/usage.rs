@@ -22,6 +22,10 @@ pub struct Usage {
     pub faults: [u64; FaultKind::ALL.len()],
     /// Calls that a shutdown aborted. `calls` doesn't include them.
     pub dropped: u64,
+    /// The total duration of `calls`, from handing each to its worker until its end.
+    pub duration: Duration,
+    /// The duration of the longest call.
+    pub duration_peak: Duration,
     /// Processor time.
     pub cpu: Duration,
     /// Time that calls waited for an instance or a processor.
@@ -79,6 +83,7 @@ impl Usage {
     #[must_use]
     pub fn plus(&self, other: &Self) -> Self {
         Self {
+            duration_peak: self.duration_peak.max(other.duration_peak),
             memory_peak: self.memory_peak.max(other.memory_peak),
             memory_recent_peak: self.memory_recent_peak.max(other.memory_recent_peak),
             instances: self.instances.saturating_add(other.instances),
@@ -104,6 +109,7 @@ impl Usage {
             rejects: with(self.rejects, other.rejects),
             faults,
             dropped: with(self.dropped, other.dropped),
+            duration: time(self.duration, other.duration),
             cpu: time(self.cpu, other.cpu),
             waited: time(self.waited, other.waited),
             host_calls: with(self.host_calls, other.host_calls),
@@ -226,6 +232,8 @@ mod tests {
         let total = |calls, cpu, memory_peak| Usage {
             calls,
             cpu: Duration::from_millis(cpu),
+            duration: Duration::from_secs(calls),
+            duration_peak: Duration::from_millis(memory_peak),
             memory_peak,
             ..Usage::default()
         };

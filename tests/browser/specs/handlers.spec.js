@@ -16,6 +16,14 @@ import { expect, test } from "../support/test.js";
 
 const ORDERS = service("acme/orders");
 const MESSAGE = { body: "an order" };
+const COMMIT = "4be07d19".repeat(5);
+
+const actions = (page) => rows(page, "Versions").getByRole("button");
+
+async function openOrders(page, host) {
+  await signIn(page, host);
+  await link(rows(page, "Subscriptions"), "acme/orders").click();
+}
 
 test("a rollback changes the version that writes the live log", async ({ page, startHost }) => {
   const [one, two] = ["version_one", "version_two"].map(versionOf);
@@ -37,11 +45,11 @@ test("a rollback changes the version that writes the live log", async ({ page, s
   await button(page, `Roll back to ${one}`).click();
   await expect(page.getByRole("dialog")).toContainText(`Version ${one} replaces ${two}`);
   await expectAccessible(page, "rollback");
-  await button(page, "Roll back").click();
+  await button(page.getByRole("dialog"), `Roll back to ${one}`).click();
   await expectResult(page, `Version ${one} is active.`);
 
   await expect(rows(page, "Versions").first()).toHaveText(
-    new RegExp(`${one}.*acme/ci.*rollback.*active`, "s"),
+    new RegExp(`${one}.*active.*acme/ci.*rollback`, "s"),
   );
   await host.waitForRollout("acme/orders");
   await host.publish("orders", MESSAGE);
@@ -58,8 +66,7 @@ test("a canary is shown next to the active version until it is ended", async ({
   await host.publish("orders", MESSAGE, 40);
   await host.waitForHandled("orders", 40);
 
-  await signIn(page, host);
-  await link(rows(page, "Subscriptions"), "acme/orders").click();
+  await openOrders(page, host);
   const canary = region(page, "Canary");
   await expect(canary.getByRole("heading", { level: 3 })).toHaveText([
     `Active version ${versionOf("version_one")}`,
@@ -69,10 +76,69 @@ test("a canary is shown next to the active version until it is ended", async ({
   const handled = host.log().match(/version=2/g).length;
   await expect(canary).toContainText(`${handled} of 100 messages`);
   await expect(page.getByRole("log")).toContainText("version=2");
+  await expect(rows(page, "Limits").filter({ hasText: "Duration of a call" })).toContainText(
+    /\d m?s on average, [\d.]+ m?s at most/,
+  );
   await expectAccessible(page, "canary");
 
-  await button(canary, "End canary").click();
-  await button(page.getByRole("dialog"), "End canary").click();
+  await button(canary, "Abort canary").click();
+  await button(page.getByRole("dialog"), "Abort canary").click();
   await expectResult(page, `Version ${versionOf("version_one")} is active.`);
   await expect(canary).toBeHidden();
+  await expect(rows(page, "Versions").nth(1)).toContainText("rolled back");
+  await expect(actions(page)).toHaveText([`Activate ${versionOf("version_two")} again`]);
+});
+
+test("a rolled-back version is marked, and returns only after a warning", async ({
+  page,
+  startHost,
+}) => {
+  const [one, two] = ["version_one", "version_two"].map(versionOf);
+  const host = await startHost(ORDERS);
+  await host.deploy("acme/orders", "version_one");
+  await host.deploy("acme/orders", "version_two", { commit: `${COMMIT}-dirty` });
+  await host.run(["rollback", "--handler", "acme/orders"]);
+
+  await openOrders(page, host);
+  await expect(rows(page, "Versions")).toContainText([`${one} active`, `${two} rolled back`, one]);
+  await expect(rows(page, "Versions").nth(1)).toContainText("4be07d1 with uncommitted changes");
+  await expect(actions(page)).toHaveText([`Activate ${two} again`]);
+  await expectAccessible(page, "rolled-back");
+
+  await actions(page).click();
+  await expect(page.getByRole("dialog")).toContainText("This version was rolled back.");
+  await button(page.getByRole("dialog"), `Activate ${two} again`).click();
+  await expectResult(page, `Version ${two} is active.`);
+});
+
+test("a canary that the hosts rolled back is marked", async ({ page, startHost }) => {
+  const bad = versionOf("billing");
+  const host = await startHost(ORDERS);
+  await host.deploy("acme/orders", "version_one");
+  await host.deploy("acme/orders", "billing", { canary: 100 });
+  await host.publish("orders", { body: { amount: 120 } }, 10);
+
+  await openOrders(page, host);
+  await expect(rows(page, "Versions").first()).toContainText(`${bad} rolled back`);
+  await expect(actions(page)).toHaveText([`Activate ${bad} again`]);
+  await actions(page).click();
+  await expect(page.getByRole("dialog")).toContainText("This version failed as a canary");
+});
+
+test("an open dialog can't undo a colleague's deployment", async ({ page, startHost }) => {
+  const [one, two] = ["version_one", "version_two"].map(versionOf);
+  const host = await startHost(ORDERS);
+  await host.deploy("acme/orders", "version_one");
+  await host.deploy("acme/orders", "version_two", { canary: 50 });
+
+  await openOrders(page, host);
+  await button(page, "Abort canary").click();
+  await host.deploy("acme/orders", "bench");
+  const dialog = page.getByRole("dialog");
+  await expect(dialog).toContainText("The versions have changed");
+  await expect(button(dialog, "Abort canary")).toBeDisabled();
+
+  await button(dialog, "Cancel").click();
+  await expect(rows(page, "Versions").nth(1)).toContainText(`${two} not promoted`);
+  await expect(actions(page)).toHaveText([`Activate ${two}`, `Roll back to ${one}`]);
 });

@@ -47,6 +47,7 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   await breakShop(host);
   await host.deploy("acme/billing", "bench", {
     canary: 10,
+    commit: "72d9e0ab".repeat(5),
     token: await host.createToken("acme/ana", "deploy"),
   });
   const stopTraffic = startTraffic(host);

@@ -171,10 +171,11 @@ export class Host {
   }
 
   /** Uploads a guest, and waits until every host runs it. `canary` is a percentage. */
-  async deploy(handler, name, { canary, token } = {}) {
+  async deploy(handler, name, { canary, commit, token } = {}) {
     const component = fs.readFileSync(guest(name));
     const plan = canary && { canary, min_seconds: CANARY_SECONDS };
     const query = new URLSearchParams({ digest: digestOf(name), ...plan });
+    if (commit) query.set("commit", commit);
     await this.request("POST", `/v1/handlers/${handler}/versions?${query}`, component, token);
     await this.waitForRollout(handler);
   }

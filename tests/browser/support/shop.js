@@ -39,8 +39,8 @@ const INVOICE = {
 /** Deploys a version of billing that has a bug, causes dead letters, and pauses shipping. */
 export async function breakShop(host) {
   const token = await host.createToken("acme/ci", "deploy");
-  await host.deploy("acme/billing", "version_one", { token });
-  await host.deploy("acme/billing", "billing", { token });
+  await host.deploy("acme/billing", "version_one", { token, commit: "4be07d19".repeat(5) });
+  await host.deploy("acme/billing", "billing", { token, commit: "c81a5f36".repeat(5) });
 
   await host.publish("billing", INVOICE, 42);
   for (const id of ["A-10417", "A-10433", "A-10460"]) {

@@ -9,7 +9,7 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_store::tokens::Role;
-use pumphouse_store::versions::{ChangeError, Digest, History, HistoryEntry};
+use pumphouse_store::versions::{ChangeError, Digest, GitCommit, History, HistoryEntry};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -31,6 +31,10 @@ pub(crate) struct DeployQuery {
     /// The SHA-256 of the body, in hexadecimal digits.
     #[param(value_type = String, pattern = "^[0-9a-f]{64}$")]
     digest: Digest,
+    /// The full hash of the Git commit that the body was built from. Append `-dirty` if there were
+    /// uncommitted changes.
+    #[param(value_type = Option<String>, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})(-dirty)?$")]
+    commit: Option<GitCommit>,
     /// Makes the version a canary that gets this percentage of the messages.
     #[param(minimum = 1, maximum = 100)]
     canary: Option<u8>,
@@ -99,7 +103,7 @@ pub(crate) async fn deploy(
     let (ports, handler) = caller.handler(Role::Deploy, &path)?;
     let Query(query) = query?;
     let canary = query.canary_plan()?;
-    let upload = Upload::new(query.digest, body);
+    let upload = Upload::new(query.digest, query.commit, body);
 
     connection.begin_deployment();
     let author = author_of(&caller);

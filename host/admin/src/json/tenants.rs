@@ -60,6 +60,10 @@ pub struct UsageJson {
     pub faults: BTreeMap<String, u64>,
     pub limit_trips: BTreeMap<String, u64>,
     pub dropped: u64,
+    /// The total duration of `calls`.
+    pub duration_seconds: f64,
+    /// The duration of the longest call.
+    pub duration_peak_seconds: f64,
     pub cpu_seconds: f64,
     pub wait_seconds: f64,
     pub memory_peak_bytes: u64,
@@ -88,6 +92,8 @@ impl From<Usage> for UsageJson {
             faults,
             limit_trips,
             dropped: usage.dropped,
+            duration_seconds: usage.duration.as_secs_f64(),
+            duration_peak_seconds: usage.duration_peak.as_secs_f64(),
             cpu_seconds: usage.cpu.as_secs_f64(),
             wait_seconds: usage.waited.as_secs_f64(),
             memory_peak_bytes: usage.memory_peak,

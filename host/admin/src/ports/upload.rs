@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::http::StatusCode;
-use pumphouse_store::versions::{Digest, Hasher};
+use pumphouse_store::versions::{Digest, GitCommit, Hasher};
 use tokio::time::{Instant, timeout};
 
 /// The client must send [`STEP_BYTES`] within this time, again and again.
@@ -17,6 +17,7 @@ const STEP_BYTES: usize = 256 * 1024;
 /// A component that a client is about to send.
 pub struct Upload {
     digest: Digest,
+    commit: Option<GitCommit>,
     body: Body,
     hasher: Hasher,
     step_bytes: usize,
@@ -63,14 +64,27 @@ impl UploadError {
 }
 
 impl Upload {
-    pub(crate) fn new(digest: Digest, body: Body) -> Self {
-        Self { digest, body, hasher: Hasher::default(), step_bytes: 0, step_time: Duration::ZERO }
+    pub(crate) fn new(digest: Digest, commit: Option<GitCommit>, body: Body) -> Self {
+        Self {
+            digest,
+            commit,
+            body,
+            hasher: Hasher::default(),
+            step_bytes: 0,
+            step_time: Duration::ZERO,
+        }
     }
 
     /// The digest that the client has announced.
     #[must_use]
     pub fn digest(&self) -> &Digest {
         &self.digest
+    }
+
+    /// The Git commit that the client has reported.
+    #[must_use]
+    pub fn commit(&self) -> Option<&GitCommit> {
+        self.commit.as_ref()
     }
 
     /// Checks and returns the announced size. The server reads no more than that.

@@ -163,6 +163,8 @@ fn usage() -> Usage {
     let mut usage = Usage {
         calls: 7,
         acks: 7,
+        duration: Duration::from_secs(4),
+        duration_peak: Duration::from_millis(2_500),
         cpu: Duration::from_millis(1_500),
         memory_peak: 1 << 20,
         host_calls: 9,

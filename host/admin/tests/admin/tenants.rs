@@ -13,6 +13,7 @@ fn usage_json() -> Value {
     json!({
         "calls": 10, "acks": 7, "defers": 0, "rejects": 0,
         "faults": { "memory": 2, "trap": 1 }, "limit_trips": { "memory": 2 }, "dropped": 0,
+        "duration_seconds": 4.0, "duration_peak_seconds": 2.5,
         "cpu_seconds": 1.5, "wait_seconds": 0.0,
         "memory_peak_bytes": 1 << 20, "memory_recent_peak_bytes": 0,
         "host_calls": 9, "bytes_in": 100, "bytes_out": 10,

@@ -38,6 +38,12 @@ export function duration(seconds) {
   return `${number(Math.floor(seconds / 3_600))} h`;
 }
 
+/** Such as "0.25 ms", "340 ms" and "2.5 s". */
+export function callTime(seconds) {
+  if (seconds >= 1) return `${number(seconds)} s`;
+  return `${(1_000 * seconds).toFixed(seconds < 0.01 ? 2 : 0)} ms`;
+}
+
 export function size(bytes) {
   const power = Math.max(
     0,

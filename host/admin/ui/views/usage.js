@@ -1,7 +1,7 @@
 // What a handler and its tenant use, next to their limits.
 
 import { handlerPath, path } from "../lib/api.js";
-import { count, number, parseSize, size, sum } from "../lib/format.js";
+import { callTime, count, number, parseSize, size, sum } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { SLOW_MS, usePoll } from "../lib/poll.js";
 import { Card, Count, DetailList, Loaded, Notice, Text } from "../parts/basics.js";
@@ -49,7 +49,8 @@ function Content({ handler, tenant }) {
 
 function handlerLimits({ limits, usage }) {
   const limit = (key) => ({ allowed: limits[key], trips: usage.limit_trips[key] ?? 0 });
-  const milliseconds = (1_000 * usage.cpu_seconds) / Math.max(1, usage.calls);
+  const average = (seconds) => `${callTime(seconds / usage.calls)} on average`;
+  const longest = `${callTime(usage.duration_peak_seconds)} at most`;
 
   return [
     {
@@ -61,9 +62,13 @@ function handlerLimits({ limits, usage }) {
     {
       name: "Processor time of a call",
       ...limit("cpu"),
-      used: `${milliseconds.toFixed(2)} ms on average`,
+      used: usage.calls > 0 && average(usage.cpu_seconds),
     },
-    { name: "Duration of a call", ...limit("deadline") },
+    {
+      name: "Duration of a call",
+      ...limit("deadline"),
+      used: usage.calls > 0 && `${average(usage.duration_seconds)}, ${longest}`,
+    },
     {
       name: "Concurrent calls",
       allowed: limits.concurrency,

@@ -29,6 +29,7 @@ import { Table, usePages } from "../parts/table.js";
 const ACTIVATIONS = ["deploy", "rollback", "canary-promoted"];
 
 const ENTRIES_PER_PAGE = 10;
+const SHORT_COMMIT_LENGTH = 7;
 
 /** The host may have to compile the version again. */
 const ROLLBACK_TIMEOUT_MS = 600_000;
@@ -52,7 +53,7 @@ export function Versions({ name }) {
     <${Card} title="Versions" tools=${desired?.active && html`<${HostCount} rollout=${rollout} />`}>
       <${HostsBehind} rollout=${rollout.data} />
       <${Loaded} result=${history} what="the versions">
-        ${(data) => html`<${History} name=${name} ...${data} onRollBack=${setTarget} />`}
+        ${(data) => html`<${History} name=${name} ...${data} onChoose=${setTarget} />`}
       <//>
     <//>
     ${
@@ -69,6 +70,33 @@ export function Versions({ name }) {
 
 function lastActivation(entries) {
   return entries.findLast((entry) => ACTIVATIONS.includes(entry.kind));
+}
+
+/** A version's state is that of its latest entry. */
+function latestEntry(entries, digest) {
+  return entries.findLast((entry) => entry.digest === digest);
+}
+
+/** Says what activating a version means. Only the return to a proven version is a rollback. */
+function describeAction(latest) {
+  const version = shortDigest(latest.digest);
+  if (latest.is_rolled_back) {
+    const warning = latest.error
+      ? `This version failed as a canary: ${latest.error}`
+      : "This version was rolled back. Activating it may bring its problem back.";
+    return { label: `Activate ${version} again`, warning };
+  }
+  if (latest.kind === "canary-started") {
+    const warning = "This version was a canary, and was replaced before it was promoted.";
+    return { label: `Activate ${version}`, warning };
+  }
+  return { label: `Roll back to ${version}` };
+}
+
+function Commit({ commit }) {
+  const hash = html`<${Text} value=${commit.slice(0, SHORT_COMMIT_LENGTH)} />`;
+  return html`Git commit <code title=${commit}>${hash}</code>
+    ${commit.endsWith("-dirty") && html`<br /> with uncommitted changes`}`;
 }
 
 function HostCount({ rollout: { data, error } }) {
@@ -96,28 +124,37 @@ function HostsBehind({ rollout }) {
   <//>`;
 }
 
-function History({ name, desired, entries, onRollBack }) {
+function History({ name, desired, entries, onChoose }) {
   const { rows, pager } = usePages(entries.toReversed(), "versions", ENTRIES_PER_PAGE);
   if (entries.length === 0) {
     return html`<${Empty} title="No versions yet">Its messages wait for the first deployment.<//>
       <div class="card-footer"><${Command} text=${command("deploy", { handler: name })} /></div>`;
   }
 
-  const action = (entry) => {
+  const badge = (entry) => {
     if (entry === lastActivation(entries)) return html`<${Badge} level="ok">active<//>`;
     if (desired.canary && entry.number === desired.number) {
       return html`<${Badge} level="info">canary<//>`;
     }
-    if (entry.digest === desired.active || entry.digest === desired.canary?.digest) return null;
+    if (entry.is_rolled_back) return html`<${Badge} level="error">rolled back<//>`;
+    if (entry.kind === "canary-started" && entry === latestEntry(entries, entry.digest)) {
+      return html`<${Badge} level="warning">not promoted<//>`;
+    }
+    return null;
+  };
+  const version = (entry) => html`<${Version} digest=${entry.digest} /> ${badge(entry)}
+    ${entry.commit && html`<div class="secondary"><${Commit} commit=${entry.commit} /></div>`}`;
+  const action = (entry) => {
+    const isRunning = entry.digest === desired.active || entry.digest === desired.canary?.digest;
+    if (isRunning || entry !== latestEntry(entries, entry.digest)) return null;
 
-    const label = `Roll back to ${shortDigest(entry.digest)}`;
+    const { label, warning } = describeAction(entry);
     return html`<${Button}
-      kind="small"
+      kind=${warning ? "small danger" : "small"}
       needs="deploy"
-      label=${label}
-      onClick=${() => onRollBack(entry.digest)}
+      onClick=${() => onChoose(entry.digest)}
     >
-      Roll back
+      ${label}
     <//>`;
   };
   const change = ({ kind, error }) => html`${kind.replaceAll("-", " ")}
@@ -129,18 +166,18 @@ function History({ name, desired, entries, onRollBack }) {
     }`;
 
   const columns = [
-    { title: "Version", kind: "main id", cell: (it) => html`<${Version} digest=${it.digest} />` },
+    { title: "Version", kind: "main id", cell: version },
     { title: "Number", kind: "number", cell: (it) => it.number },
     { title: "Time", cell: (it) => html`<${Time} value=${it.at} />` },
     { title: "Author", kind: "name", cell: (it) => html`<${Text} value=${it.author} />` },
     { title: "Change", kind: "long", cell: change },
-    { title: "State or action", kind: "control", cell: action },
+    { title: "Action", kind: "control", cell: action },
   ];
 
   return html`
     <${Table} label="Versions" columns=${columns} rows=${rows} rowKey=${(it) => it.number} />
     ${pager}
-    <div class="card-footer"><${RoleNote} needs="deploy" action="Rolling back" /></div>
+    <div class="card-footer"><${RoleNote} needs="deploy" action="Changing the version" /></div>
   `;
 }
 
@@ -158,7 +195,7 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
   const handled = `${number(succeeded)} of ${count(min_messages, "message")}`;
   const goal = (text, value, max) =>
     html`<label class="goal">${text}<progress max=${max || 1} value=${max ? value : 1} /></label>`;
-  const end = html`<${Button} kind="small" needs="deploy" onClick=${onEnd}>End canary<//>`;
+  const end = html`<${Button} kind="small" needs="deploy" onClick=${onEnd}>Abort canary<//>`;
 
   return html`<${Card} title="Canary" tools=${end}>
     <div class="comparison">
@@ -192,13 +229,17 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
 }
 
 /** Sends the digest that it shows, because "the previous version" can change meanwhile. */
-function RollbackDialog({ name, digest, history: { desired, entries }, onClose }) {
+function RollbackDialog({ name, digest, history, onClose }) {
   const [{ isBusy, isDone, error }, setState] = useState({});
-  const [endsCanary] = useState(digest === desired.active);
-  const latest = entries.findLast((entry) => entry.digest === digest);
-  const force = latest?.is_rolled_back;
+  // The button must not change its meaning while the dialog is open.
+  const [{ desired, entries }] = useState(history);
+  const isOutdated = !isBusy && history.desired.number !== desired.number;
+
+  const latest = latestEntry(entries, digest);
+  const force = latest.is_rolled_back;
+  const abortsCanary = digest === desired.active;
+  const { label, warning } = abortsCanary ? { label: "Abort canary" } : describeAction(latest);
   const failure = error?.isTemporary ? "Not confirmed; check the versions" : "The host refused it";
-  const verb = endsCanary ? "End canary" : "Roll back";
 
   async function send() {
     setState({ isBusy: true });
@@ -213,7 +254,7 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
   }
 
   const version = html`<${Version} digest=${digest} />`;
-  const title = endsCanary ? `End the canary of ${name}` : `Roll back ${name}`;
+  const title = `${name}: ${label}`;
   if (isDone) {
     return html`<${Dialog} title=${title} onClose=${onClose}>
       <p class="lead" role="status">
@@ -227,29 +268,31 @@ function RollbackDialog({ name, digest, history: { desired, entries }, onClose }
   return html`<${Dialog} title=${title} onClose=${onClose}>
     <p>
       ${
-        digest === desired.active
+        abortsCanary
           ? html`Version ${version} gets all messages.`
           : html`Version ${version} replaces <${Version} digest=${desired.active} /> on all hosts.`
       }
       ${desired.canary && " The canary ends."}
       ${" Running calls finish first. Settings and secrets stay the same."}
     </p>
+    ${latest.commit && html`<p><${Commit} commit=${latest.commit} /></p>`}
+    ${warning && html`<${Notice} level="warning"><${Text} value=${warning} max=${340} /><//>`}
     ${
-      force &&
-      html`<${Notice} level="warning">
-        ${
-          latest.error
-            ? html`This version failed as a canary: <${Text} value=${latest.error} max=${300} />`
-            : "This version was rolled back before."
-        }
-      <//>`
+      isOutdated &&
+      html`<${Notice} level="error">The versions have changed. Cancel, and check them again.<//>`
     }
     <${ErrorNotice} error=${error} title=${failure} />
     ${isBusy && html`<p role="status">The host checks the version…</p>`}
     <${Command} text=${command("rollback", { handler: name, force }, [shortDigest(digest)])} />
     <div class="dialog-actions">
       <${Button} onClick=${onClose}>${isBusy ? "Close" : "Cancel"}<//>
-      <${Button} kind="primary" isDisabled=${isBusy} onClick=${send}>${verb}<//>
+      <${Button}
+        kind=${warning ? "primary danger" : "primary"}
+        isDisabled=${isBusy || isOutdated}
+        onClick=${send}
+      >
+        ${label}
+      <//>
     </div>
   <//>`;
 }

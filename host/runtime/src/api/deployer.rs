@@ -163,14 +163,15 @@ impl Deployments for Deployer {
             if !force {
                 history.check_not_rolled_back(&digest)?;
             }
+            let commit = upload.commit().cloned();
             let change = match canary {
                 Some(plan) => {
                     check_canary_is_safe(&self.services.registry.active().config, name)?;
                     // Before the upload, so that the store gets no component that nothing names.
                     history.check_new_canary(&digest)?;
-                    VersionChange::StartCanary(digest.clone(), plan)
+                    VersionChange::StartCanary(digest.clone(), commit, plan)
                 }
-                None => VersionChange::Deploy(digest.clone()),
+                None => VersionChange::Deploy(digest.clone(), commit),
             };
             let quota = self.read_quota(name, (digest.clone(), size)).await?;
             quota.check(history, change.clone())?;

@@ -163,6 +163,9 @@ async fn a_tenants_usage_is_the_sum_of_its_handlers() {
     assert_eq!(faults, [(FaultKind::Trap, 1), (FaultKind::Deadline, 1)]);
     assert_eq!((ack.calls, ack.acks, ack.dropped), (7, 7, 0));
     assert!(any.cpu > Duration::from_millis(20), "{any:?}");
+    // The loop ran until its deadline.
+    assert!(any.duration_peak >= Duration::from_secs(3), "{any:?}");
+    assert!(any.duration > any.duration_peak, "{any:?}");
     assert!(any.memory_peak >= 64 * 1024 && any.memory_recent_peak == any.memory_peak, "{any:?}");
     // Each call logs, and makes no other host calls that return data.
     assert!(any.host_calls >= 5 && any.log_lines >= 5, "{any:?}");

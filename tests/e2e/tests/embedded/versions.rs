@@ -9,9 +9,13 @@ use std::time::{Duration, Instant};
 use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, digest, guest, publish_to};
 use serde_json::{Value, json};
 
+use crate::new_project::shell;
+
 pumphouse_e2e::tests! {
     a_tenant_that_uploads_slowly_or_all_day_is_stopped_alone,
     a_tenant_deploys_and_rolls_back,
+    the_history_has_the_commit_of_a_build_but_not_of_a_file: c,
+    a_rollback_never_activates_a_canary_that_was_replaced,
     a_restart_begins_the_time_of_a_canary_again,
     a_handler_without_a_version_is_no_problem,
     the_error_for_a_missing_secret_names_the_command_that_sets_it,
@@ -170,15 +174,18 @@ fn a_tenant_deploys_and_rolls_back() {
 
     let table = setup.run(&["history"]).ok().stdout;
     let newest: Vec<_> = table.lines().nth(1).unwrap().split_whitespace().collect();
-    assert_eq!(newest[..2], ["5", &digest(&one())[..12]]);
-    assert_eq!(newest[3..], ["acme/laptop", "rollback", "active"]);
+    assert_eq!(newest[..3], ["5", &digest(&one())[..12], "-"]);
+    assert_eq!(newest[4..], ["acme/laptop", "rollback", "active"]);
     let audit = setup.host.log.with_message("handler version changed");
     assert!(audit.len() == 5 && audit[0].field("caller").ends_with("token acme/laptop"));
 
     // A reload replaces the handler.
     setup.env.configure(&config("limits.deadline = \"20s\""));
     setup.host.wait_for_line("configuration reloaded");
-    let _ = setup.run(&["rollback", "2", "--force"]).ok();
+    for is_repeated in [false, true] {
+        let output = setup.run(&["rollback", "2", "--force"]).ok();
+        assert_eq!(output.stderr.contains("already active"), is_repeated, "{output:#?}");
+    }
     setup.wait_until_handled(&setup.publish(), 2);
 
     // A damaged file is fetched again.
@@ -187,6 +194,43 @@ fn a_tenant_deploys_and_rolls_back() {
     fs::copy(one(), setup.env.path(&file)).unwrap();
     setup.host = start(&setup.env);
     setup.wait_until_handled(&setup.publish(), 2);
+}
+
+fn the_history_has_the_commit_of_a_build_but_not_of_a_file() {
+    let Setup { env, host: _host, token } = Setup::new();
+    let exports = format!("export PUMPHOUSE_URL={} PUMPHOUSE_TOKEN={token}", env.admin());
+    shell(&env, env.path(""), "pumphouse new orders --lang c");
+    let run =
+        |script: &str| shell(&env, env.path("orders"), &format!("{exports}; {script}")).stdout;
+    // Ignores the settings of the user who runs the test.
+    let git = |arguments: &str| run(&format!("env -i PATH=\"$PATH\" git {arguments}"));
+
+    git("init");
+    git("add .");
+    git("-c user.name=Ana -c user.email=ana@example.com commit -m test");
+    let hash = git("rev-parse HEAD");
+    run("pumphouse deploy");
+    run(&format!("pumphouse deploy '{}'", one().display()));
+    run("echo >> handler.c && pumphouse deploy");
+
+    let table = run("pumphouse history");
+    let column = Vec::from_iter(table.lines().map(|line| line.split_whitespace().nth(2).unwrap()));
+    let short = &hash[..7];
+    assert_eq!(column, ["COMMIT", &format!("{short}-dirty"), "-", short]);
+}
+
+fn a_rollback_never_activates_a_canary_that_was_replaced() {
+    let setup = Setup::new();
+    let _ = setup.deploy(&one()).ok();
+    let file = two();
+    let arguments =
+        ["deploy", file.to_str().unwrap(), "--canary=10%", "--min-time=1s", "--timeout=1ms"];
+    assert_fails(&setup.run(&arguments), "canary continues");
+    let _ = setup.deploy(&one()).ok();
+
+    assert_fails(&setup.run(&["rollback"]), "no earlier version");
+    let table = setup.run(&["history"]).ok().stdout;
+    assert!(table.lines().nth(2).unwrap().ends_with("not promoted"), "{table}");
 }
 
 /// The host has lost the canary's failures, if there were any.
@@ -242,6 +286,9 @@ fn a_bad_upload_is_refused_and_the_old_version_continues() {
 
     assert_answer(setup.announce(&digest, 1 << 30), 413, "too large");
     assert_answer(setup.announce("../../host.lock", 1), 400, "digest");
+    for commit in ["main".to_owned(), "%1b".repeat(40), "a".repeat(41)] {
+        assert_answer(setup.announce(&format!("{digest}&commit={commit}"), 1), 400, "Git commit");
+    }
 
     let mut shortened = setup.begin_upload(&digest, half.len());
     shortened.write_all(half).unwrap();

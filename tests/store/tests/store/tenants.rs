@@ -3,7 +3,7 @@
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{MAX_RECORDED_BYTES, Stored};
 use pumphouse_store::versions::VersionChange::{self, Deploy, StartCanary};
-use pumphouse_store::versions::{ChangeError, Digest, Quota};
+use pumphouse_store::versions::{ChangeError, Digest, GitCommit, Quota};
 
 use crate::common::{Hosts, job_lock, open};
 use crate::dead_letters::with_body;
@@ -20,12 +20,12 @@ async fn upload(
     store: &Store,
     handler: &str,
     byte: u8,
-    kind: fn(Digest) -> VersionChange,
+    kind: fn(Digest, Option<GitCommit>) -> VersionChange,
 ) -> Result<(), ChangeError> {
     let (versions, component) = (&store.versions, [byte; 100]);
     let (digest, history) = (Digest::of(&component), versions.history(handler).await?.value);
     let quota = Quota::new(800, versions.sizes("acme").await?, handler, (digest.clone(), 100));
-    let (expected, change) = (history.desired.number, kind(digest));
+    let (expected, change) = (history.desired.number, kind(digest, None));
 
     quota.check(history, change.clone())?;
     put(store, handler, &component).await;
@@ -50,7 +50,7 @@ async fn a_tenant_that_keeps_uploading_stays_within_its_quota(hosts: Hosts) {
     assert_eq!(upload(b, "acme/fourth", 0, Deploy).await, Err(exceeded));
 
     // A canary keeps the active version and the one before it, and the others make room.
-    upload(b, ORDERS, 6, |digest| StartCanary(digest, PLAN)).await.unwrap();
+    upload(b, ORDERS, 6, |digest, commit| StartCanary(digest, commit, PLAN)).await.unwrap();
     for (byte, size) in [(3, 0), (4, 100), (5, 100), (6, 100)] {
         assert_eq!(get(a, ORDERS, &Digest::of(&[byte; 100])).await.len(), size, "{byte}");
     }
@@ -63,7 +63,7 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
     for tenant in tenants {
         let handler = format!("{tenant}/orders");
         let digest = put(a, &handler, b"code").await;
-        a.versions.change(None, &handler, 0, Deploy(digest), "ci").await.unwrap();
+        a.versions.change(None, &handler, 0, Deploy(digest, None), "ci").await.unwrap();
         put(a, &format!("{tenant}/interrupted"), b"code").await;
         a.logs.append([(handler, vec!["line".to_owned()])].into()).await.unwrap();
 

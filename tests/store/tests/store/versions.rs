@@ -7,7 +7,7 @@ use pumphouse_store::versions::VersionChange::{
     Deploy, PromoteCanary, RollBackCanary, Rollback, StartCanary,
 };
 use pumphouse_store::versions::{
-    CHUNK_BYTES, ChangeError, ChangeKind, Digest, History, HistoryEntry, MAX_COMPONENTS,
+    CHUNK_BYTES, ChangeError, ChangeKind, Digest, GitCommit, History, HistoryEntry, MAX_COMPONENTS,
     VersionChange,
 };
 
@@ -17,6 +17,7 @@ on_every_store![
     every_host_sees_deployments_and_rollbacks,
     a_plain_rollback_undoes_one_change_and_skips_versions_that_were_rolled_back,
     a_canary_that_was_rolled_back_stays_so_until_it_runs_again,
+    a_version_keeps_its_commit,
     of_concurrent_changes_one_succeeds,
     a_component_belongs_to_its_handler,
     old_components_are_removed,
@@ -56,7 +57,7 @@ pub(crate) async fn get(store: &Store, handler: &str, digest: &Digest) -> Vec<u8
 
 pub(crate) async fn deploy(store: &Store, component: &[u8]) -> Digest {
     let digest = put(store, ORDERS, component).await;
-    change(store, Deploy(digest)).await.unwrap().digest
+    change(store, Deploy(digest, None)).await.unwrap().digest
 }
 
 async fn every_host_sees_deployments_and_rollbacks(hosts: Hosts) {
@@ -105,7 +106,7 @@ async fn a_canary_that_was_rolled_back_stays_so_until_it_runs_again(hosts: Hosts
     let bad = put(a, ORDERS, b"bad").await;
 
     for end in [RollBackCanary("failed".into()), Rollback(good.clone())] {
-        change(a, StartCanary(bad.clone(), PLAN)).await.unwrap();
+        change(a, StartCanary(bad.clone(), None, PLAN)).await.unwrap();
         assert_eq!(history(b).await.check_not_rolled_back(&bad), Ok(()));
         change(a, end).await.unwrap();
 
@@ -116,12 +117,35 @@ async fn a_canary_that_was_rolled_back_stays_so_until_it_runs_again(hosts: Hosts
     }
 }
 
+async fn a_version_keeps_its_commit(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let (one, two) = (Digest::of(b"one"), Digest::of(b"two"));
+    let clean = GitCommit::new(&"a".repeat(40), false);
+    let dirty = GitCommit::new(&"b".repeat(64), true);
+
+    for (step, expected) in [
+        (Deploy(one.clone(), clean.clone()), Some("aaaaaaa")),
+        (StartCanary(two.clone(), dirty, PLAN), Some("bbbbbbb-dirty")),
+        (PromoteCanary, Some("bbbbbbb-dirty")),
+        (Rollback(one), Some("aaaaaaa")),
+        (Deploy(two, clean), Some("aaaaaaa")),
+        (Deploy(Digest::of(b"three"), None), None),
+    ] {
+        change(a, step).await.unwrap();
+        let entry = history(b).await.entries.pop().unwrap();
+        assert_eq!(entry.commit.as_ref().map(GitCommit::short).as_deref(), expected, "{entry:?}");
+    }
+}
+
 async fn of_concurrent_changes_one_succeeds(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     for expected in 0..5 {
         let attempts = [a, b, a, b].into_iter().zip(0..).map(|(store, host)| async move {
             let digest = put(store, ORDERS, &[expected, host]).await;
-            store.versions.change(None, ORDERS, expected.into(), Deploy(digest), "laptop").await
+            store
+                .versions
+                .change(None, ORDERS, expected.into(), Deploy(digest, None), "laptop")
+                .await
         });
         let mut results = join_all(attempts).await;
 
@@ -186,7 +210,8 @@ async fn sqlite_frees_the_space_of_removed_components() {
 
 async fn a_canary_is_promoted_rolled_back_or_replaced(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
-    let start = async |name: &[u8]| change(a, StartCanary(put(a, ORDERS, name).await, PLAN)).await;
+    let start =
+        async |name: &[u8]| change(a, StartCanary(put(a, ORDERS, name).await, None, PLAN)).await;
     let state = async || {
         let desired = b.versions.list().await.unwrap().value.remove(ORDERS).unwrap();
         (desired.active.unwrap(), desired.canary)
@@ -225,7 +250,7 @@ async fn failed_canaries_never_remove_the_last_two_active_versions(hosts: Hosts)
 
     for number in 0..MAX_COMPONENTS {
         let digest = put(store, ORDERS, number.to_string().as_bytes()).await;
-        change(store, StartCanary(digest, PLAN)).await.unwrap();
+        change(store, StartCanary(digest, None, PLAN)).await.unwrap();
         change(store, RollBackCanary("failed".into())).await.unwrap();
     }
 

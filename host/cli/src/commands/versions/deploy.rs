@@ -6,9 +6,10 @@ use std::path::Path;
 use anyhow::Result;
 use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::RollbackRequest;
-use pumphouse_store::versions::{Digest, History, HistoryEntry};
+use pumphouse_store::versions::{Digest, GitCommit, History, HistoryEntry};
 
 use super::canary::wait_for_verdict;
+use super::git::with_commit;
 use super::rollout::{spinner, wait_for_hosts};
 use crate::args::versions::{Deploy, Rollback};
 use crate::args::{Build, HostOptions, quote};
@@ -23,6 +24,7 @@ use crate::remote::handler_name::connect;
 /// `pumphouse new` writes this file.
 const EXAMPLE_MESSAGE: &str = "message.json";
 const CHECKING: &str = "the host compiles and checks the version";
+const ALREADY_ACTIVE: &str = "warning: this version was already active; to undo it, give the number of the version to return to";
 
 pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
@@ -31,16 +33,19 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let history: History = client.get(&path)?;
 
     note(format!("deploying {handler} to {}", client.url()));
-    let file = match &arguments.file {
-        Some(file) => file.clone(),
+    let (file, commit) = match &arguments.file {
+        // The file may have been built from any commit.
+        Some(file) => (file.clone(), None),
         None => {
             refuse_other_entry(arguments.handler.host.config.path())?;
-            build_component(&Build::default())?
+            let (built, commit) =
+                with_commit(Path::new("."), || build_component(&Build::default()));
+            (built?, commit)
         }
     };
     let component = read(&file)?;
 
-    let path = format!("{path}?{}", query(&Digest::of(&component), arguments));
+    let path = format!("{path}?{}", query(&Digest::of(&component), commit.as_ref(), arguments));
     let size = component.len();
     if history.entries.is_empty() {
         note("compiling on the host; the first time can take a minute");
@@ -93,9 +98,14 @@ fn local_subscription(client: &Client, options: &HostOptions, handler: &str) -> 
     found.source.endpoint.connection.is_embedded().then_some(found.name)
 }
 
-fn query(digest: &Digest, Deploy { canary, force, .. }: &Deploy) -> String {
+fn query(
+    digest: &Digest,
+    commit: Option<&GitCommit>,
+    Deploy { canary, force, .. }: &Deploy,
+) -> String {
     let parameters = [
         Some(format!("digest={digest}")),
+        commit.map(|commit| format!("commit={commit}")),
         force.then(|| "force=true".to_owned()),
         canary.percent.map(|percent| format!("canary={percent}")),
         canary.min_time.map(|time| format!("min_seconds={}", time.as_secs())),
@@ -106,6 +116,7 @@ fn query(digest: &Digest, Deploy { canary, force, .. }: &Deploy) -> String {
 
 pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
+    let before: History = client.get(&format!("/v1/handlers/{handler}/versions"))?;
     let path = format!("/v1/handlers/{handler}/rollback");
     let request = RollbackRequest { version: arguments.to.clone(), force: arguments.force };
     let request = serde_json::to_vec(&request)?;
@@ -124,6 +135,10 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         entry.digest.short(),
         entry.number
     ));
+    // Not an error, so that the command is safe to repeat.
+    if before.desired.canary.is_none() && before.desired.active.as_ref() == Some(&entry.digest) {
+        note(ALREADY_ACTIVE);
+    }
     let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;
     suggest([
         (arguments.handler.host.command_line("dead-letters"), "see what was rejected meanwhile"),

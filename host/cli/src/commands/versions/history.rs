@@ -1,7 +1,7 @@
 //! `pumphouse history`.
 
 use anyhow::Result;
-use pumphouse_store::versions::{History, HistoryEntry};
+use pumphouse_store::versions::{ChangeKind, History, HistoryEntry};
 use pumphouse_telemetry::Escaped;
 
 use crate::args::versions;
@@ -22,6 +22,7 @@ pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
         let columns = [
             Right("NUMBER"),
             Left("VERSION"),
+            Left("COMMIT"),
             Left("TIME"),
             Left("AUTHOR"),
             Left("CHANGE"),
@@ -34,6 +35,7 @@ pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
 }
 
 fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
+    let is_latest = history.latest_entry(&entry.digest) == Some(entry);
     let note = match (&entry.error, &history.desired.canary) {
         (Some(error), _) => Escaped(error.lines().next().unwrap_or_default()).to_string(),
         (None, Some(canary)) if entry.number == history.desired.number => {
@@ -41,12 +43,18 @@ fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
         }
         _ if history.last_activation() == Some(entry) => "active".to_owned(),
         _ if entry.is_rolled_back => "rolled back".to_owned(),
+        _ if is_latest && entry.kind == ChangeKind::CanaryStarted => "not promoted".to_owned(),
         _ => String::new(),
+    };
+    let commit = match &entry.commit {
+        Some(commit) => commit.short(),
+        None => "-".to_owned(),
     };
 
     vec![
         entry.number.to_string(),
         entry.digest.short().to_owned(),
+        commit,
         entry.at.rfc3339(),
         Escaped(&entry.author).to_string(),
         entry.kind.label().to_owned(),

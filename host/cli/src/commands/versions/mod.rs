@@ -2,6 +2,7 @@
 
 mod canary;
 mod deploy;
+mod git;
 mod history;
 mod rollout;
 

@@ -166,8 +166,9 @@ impl Call {
 
         let log = Arc::new(CallLog::new(log.clone(), invocation));
         let call = GuestCall { purpose, version: remote, invocation, log: log.clone() };
+        let started = Instant::now();
         let FinishedCall { mut report, is_late } =
-            self.version.run(&loaded.code, call, slot, self.created.elapsed()).await;
+            self.version.run(&loaded.code, call, slot, started - self.created).await;
 
         if let Err(fault) = &report.result {
             log.keep_fault(fault);
@@ -178,7 +179,8 @@ impl Call {
         report.usage.bytes_in += invocation_size(invocation);
         report.usage.bytes_out += answer_size(&report.result);
         let (log_usage, now) = (log.usage(), Instant::now());
-        component.handler.owner.record(|usage| usage.record_call(&report, log_usage, now));
+        let owner = &component.handler.owner;
+        owner.record(|usage| usage.record_call(&report, now - started, log_usage, now));
 
         self.is_finished = true;
         self.is_timely = !is_late && !report.result.as_ref().is_err_and(ran_out_of_time);

@@ -48,12 +48,20 @@ impl UsageRecorder {
     }
 
     /// Records a call that ended.
-    pub(crate) fn record_call(&self, report: &CallReport, log: LogUsage, now: Instant) {
+    pub(crate) fn record_call(
+        &self,
+        report: &CallReport,
+        duration: Duration,
+        log: LogUsage,
+        now: Instant,
+    ) {
         let mut state = self.state.lock();
         state.rotate(now);
         state.memory_peaks.current = state.memory_peaks.current.max(report.usage.memory_peak);
         let usage = &mut state.usage;
         usage.add(report);
+        usage.duration += duration;
+        usage.duration_peak = usage.duration_peak.max(duration);
         usage.waited += report.waited;
         usage.log_lines += log.lines;
         usage.log_bytes += log.bytes;
@@ -134,12 +142,27 @@ mod tests {
         assert_eq!(state.memory_peaks, MemoryPeaks::default());
         let recorder = UsageRecorder::new();
         for peak in [3, 7, 5] {
-            recorder.record_call(&report(peak), LogUsage::default(), Instant::now());
+            recorder.record_call(
+                &report(peak),
+                Duration::ZERO,
+                LogUsage::default(),
+                Instant::now(),
+            );
         }
         assert_eq!(
             (recorder.snapshot().memory_peak, recorder.snapshot().memory_recent_peak),
             (7, 7)
         );
+    }
+
+    #[test]
+    fn durations_have_a_total_and_a_peak() {
+        let recorder = UsageRecorder::new();
+        for duration in [3, 7, 5].map(Duration::from_secs) {
+            recorder.record_call(&report(0), duration, LogUsage::default(), Instant::now());
+        }
+        let usage = recorder.snapshot();
+        assert_eq!((usage.duration.as_secs(), usage.duration_peak.as_secs()), (15, 7));
     }
 
     #[test]

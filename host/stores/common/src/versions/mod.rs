@@ -3,6 +3,7 @@
 //! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
 //! only keeps it and replaces it with compare-and-set.
 
+mod commit;
 mod quota;
 mod store;
 
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use utoipa::ToSchema;
 
+pub use self::commit::GitCommit;
 pub use self::quota::{ComponentSizes, Quota};
 pub use self::store::{Snapshot, Versions};
 
@@ -142,6 +144,9 @@ pub struct HistoryEntry {
     pub kind: ChangeKind,
     /// The version that became active. For the kinds about a canary, the canary.
     pub digest: Digest,
+    /// The Git commit that the version was built from, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<GitCommit>,
     /// When it happened, by the store's clock.
     pub at: Timestamp,
     /// The name of the token that asked for it.
@@ -196,11 +201,11 @@ impl ChangeKind {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VersionChange {
     /// Activates a new version, and ends a canary.
-    Deploy(Digest),
+    Deploy(Digest, Option<GitCommit>),
     /// Activates a version from the history, and ends a canary.
     Rollback(Digest),
     /// Puts a new version on trial.
-    StartCanary(Digest, CanaryPlan),
+    StartCanary(Digest, Option<GitCommit>, CanaryPlan),
     /// Activates the canary.
     PromoteCanary,
     /// Ends the canary because of this error.
@@ -286,20 +291,26 @@ impl History {
         now: Timestamp,
     ) -> Result<(), ChangeError> {
         let (mut canary, mut error) = (None, None);
-        let (kind, digest) = match change {
-            VersionChange::Deploy(digest) => (ChangeKind::Deploy, digest),
-            VersionChange::Rollback(digest) => (ChangeKind::Rollback, self.find(digest.as_str())?),
-            VersionChange::StartCanary(digest, plan) => {
+        let (kind, digest, commit) = match change {
+            VersionChange::Deploy(digest, commit) => (ChangeKind::Deploy, digest, commit),
+            VersionChange::Rollback(digest) => {
+                (ChangeKind::Rollback, self.find(digest.as_str())?, None)
+            }
+            VersionChange::StartCanary(digest, commit, plan) => {
                 self.check_new_canary(&digest)?;
                 canary = Some(Canary { digest: digest.clone(), started_at: now, plan });
-                (ChangeKind::CanaryStarted, digest)
+                (ChangeKind::CanaryStarted, digest, commit)
             }
-            VersionChange::PromoteCanary => (ChangeKind::CanaryPromoted, self.canary_digest()?),
+            VersionChange::PromoteCanary => {
+                (ChangeKind::CanaryPromoted, self.canary_digest()?, None)
+            }
             VersionChange::RollBackCanary(text) => {
                 error = Some(shorten(&text, MAX_ERROR_BYTES));
-                (ChangeKind::CanaryRolledBack, self.canary_digest()?)
+                (ChangeKind::CanaryRolledBack, self.canary_digest()?, None)
             }
         };
+        // An earlier entry's commit has produced exactly this component.
+        let commit = commit.or_else(|| self.latest_entry(&digest)?.commit.clone());
 
         let running = [self.desired.active.clone(), self.canary_digest().ok()];
         let number = self.desired.number + 1;
@@ -313,6 +324,7 @@ impl History {
             number,
             kind,
             digest,
+            commit,
             at: now,
             author,
             error,
@@ -366,8 +378,7 @@ impl History {
     /// # Errors
     /// It was rolled back the last time that it ran.
     pub fn check_not_rolled_back(&self, digest: &Digest) -> Result<(), ChangeError> {
-        let latest = self.entries.iter().rfind(|entry| entry.digest == *digest);
-        if latest.is_some_and(|entry| entry.is_rolled_back) {
+        if self.latest_entry(digest).is_some_and(|entry| entry.is_rolled_back) {
             return Err(ChangeError::RolledBackVersion(digest.clone()));
         }
         Ok(())
@@ -383,6 +394,12 @@ impl History {
     #[must_use]
     pub fn last_activation(&self) -> Option<&HistoryEntry> {
         self.entries.iter().rfind(|entry| entry.kind.activates())
+    }
+
+    /// The latest entry about a version.
+    #[must_use]
+    pub fn latest_entry(&self, digest: &Digest) -> Option<&HistoryEntry> {
+        self.entries.iter().rfind(|entry| entry.digest == *digest)
     }
 
     fn previous_activation(&self) -> Option<&HistoryEntry> {
