@@ -7,6 +7,7 @@ use pumphouse_config::Config;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Databases, Sts, Tracer};
 use pumphouse_dead_letters::IndexedDepths;
+use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Subscription, SystemClock};
 use pumphouse_sandbox::{LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
 use pumphouse_store::Store;
@@ -155,6 +156,10 @@ impl Builder {
     pub async fn start(self) -> Result<Host> {
         let config = self.config;
         let lock = StateLock::acquire(&config.host.state).await?;
+        // Each later step writes to the folder, so check all of its databases first.
+        pumphouse_sqlite::refuse_newer(&config.host.state)?;
+        EmbeddedBroker::refuse_newer(&config.host.state)?;
+
         // Bind before any message is received, so that a port in use costs no deliveries.
         let listeners = Listeners::bind(&config.host, self.admin_listener).await?;
 

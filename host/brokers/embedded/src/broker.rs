@@ -14,6 +14,7 @@ use pumphouse_contract::{TextError, text_error, with_causes};
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::{is_name, one_of, string};
 
+use crate::disk::Disk;
 use crate::{CAPABILITIES, EmbeddedQueues, Limits};
 
 const MAX_QUEUE_LEN: usize = 120;
@@ -37,6 +38,14 @@ impl EmbeddedBroker {
     #[must_use]
     pub fn directory(state_directory: &Path) -> PathBuf {
         state_directory.join("broker")
+    }
+
+    /// Checks the durable broker's file, and changes nothing. Blocks.
+    ///
+    /// # Errors
+    /// A newer version of Pumphouse wrote it.
+    pub fn refuse_newer(state_directory: &Path) -> Result<(), OpenError> {
+        Disk::refuse_newer(&Self::directory(state_directory)).map_err(OpenError::fatal)
     }
 }
 

@@ -6,6 +6,9 @@ use base64::prelude::BASE64_STANDARD_NO_PAD;
 /// Kafka's default for `offset.metadata.max.bytes`.
 pub(crate) const MAX_LENGTH: usize = 4_096;
 
+/// The number in the tags that this program writes.
+const FORMAT: u32 = 1;
+
 /// Tells a topic from an earlier one with the same name.
 pub(crate) type TopicId = u32;
 
@@ -20,6 +23,15 @@ pub(crate) struct Commit {
     /// The first offset that the group isn't done with.
     pub(crate) offset: i64,
     pub(crate) metadata: String,
+}
+
+impl Commit {
+    /// Whether its tag is `pumphouse-N:` or `pumphouse-KIND-N:`, with a higher number than ours.
+    pub(crate) fn has_newer_format(&self) -> bool {
+        let Some((tag, _)) = self.metadata.split_once(':') else { return false };
+        let Some((_, number)) = tag.rsplit_once('-') else { return false };
+        tag.starts_with("pumphouse-") && number.parse::<u32>().is_ok_and(|number| number > FORMAT)
+    }
 }
 
 pub(crate) struct Encoder {
@@ -99,6 +111,17 @@ impl Decoder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_our_tag_with_a_higher_number_is_a_newer_format() {
+        let is_newer = |text: &str| Commit { offset: 0, metadata: text.into() }.has_newer_format();
+        for text in ["pumphouse-2:", "pumphouse-10:a-1:b", "pumphouse-removed-2:AA"] {
+            assert!(is_newer(text), "{text}");
+        }
+        for text in ["", "pumphouse-1:AA", "pumphouse-removed-1:AA", "pumphouse-2", "other-2:AA"] {
+            assert!(!is_newer(text), "{text}");
+        }
+    }
 
     #[test]
     fn an_unknown_id_may_belong_to_any_topic() {

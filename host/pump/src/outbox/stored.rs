@@ -123,3 +123,46 @@ fn take_bytes(stored: &mut Bytes) -> Option<Bytes> {
 fn take_text(stored: &mut Bytes) -> Option<String> {
     String::from_utf8(take_bytes(stored)?.into()).ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SAMPLE: &[u8] = b"\x01\
+        \0\0\0\0\0\0\0\x06events\
+        \0\0\0\0\0\0\0\x0atext/plain\
+        \0\0\0\0\0\0\0\x03key\
+        \0\0\0\0\0\0\0\x09\
+        \0\0\0\0\0\0\0\x04body\
+        \0\0\0\0\0\0\0\x03\
+        \0\0\0\0\0\0\0\x01t\x00\0\0\0\0\0\0\0\x01a\
+        \0\0\0\0\0\0\0\x01n\x01\0\0\0\0\0\0\0\x017\
+        \0\0\0\0\0\0\0\x01b\x02\0\0\0\0\0\0\0\x01\xff";
+
+    /// Hosts of different versions read each other's marks.
+    #[test]
+    fn the_format_stays_the_same() {
+        let headers = [
+            ("t", HeaderValue::Text("a".into())),
+            ("n", HeaderValue::Number("7".into())),
+            ("b", HeaderValue::Binary(Bytes::from_static(b"\xff"))),
+        ];
+        let message = Outgoing {
+            headers: headers.into_iter().collect(),
+            content_type: Some("text/plain".into()),
+            ordering_key: Some("key".into()),
+            delay: Some(Duration::from_millis(9)),
+            body: "body".into(),
+            ..Outgoing::default()
+        };
+
+        let mut read = Vec::new();
+        decode(Bytes::from_static(SAMPLE), |destination, message| {
+            read.push(AddressedMessage { destination: destination.into(), message });
+            Ok(())
+        })
+        .unwrap();
+        assert_eq!(read, [AddressedMessage { destination: "events".into(), message }]);
+        assert_eq!(encode(&read), SAMPLE);
+    }
+}

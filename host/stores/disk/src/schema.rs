@@ -1,6 +1,12 @@
 //! Creates the tables of a new database, and refuses a database with other tables.
 
-use rusqlite::{Connection, Result, TransactionBehavior};
+use std::path::Path;
+use std::time::Duration;
+
+use rusqlite::config::DbConfig;
+use rusqlite::{Connection, OpenFlags, Result, TransactionBehavior};
+
+use crate::files::{file_size, wal_path};
 
 /// The tables of one file.
 #[derive(Debug)]
@@ -27,8 +33,8 @@ pub enum SchemaMismatch {
     Older(i32),
     /// It has this version, which is too high.
     #[error(
-        "a newer pumphouse wrote the file (schema version {0}); upgrade pumphouse, or move the \
-         file away to start without its data"
+        "a newer pumphouse wrote the file (schema version {0}); upgrade pumphouse, or restore \
+         the backup from before the upgrade"
     )]
     Newer(i32),
 }
@@ -52,6 +58,33 @@ impl Schema {
             found if found > self.version => Some(SchemaMismatch::Newer(found)),
             _ => None,
         })
+    }
+
+    /// Checks a file that isn't open yet, and changes neither it nor its log. Ignores all other
+    /// problems, because opening the file reports them.
+    ///
+    /// # Errors
+    /// A newer version of Pumphouse wrote the file.
+    pub fn refuse_newer(&self, path: &Path) -> Result<(), SchemaMismatch> {
+        // SQLite would delete the log of an empty file.
+        if file_size(path) == 0 {
+            return Ok(());
+        }
+        match self.mismatch_of_file(path) {
+            Ok(Some(newer @ SchemaMismatch::Newer(_))) => Err(newer),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
+    /// A read-only connection would leave a new log and its index behind.
+    fn mismatch_of_file(&self, path: &Path) -> Result<Option<SchemaMismatch>> {
+        let has_log = wal_path(path).exists();
+        let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_log)?;
+        connection.busy_timeout(Duration::ZERO)?;
+        // Keeps the log's index in memory.
+        connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
+        self.mismatch(&connection)
     }
 
     /// Creates the tables of a new database. Writes nothing to any other, so that it can be opened

@@ -8,11 +8,12 @@ use rusqlite::{Connection, Error, Result, ffi};
 /// Opens or creates a file for a request. `settings` are pragmas.
 pub(crate) fn connect(path: &Path, settings: &str, schema: &Schema) -> Result<Connection> {
     let mut connection = Connection::open(path)?;
-    connection.execute_batch(settings)?;
-
     if let Some(mismatch) = schema.mismatch(&connection)? {
         return Err(sqlite_error(ffi::SQLITE_ERROR, Some(mismatch.to_string())));
     }
+
+    // Some settings write to the file.
+    connection.execute_batch(settings)?;
     schema.create_if_new(&mut connection)?;
     Ok(connection)
 }

@@ -55,6 +55,22 @@ pub use transfer::move_to;
 use crate::pauses::PauseFiles;
 use crate::tenants::TenantDatabase;
 
+/// Checks all files of the store in `directory`, and changes nothing. Blocks.
+///
+/// # Errors
+/// A newer version of Pumphouse wrote one of them.
+pub fn refuse_newer(directory: &Path) -> Result<(), StoreOpenError> {
+    for (file, schema) in [
+        (DATABASE_FILE, keys::database::SCHEMA),
+        (dead_letters::FILE, dead_letters::SCHEMA),
+        (tenants::FILE, tenants::SCHEMA),
+    ] {
+        let path = directory.join(file);
+        schema.refuse_newer(&path).map_err(|mismatch| StoreOpenError::Schema { path, mismatch })?;
+    }
+    Ok(())
+}
+
 /// Opens the store in `directory`, which is created if it doesn't exist. Blocks, so call it during
 /// startup. If a file is locked or damaged, or the disk is full, requests fail until the problem is
 /// solved.

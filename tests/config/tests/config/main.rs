@@ -47,6 +47,14 @@ fn the_reference_has_no_row_for_a_key_that_does_not_exist() {
     }
 }
 
+#[test]
+fn every_key_of_release_0_1_still_exists() {
+    for path in include_str!("../../../frozen/release-0.1/configuration-keys.txt").lines() {
+        let exists = keys::KEYS.iter().any(|key| documentation::row_path(&key.path) == path);
+        assert!(exists, "`{path}` no longer exists");
+    }
+}
+
 // The files that are included from `host/config` use these.
 use tempfile as _;
 use toml_span as _;

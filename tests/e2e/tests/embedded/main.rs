@@ -58,6 +58,7 @@ mod tokens;
 #[cfg(feature = "cloud")]
 mod traces;
 mod untrusted;
+mod upgrades;
 mod values;
 mod versions;
 mod words;
@@ -113,6 +114,9 @@ fn main() -> std::process::ExitCode {
             test_cases::TESTS,
             test_messages::TESTS,
             untrusted::TESTS,
+            upgrades::TESTS,
+            #[cfg(feature = "cloud")]
+            upgrades::shared::TESTS,
             values::TESTS,
             words::TESTS,
         ],

@@ -309,6 +309,9 @@ async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
     for error in [at_start, check_error(&running).await] {
         assert!(error.contains("schema version 99") && error.contains("upgrade"), "{error}");
     }
+
+    assert!(running.pauses.set("orders", true).await.is_err());
+    assert_eq!(count(&url, "pumphouse.pauses").await, 0);
 }
 
 #[tokio::test]

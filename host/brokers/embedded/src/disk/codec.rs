@@ -79,6 +79,20 @@ mod tests {
         ]
     }
 
+    #[test]
+    fn the_format_stays_the_same() {
+        let stored =
+            b"\0\x01\0\0\0t\x01\0\0\0a\x01\x01\0\0\0n\x01\0\0\0\x37\x02\x01\0\0\0b\x01\0\0\0\xff";
+        let headers = Headers::from_iter([
+            ("t", HeaderValue::Text("a".into())),
+            ("n", HeaderValue::Number("7".into())),
+            ("b", HeaderValue::Binary(Bytes::from_static(b"\xff"))),
+        ]);
+
+        assert_eq!(encode(&headers), stored);
+        assert_eq!(decode(stored), Some(headers));
+    }
+
     proptest! {
         #[test]
         fn headers_survive_a_round_trip(pairs in prop::collection::vec((any::<String>(), value()), 0..8)) {

@@ -25,7 +25,8 @@ pub(super) const RESERVE_FILE: &str = "broker.reserve";
 /// Twice the size that the write-ahead log reaches before a checkpoint.
 pub(super) const RESERVE_BYTES: usize = 8 << 20;
 
-const SCHEMA: Schema = Schema { application_id: 0, version: 1, tables: include_str!("schema.sql") };
+pub(super) const SCHEMA: Schema =
+    Schema { application_id: 0, version: 1, tables: include_str!("schema.sql") };
 
 /// Number of pages in the write-ahead log, of 4 KiB each, that triggers a checkpoint.
 const MAX_WAL_PAGES: i64 = 1_000;

@@ -39,6 +39,14 @@ pub(crate) struct Disk {
 }
 
 impl Disk {
+    /// Fails if a newer version wrote the database in `directory`. Blocks.
+    pub(crate) fn refuse_newer(directory: &Path) -> Result<(), BrokerError> {
+        let path = directory.join(database::FILE);
+        database::SCHEMA
+            .refuse_newer(&path)
+            .map_err(|mismatch| BrokerError::Schema { path, mismatch })
+    }
+
     /// Opens the database in `directory` and loads its queues. Blocks.
     pub(crate) fn open(
         directory: &Path,

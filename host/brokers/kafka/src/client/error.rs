@@ -6,6 +6,18 @@ pub(crate) use rdkafka::error::RDKafkaErrorCode as Code;
 
 pub(crate) type Error = CallError<Code>;
 
+const NEWER_COMMIT: &str = "a newer pumphouse wrote the commit";
+
+pub(crate) fn newer_commit(group: &str, partition: i32) -> Error {
+    let text =
+        format!("{NEWER_COMMIT} of group {group} for partition {partition}; upgrade pumphouse");
+    Error::new(ErrorKind::Refused, text)
+}
+
+pub(crate) fn is_newer_commit(error: &Error) -> bool {
+    error.text.starts_with(NEWER_COMMIT)
+}
+
 /// A partition has lost records that the client had read, for example in an unclean election.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Truncation {

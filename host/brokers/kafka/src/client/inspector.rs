@@ -10,7 +10,7 @@ use rdkafka::consumer::Consumer as _;
 use rdkafka::producer::Producer as _;
 use rdkafka::types::RDKafkaResourceType;
 
-use super::error::{Code, Error, from_code, from_kafka};
+use super::error::{Code, Error, from_code, from_kafka, newer_commit};
 use super::{Client, DropInBackground, SharedClient, ffi, partition_list};
 use crate::metadata::{Commit, TopicId};
 
@@ -111,7 +111,8 @@ impl<'a> Inspector<'a> {
         Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
     }
 
-    /// What a group has committed, by partition.
+    /// What a group has committed, by partition. Fails if a commit has a newer format, so that no
+    /// caller takes it for another program's and overwrites it.
     pub(crate) fn commits(
         &self,
         group: &str,
@@ -119,7 +120,11 @@ impl<'a> Inspector<'a> {
         partitions: &[PartitionInfo],
     ) -> Result<BTreeMap<i32, Commit>, Error> {
         let all = self.commits_of(group, &[group.to_owned()], topic, partitions)?;
-        Ok(all.into_iter().next().unwrap_or_default())
+        let commits = all.into_iter().next().unwrap_or_default();
+        if let Some((number, _)) = commits.iter().find(|(_, commit)| commit.has_newer_format()) {
+            return Err(newer_commit(group, *number));
+        }
+        Ok(commits)
     }
 
     /// The commits of each of `groups`. `own_group` is any group that we may describe.

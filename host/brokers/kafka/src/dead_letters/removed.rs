@@ -109,6 +109,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_format_stays_the_same() {
+        let commit = Commit { offset: 7, metadata: "pumphouse-removed-1:BwIDAcgB".into() };
+        let removed = Removed { offset: 7, ranges: vec![9..12, 13..213] };
+
+        assert_eq!(Removed::new(Some(&commit), 0), removed);
+        assert_eq!(removed.to_commit(), commit);
+    }
+
+    #[test]
     fn a_full_commit_refuses_new_gaps_but_lets_old_ones_close() {
         let mut removed = Removed::new(None, 0);
         let accepted =

@@ -240,6 +240,7 @@ mod tests {
         let head = SavedHead { key: Some(0x0102_0304), deliveries: 2, ..LARGEST };
         let head = SavedHead { delay: Duration::from_millis(250), ..head };
         let saved = Checkpoint {
+            cluster: Some(0xab),
             followers: 1,
             first_follower: 9,
             written_at: Timestamp(9),
@@ -247,10 +248,10 @@ mod tests {
             ..checkpoint(7, [(5, head)])
         };
 
-        assert_eq!(
-            saved.to_commit(6),
-            Commit { offset: 7, metadata: format!("{TAG}BwUAAAAGAQIJAgUGBwgABQMBAgME") }
-        );
+        let commit =
+            Commit { offset: 7, metadata: "pumphouse-1:BwUAAAAGAQIJAgUGBwgABQMBAgME@ab".into() };
+        assert_eq!(saved.to_commit(6), commit);
+        assert_eq!(Checkpoint::from_commit(&commit).to_commit(6), commit);
     }
 
     #[test]

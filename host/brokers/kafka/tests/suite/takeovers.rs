@@ -10,11 +10,11 @@ use pumphouse_pump::SystemClock;
 use pumphouse_test_support::{ack, body, count, eventually, eventually_some, release};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{FutureProducer, FutureRecord};
-use rdkafka::{ClientConfig, TopicPartitionList};
+use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::common::{SECOND, Setup, next, server, take};
+use crate::common::{SECOND, Setup, assert_says, next, open, poll, server, take, wait_for_error};
 
 struct LaterClock(SystemClock, Duration);
 
@@ -59,6 +59,55 @@ fn client_config(setup: &Setup) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", setup.addresses.join(",")).set("group.id", &setup.topic);
     config
+}
+
+/// Commits the start of partition 0, as another host would.
+async fn commit_metadata(tool: &BaseConsumer, topic: &str, metadata: &str) {
+    let mut commit = TopicPartitionList::new();
+    commit.add_partition(topic, 0).set_metadata(metadata);
+    commit.set_all_offsets(Offset::Offset(0)).unwrap();
+    eventually_some("the commit", async || tool.commit(&commit, CommitMode::Sync).ok()).await;
+}
+
+#[tokio::test]
+async fn a_newer_commit_is_refused_and_stays_unchanged() {
+    let setup = Setup::with_partitions(1).await;
+    setup.send(&[("k", "a")]).await;
+    let tool: BaseConsumer = client_config(&setup).create().unwrap();
+    commit_metadata(&tool, &setup.topic, "pumphouse-2:new").await;
+
+    let source = setup.source().await;
+    wait_for_error(&*source, "a newer pumphouse wrote the commit").await;
+    setup.wait_for_members(0).await;
+    // Long enough for another attempt.
+    for _ in 0..70 {
+        assert!(poll(&*source, 1).await.is_err());
+        sleep(SECOND / 10).await;
+    }
+
+    let mut partition = TopicPartitionList::new();
+    partition.add_partition(&setup.topic, 0);
+    let read = async || tool.committed_offsets(partition.clone(), 10 * SECOND).ok();
+    let commit = eventually_some("the commit", read).await;
+    assert_eq!(commit.find_partition(&setup.topic, 0).unwrap().metadata(), "pumphouse-2:new");
+
+    // An operator resets the offset.
+    commit_metadata(&tool, &setup.topic, "reset").await;
+    assert_eq!(body(&next(&*source).await), "a");
+}
+
+#[tokio::test]
+async fn a_newer_list_of_removed_dead_letters_is_refused() {
+    let setup = Setup::new(server().await);
+    let (host, topic) = (setup.connect().await, format!("{}-dead", setup.topic));
+    host.dead_letter_sink().await.unwrap();
+    let tool: BaseConsumer =
+        client_config(&setup).set("group.id", format!("{topic}.pumphouse")).create().unwrap();
+    commit_metadata(&tool, &topic, "pumphouse-removed-2:new").await;
+
+    let reader = &host.subscription.dead_letter.as_ref().unwrap().reader;
+    let opened = open(async || host.connection.open_reader(reader).await).await;
+    assert_says(&opened.err().unwrap(), "a newer pumphouse wrote the commit");
 }
 
 /// Sends each body to each partition.

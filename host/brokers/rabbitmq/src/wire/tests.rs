@@ -123,6 +123,17 @@ fn c_11_a_copy_has_the_types_of_its_original() {
     assert_eq!(copy, sent);
 }
 
+/// Dead letters keep this header across upgrades.
+#[test]
+fn c_11_the_format_of_the_types_is_stable() {
+    let headers = [(Text("a"), Encoded(&[0x61, 0, 7]))];
+    let message = message(&[(APPLICATION_PROPERTIES, Map(&headers)), (VALUE, Text("é"))]);
+    assert_eq!(
+        message.headers.text("pumphouse-amqp"),
+        Some("0AAAACIAAAAF0QAAAA0AAAACsQAAAAFhYQAH0QAAAAQAAAAAQEJB")
+    );
+}
+
 #[test]
 fn forged_types_add_no_route_and_change_no_value() {
     let annotations = [

@@ -132,6 +132,18 @@ mod tests {
         assert_eq!(unpack(&text), Some(packed));
     }
 
+    #[test]
+    fn c_11_the_format_is_stable() {
+        let text = r#"{"rejectionReason":"None","orderingKey":"k","headers":[["own","Binary.gif","AP8="]]}"#;
+        let value = HeaderValue::Binary(Bytes::from_static(b"\0\xff"));
+        let expected = Packed {
+            metadata: vec![(names::REJECTION_REASON, "None".into())],
+            ordering_key: Some("k".into()),
+            headers: vec![Attribute { name: "own".into(), data_type: "Binary.gif".into(), value }],
+        };
+        assert_eq!(unpack(text), Some(expected));
+    }
+
     /// C-7: a rejection reason identifies a copy.
     #[test]
     fn c_7_json_without_a_reason_is_not_metadata() {

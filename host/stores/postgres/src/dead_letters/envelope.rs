@@ -27,3 +27,18 @@ pub(super) fn decode(envelope: &str, entry_key: Option<String>, body: Vec<u8>) -
     let published_at = published_at.map(Timestamp);
     Some(Message { id, headers, content_type, ordering_key, published_at, body: body.into() })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// SQLite's index has the same JSON for headers.
+    #[test]
+    fn the_format_stays_the_same() {
+        let stored = r#"["m",[["t",{"Text":"a"}],["n",{"Number":"7"}],["b",{"Binary":[255]}]],"text/plain",5]"#;
+        let message = decode(stored, None, Vec::new()).unwrap();
+
+        assert_eq!((message.id.as_str(), message.published_at), ("m", Some(Timestamp(5))));
+        assert_eq!(encode(&message), stored.as_bytes());
+    }
+}

@@ -23,7 +23,7 @@ const GENERATION_FILE: &str = "state.opening";
 const MAX_GENERATION_GAP: i64 = 1000;
 
 /// The application id is "PUMP" in ASCII.
-const SCHEMA: Schema =
+pub(crate) const SCHEMA: Schema =
     Schema { application_id: 0x5055_4d50, version: 4, tables: include_str!("schema.sql") };
 
 /// How long a statement waits if another program, such as a backup, has locked the database.

@@ -31,7 +31,8 @@ const SETTINGS: &str = "
     PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON; PRAGMA foreign_keys = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216;";
 
-const SCHEMA: Schema = Schema { application_id: 0, version: 6, tables: include_str!("schema.sql") };
+pub(crate) const SCHEMA: Schema =
+    Schema { application_id: 0, version: 6, tables: include_str!("schema.sql") };
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

@@ -24,7 +24,7 @@ use rdkafka::consumer::Consumer as _;
 use super::checkpoint::Checkpoint;
 use super::state::Shared;
 use super::window::Now;
-use crate::client::error::{Code, Error, from_kafka};
+use crate::client::error::{Code, Error, from_kafka, is_newer_commit};
 use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::{GroupProtocol, SourceSpec};
@@ -60,6 +60,14 @@ fn run_session(
     shared: &Shared,
     wakeups: &Receiver<()>,
 ) -> Result<(), Error> {
+    // Each attempt to join would take partitions from the newer hosts.
+    let has_seen_newer_commit =
+        shared.state.lock().member_error.as_ref().is_some_and(is_newer_commit);
+    if has_seen_newer_commit {
+        let inspector = client.inspector()?;
+        inspector.commits(&spec.group, &spec.topic, &inspector.partitions(&spec.topic)?)?;
+    }
+
     let mut consumer = client.consumer(&spec.group)?;
     let sender = shared.wakeups.clone();
     consumer.set_nonempty_callback(move || _ = sender.try_send(()));
