@@ -239,8 +239,12 @@ impl Client {
         );
 
         if let Some(tls) = tls {
+            let ca_location = match &tls.ca_file {
+                Some(file) => Some(file.clone()),
+                None => default_ca_location(|name| std::env::var(name).ok()),
+            };
             for (key, path) in [
-                ("ssl.ca.location", &tls.ca_file),
+                ("ssl.ca.location", &ca_location),
                 ("ssl.certificate.location", &tls.cert_file),
                 ("ssl.key.location", &tls.key_file),
             ] {
@@ -263,6 +267,19 @@ impl Client {
             None => {}
         }
         Ok(config)
+    }
+}
+
+/// Where to find the certificate authorities without `tls.ca_file`. With `None`, OpenSSL reads
+/// both of its environment variables.
+fn default_ca_location(variable: impl Fn(&str) -> Option<String>) -> Option<String> {
+    let mut paths = ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(variable);
+    match paths.find(|path| !path.is_empty()) {
+        // The OpenSSL in a release doesn't know this system's paths, so librdkafka must search.
+        None => Some("probe".to_owned()),
+        // There, librdkafka searches by default, and would ignore the variables.
+        Some(path) if cfg!(target_os = "macos") => Some(path),
+        Some(_) => None,
     }
 }
 
@@ -376,6 +393,16 @@ mod tests {
             session_timeout: Duration::from_secs(12),
         };
         Client::new(settings, Arc::new(SystemClock::new())).consumer("a").unwrap()
+    }
+
+    #[test]
+    fn the_client_searches_for_certificate_authorities_unless_a_variable_names_them() {
+        let probe = Some("probe".to_owned());
+        assert_eq!(default_ca_location(|_| None), probe);
+        assert_eq!(default_ca_location(|_| Some(String::new())), probe);
+        for set in ["SSL_CERT_FILE", "SSL_CERT_DIR"] {
+            assert_ne!(default_ca_location(|name| (name == set).then(|| "/ca".to_owned())), probe);
+        }
     }
 
     /// The client logs a refused connection before it reports the error.
