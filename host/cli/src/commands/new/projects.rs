@@ -60,6 +60,7 @@ const GO: Files = &[
 
 const JS: Files = &[
     ("handler.js", template!("js/handler.js.in")),
+    ("jsconfig.json", template!("js/jsconfig.json")),
     ("package.json", template!("js/package.json.in")),
 ];
 
@@ -74,6 +75,9 @@ const NPM: Files = &[
     ("handler.test.js", template!("js/handler.test.js.in")),
     (".gitignore", "/node_modules\n/state\n*.wasm\n"),
     ("README.md", template!("js/README.md.in")),
+    // Each build writes these too, but an editor needs the types before the first one.
+    (".pumphouse/sdk/pumphouse.d.ts", guests!("javascript/pumphouse.d.ts")),
+    (".pumphouse/.gitignore", "*\n"),
 ];
 
 const PYTHON: Files = &[
@@ -140,6 +144,17 @@ mod tests {
                     assert_eq!(fill(text, "orders"), *text, "{path}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn an_editor_finds_the_types_before_the_first_build() {
+        let types = ".pumphouse/sdk/pumphouse.d.ts";
+        for (language, config) in [(Language::Js, "jsconfig.json"), (Language::Ts, "tsconfig.json")]
+        {
+            let files = std::collections::BTreeMap::from_iter(files(language, "orders"));
+            assert!(files[config].contains(types), "{config}");
+            assert_eq!(files[types], guests!("javascript/pumphouse.d.ts"));
         }
     }
 
