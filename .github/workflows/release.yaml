@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 builds the archives and attaches them to a draft release. A manual run only builds them.
+# A tag such as v0.1.0 attaches the packages to a draft release, and pushes the image. A manual run only builds them.
 name: Release
 
 on:
@@ -13,59 +13,82 @@ env:
   RUSTUP_TOOLCHAIN: "1.95"
 
 jobs:
-  archive:
+  dist:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          # A binary needs a glibc that is at least as new as the runner's.
-          - { runner: ubuntu-22.04, target: x86_64-unknown-linux-gnu }
-          - { runner: ubuntu-22.04-arm, target: aarch64-unknown-linux-gnu }
-          - { runner: macos-15, target: aarch64-apple-darwin }
+        # The program may need a glibc as new as the runner's. xtask/src/dist/npm.rs lists the same platforms.
+        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
-    env:
-      ARCHIVE: pumphouse-${{ matrix.target }}
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target wasm32-wasip2
-      - run: cargo build --locked --release --package pumphouse
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo xtask dist
       - name: Check that the tag is the version
         if: github.ref_type == 'tag'
         run: target/release/pumphouse --version | grep -F "pumphouse ${GITHUB_REF_NAME#v} ("
       - name: Call a handler
-        working-directory: guests
         run: |
-          cargo build --locked --release --target wasm32-wasip2 --package orders
-          ../target/release/pumphouse invoke target/wasm32-wasip2/release/orders.wasm --body '{"id":"A-1","quantity":1}'
-      - name: Pack
-        run: |
-          mkdir "$ARCHIVE"
-          cp -R target/release/pumphouse docs examples README.md CHANGELOG.md LICENSE-APACHE LICENSE-MIT "$ARCHIVE"
-          tar -czf "$ARCHIVE.tar.gz" "$ARCHIVE"
+          npm install --global ./target/dist/pumphouse-*-*64.tgz
+          cd "$RUNNER_TEMP"
+          pumphouse new orders --lang ts
+          pumphouse test -C orders
       - uses: actions/upload-artifact@v4
         with:
-          name: ${{ env.ARCHIVE }}
-          path: ${{ env.ARCHIVE }}.tar.gz
+          name: dist-${{ matrix.runner }}
+          path: target/dist
           if-no-files-found: error
 
-  draft:
+  image:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, arch: amd64 }
+          - { runner: ubuntu-24.04-arm, arch: arm64 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+      - run: docker build --tag pumphouse:${{ matrix.arch }} .
+      - run: docker save --output image.tar pumphouse:${{ matrix.arch }}
+      - uses: actions/upload-artifact@v4
+        with:
+          name: image-${{ matrix.arch }}
+          path: image.tar
+          if-no-files-found: error
+
+  # Only this job may write, and it runs none of our dependencies' code.
+  upload:
     if: github.ref_type == 'tag'
-    needs: archive
+    needs: [dist, image]
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
+    timeout-minutes: 20
     permissions:
       contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
     steps:
       - uses: actions/download-artifact@v5
-        with:
-          merge-multiple: true
-      - run: sha256sum -- *.tar.gz > SHA256SUMS
-      - name: Create a draft release
-        env:
-          GH_TOKEN: ${{ github.token }}
-          GH_REPO: ${{ github.repository }}
+      - name: Push one image for both architectures
         run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
+          for arch in amd64 arm64; do
+            docker load --input "image-$arch/image.tar"
+            docker tag "pumphouse:$arch" "$image-$arch"
+            docker push "$image-$arch"
+          done
+          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+      - name: Create a draft release
+        run: |
+          mkdir release
+          # Every platform has packed npm's launcher. The last copy stays.
+          for folder in dist-*; do cp "$folder"/pumphouse-* release; done
+          cd release
+          sha256sum pumphouse-* > SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" \
-            --notes "See CHANGELOG.md. The program needs OpenSSL 3, on macOS from Homebrew. The test suite runs only on x86-64 Linux; the other archives are untested." \
-            ./*.tar.gz SHA256SUMS
+            --notes "See CHANGELOG.md. docs/can-i-use.md says which platforms are tested." ./*

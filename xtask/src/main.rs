@@ -6,6 +6,7 @@ mod browser;
 mod builds;
 mod cache;
 mod debian;
+mod dist;
 mod groups;
 mod guests;
 mod install;
@@ -34,6 +35,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   test --all|GROUP...      install servers and tools, and run all tests, or groups such as `kafka` or `python`;
                            see tests/README.md
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
+  dist                     make this platform's archive, wheel and npm packages in target/dist;
+                           PUMPHOUSE_BINARY names a finished program to pack
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
@@ -86,6 +89,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["test", groups @ ..] => Some(test::test(groups)),
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),
+        ["dist"] => Some(dist::dist()),
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["browser", rest @ ..] => Some(browser::test(rest)),

@@ -1,0 +1,13 @@
+#!/bin/sh
+# Finds the program that npm has installed for this platform. With `exec`, it gets each signal exactly once.
+program=$(node -e '
+  const platform = `${process.platform}-${process.arch}`;
+  const paths = [path.dirname(fs.realpathSync(process.argv[1]))];
+  try {
+    console.log(require.resolve(`pumphouse-${platform}/bin/pumphouse`, { paths }));
+  } catch {
+    console.error(`error: the program for ${platform} is missing; it is an optional dependency of this package`);
+    process.exit(1);
+  }
+' "$0") || exit
+exec "$program" "$@"

@@ -1,0 +1,49 @@
+//! The wheel: the program, and the Python SDK for editors and unit tests.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::contents::{Contents, LICENSE, README, SUMMARY, VERSION, copy_tracked, write};
+use crate::run::{check, run};
+
+const PACKER: &str = "wheel==0.45.1";
+
+pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<()> {
+    // Python's tools read `0.1.0rc.1` as the pre-release `0.1.0-rc.1`.
+    let version = VERSION.replace('-', "");
+    let folder = staging.join("wheel");
+    contents.add_program(&folder.join(format!("pumphouse-{version}.data/scripts")))?;
+    copy_tracked("guests/python", &["pumphouse"], &folder)?;
+    write(&folder.join("pumphouse/py.typed"), "")?;
+
+    let info = folder.join(format!("pumphouse-{version}.dist-info"));
+    contents.add_licenses(&info.join("licenses"))?;
+    write(&info.join("METADATA"), &metadata(&version))?;
+    let tag = &contents.platform.wheel_tag;
+    let header = "Wheel-Version: 1.0\nGenerator: xtask\nRoot-Is-Purelib: false";
+    write(&info.join("WHEEL"), &format!("{header}\nTag: py3-none-{tag}\n"))?;
+
+    let venv = staging.join("venv");
+    check(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
+    check(Command::new(venv.join("bin/pip")).args(["install", PACKER]))?;
+    run(Command::new(venv.join("bin/wheel")).args(["pack", "--dest-dir"]).arg(dist).arg(folder))
+}
+
+fn metadata(version: &str) -> String {
+    format!(
+        "Metadata-Version: 2.4
+Name: pumphouse
+Version: {version}
+Summary: {SUMMARY}
+License-Expression: {LICENSE}
+License-File: LICENSE-APACHE
+License-File: LICENSE-MIT
+License-File: THIRD-PARTY-NOTICES
+Requires-Python: >=3.10
+Description-Content-Type: text/markdown
+
+{README}"
+    )
+}
