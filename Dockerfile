@@ -3,7 +3,12 @@
 #   docker build --tag pumphouse .
 #   docker build --tag pumphouse --build-arg FEATURES=sqs,postgres .    # quicker and smaller
 
-FROM rust:1.95-bookworm AS build
+# Both have the same Debian release, so that the C library fits.
+ARG BUILD_IMAGE=rust:1.95-bookworm
+# It has the certificate authorities.
+ARG RUNTIME_IMAGE=gcr.io/distroless/cc-debian12:nonroot
+
+FROM $BUILD_IMAGE AS build
 ARG FEATURES=default
 # The final image has no zlib.
 ENV LIBZ_SYS_STATIC=1
@@ -15,8 +20,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     && cp target/release/pumphouse /pumphouse \
     && mkdir /empty
 
-# The same Debian release as above, so that the C library fits. It has the certificate authorities.
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM $RUNTIME_IMAGE
 COPY --from=build /pumphouse /usr/local/bin/pumphouse
 COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/pumphouse/
 # For `host.state`. A new volume gets the owner of this folder.

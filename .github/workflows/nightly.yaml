@@ -88,9 +88,10 @@ jobs:
       - run: runuser --user reader -- env --unset CI cargo xtask quickstart
       - run: runuser --user reader -- env --unset CI cargo xtask test
 
-  image:
+  packages:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v5
-      - run: docker build --tag pumphouse .
+      - uses: ./.github/actions/setup
+      - run: cargo xtask packages

@@ -14,6 +14,7 @@ mod job;
 mod languages;
 mod lint;
 mod long;
+mod packages;
 mod programs;
 mod run;
 mod schedule;
@@ -62,6 +63,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            check that no message is lost, with random features, faults and commands;
                            see tests/e2e/tests/random/README.md
   memory [--seconds N]     attack a host that has 1 GiB of memory, for five minutes; needs root for a cgroup
+  packages                 test the image, Compose and the Kubernetes manifests; needs a local Docker engine
+                           without a registry, set PUMPHOUSE_BINARY to a finished program, for stand-in base images
   fuzz [TARGET] [--seconds N]
                            fuzz with coverage; needs a nightly toolchain and cargo-fuzz
 ";
@@ -103,6 +106,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
         ["random", rest @ ..] => Some(long::random(rest)),
         ["memory", rest @ ..] => Some(long::memory(rest)),
+        ["packages"] => Some(packages::test()),
         ["fuzz", rest @ ..] => Some(long::fuzz(rest)),
         _ => None,
     }

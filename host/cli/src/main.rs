@@ -21,6 +21,7 @@ mod messages;
 mod output;
 mod remote;
 mod store;
+mod systemd;
 mod traces;
 
 use std::process::ExitCode;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
+use pumphouse_admin::{Readiness, ReadinessCheck};
 use pumphouse_contract::ports::{Queues, Subscriptions, Tenants as _};
 use pumphouse_contract::with_causes;
 use pumphouse_dead_letters::DeadLetterService;
@@ -16,7 +17,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::api::Listeners;
+use crate::api::{Listeners, readiness};
 use crate::error::{Error, Result};
 use crate::services::Services;
 use crate::state_folder::lock::StateLock;
@@ -26,6 +27,7 @@ use crate::{reload, rotation, timeline, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a stopping host waits for the admin API, the last log lines and the last minute.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -36,6 +38,7 @@ const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Host {
     services: Services,
     dead_letters: Arc<DeadLetterService>,
+    readiness: ReadinessCheck,
     lock: StateLock,
     /// Locked during a reload, and while the host stops.
     changing: Mutex<()>,
@@ -50,9 +53,15 @@ impl Host {
     pub(crate) fn new(services: Services, lock: StateLock, listeners: Listeners) -> Self {
         let Services { registry, store, clock, .. } = &services;
         let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone()));
+        let readiness = readiness::watch(services.clone());
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
-        tasks.spawn(listeners.serve(services.clone(), dead_letters.clone(), stopped.clone()));
+        tasks.spawn(listeners.serve(
+            services.clone(),
+            dead_letters.clone(),
+            readiness.clone(),
+            stopped.clone(),
+        ));
         tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
         tasks.spawn(logs::run(services.clone(), stopped.clone()));
         tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
@@ -78,6 +87,7 @@ impl Host {
         Self {
             services,
             dead_letters,
+            readiness,
             lock,
             changing: Mutex::default(),
             tasks,
@@ -133,6 +143,13 @@ impl Host {
 
     fn tenant_names(&self) -> BTreeSet<String> {
         self.services.registry.active().config.tenants.keys().cloned().collect()
+    }
+
+    /// Waits until `/readyz` would succeed: the store works, and each handler has loaded or failed.
+    pub async fn ready(&self) {
+        while (self.readiness)() != Readiness::Ready {
+            sleep(READINESS_CHECK_INTERVAL).await;
+        }
     }
 
     /// Waits until the host can't go on, because its state directory was removed or replaced. Then

@@ -12,7 +12,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use crate::args::Run;
 use crate::exit::Exit;
 use crate::traces::Traces;
-use crate::{brokers, host, store};
+use crate::{brokers, host, store, systemd};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
     // Handlers run on a separate runtime, so they can't delay the tasks on this one.
@@ -53,8 +53,12 @@ async fn run_until_stopped(
         () = stop.recv() => return Ok(Exit::Done),
     };
 
+    let reloading = reload_on_change(&host, arguments.config.path(), watcher, hang_up);
+    let running = async {
+        tokio::join!(reloading, systemd::notify_when_ready(&host));
+    };
     tokio::select! {
-        () = reload_on_change(&host, arguments.config.path(), watcher, hang_up) => {}
+        () = running => {}
         () = host.failed() => {}
         () = stop.recv() => {}
     }

@@ -2,7 +2,7 @@
 
 mod deployer;
 mod limiter;
-mod readiness;
+pub(crate) mod readiness;
 mod test_messages;
 mod value_limits;
 mod values;
@@ -65,13 +65,13 @@ impl Listeners {
         self,
         services: Services,
         dead_letters: Arc<DeadLetterService>,
+        readiness: ReadinessCheck,
         stop: CancellationToken,
     ) {
         if self.admin.is_none() && self.metrics.is_none() {
             return;
         }
 
-        let readiness = readiness::watch(services.clone());
         let metrics = metrics_encoder(services.clone());
         let serving_metrics = self.metrics.map(|listener| {
             serve_metrics(listener, metrics.clone(), readiness.clone(), stop.cancelled())

@@ -1,4 +1,4 @@
-//! Decides whether this host can work, for `/readyz`.
+//! Decides whether this host can work, for `/readyz` and `Host::ready`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_START_TIME: Duration = Duration::from_mins(5);
 
 /// Returns a function that reports the readiness without touching the disk, because anyone may ask.
-pub(super) fn watch(services: Services) -> ReadinessCheck {
+pub(crate) fn watch(services: Services) -> ReadinessCheck {
     let Services { store, registry, .. } = &services;
     let first_loads = FirstLoads {
         pending: Mutex::new(registry.active().handlers.keys().cloned().collect()),

@@ -24,6 +24,8 @@ fn the_images_have_the_versions_that_the_tests_use() {
     assert_eq!(
         images,
         [
+            // The tests pin no version. This is the one of Debian 12.
+            "postgres:15".to_owned(),
             format!("softwaremill/elasticmq-native:{elasticmq}"),
             format!("kibertoad/fauxqs:{fauxqs}"),
             format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
@@ -31,8 +33,6 @@ fn the_images_have_the_versions_that_the_tests_use() {
             format!("apache/rocketmq:{rocketmq}"),
             format!("rabbitmq:{rabbitmq}"),
             format!("apache/kafka:{kafka}"),
-            // The tests pin no version. This is the one of Debian 12.
-            "postgres:15".to_owned(),
         ]
     );
 }

@@ -1,13 +1,18 @@
 //! Checks the configurations in `deploy/`, and that the files around them agree with them.
 
 use std::fs;
+use std::os::unix::net::UnixDatagram;
+use std::time::Duration;
 
 use pumphouse_e2e::{TestEnv, root, run};
+
+use crate::common::work;
 
 pumphouse_e2e::tests! {
     the_configuration_for_compose_is_valid,
     the_configuration_for_kubernetes_is_valid,
     a_host_is_killed_ten_seconds_after_its_shutdown_timeout,
+    systemd_is_notified_when_the_handlers_are_compiled,
 }
 
 const COMPOSE: &str = "docker-compose.yaml";
@@ -28,13 +33,18 @@ fn value(path: &str, key: &str) -> String {
 
 fn the_configuration_for_compose_is_valid() {
     let env = TestEnv::new("");
+    let handlers = "tests/frozen/handler-1.0.0";
+    assert!(read(COMPOSE).contains(&format!("./{handlers}:/handlers:")));
+    let handlers = format!("{}/", root().join(handlers).display());
+    fs::write(env.config(), read(COMPOSE_CONFIG).replace("/handlers/", &handlers)).unwrap();
+
     let mut check = env.pumphouse(&["check", "-c"]);
-    check.arg(root().join(COMPOSE_CONFIG));
-    for name in ["DATABASE_URL", "PUMPHOUSE_TOKEN", "SECRETS_KEY"] {
+    check.arg(env.config());
+    for name in ["DATABASE_URL", "QUEUES_URL", "PUMPHOUSE_TOKEN", "SECRETS_KEY"] {
         check.env(name, value(COMPOSE, &format!("{name}: ")));
     }
 
-    assert!(run(&mut check, "").ok().stdout.contains("orders: SQS orders → acme/orders"));
+    assert!(run(&mut check, "").ok().stdout.contains("greetings → acme/greeter"));
 }
 
 fn the_configuration_for_kubernetes_is_valid() {
@@ -66,4 +76,21 @@ fn a_host_is_killed_ten_seconds_after_its_shutdown_timeout() {
         seconds(DEPLOYMENT, "terminationGracePeriodSeconds: "),
         seconds(DEPLOYMENT, "seconds: ") + timeout(KUBERNETES_CONFIG) + 10
     );
+}
+
+fn systemd_is_notified_when_the_handlers_are_compiled() {
+    let mut env = TestEnv::new(&work(""));
+    env.use_separate_compile_cache();
+    let path = env.path("notify");
+    let systemd = UnixDatagram::bind(&path).unwrap();
+    // The compiler has a low priority, so it is slow on a busy machine.
+    systemd.set_read_timeout(Some(Duration::from_mins(3))).unwrap();
+    env.set_var("NOTIFY_SOCKET", path.to_str().unwrap());
+
+    let host = env.spawn();
+    let mut report = [0; 64];
+    let length = systemd.recv(&mut report).unwrap();
+    assert_eq!(report.get(..length), Some("READY=1".as_bytes()));
+    assert_eq!(host.readiness(), 200);
+    assert_eq!(host.stop(), 0);
 }
