@@ -26,7 +26,11 @@ pub const fn capabilities(kind: Kind) -> Capabilities {
     Capabilities {
         system: SYSTEM,
         receive_batch: MAX_RECEIVE_BATCH,
-        settle_batch: MAX_SETTLE_BATCH,
+        settle_batch: match kind {
+            Kind::Normal => MAX_SETTLE_BATCH,
+            // A batch saves no request, and its queues stay blocked while it lingers.
+            Kind::Fifo => 1,
+        },
         max_wait: MAX_WAIT,
         max_delay: MAX_DELAY,
         delay_counts_from_receive: false,
