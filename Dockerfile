@@ -3,9 +3,9 @@
 #   docker build --tag pumphouse .
 #   docker build --tag pumphouse --build-arg FEATURES=sqs,postgres .    # quicker and smaller
 
-# Both have the same Debian release, so that the C library fits.
+# Both images have the same Debian release, so that the C library fits.
 ARG BUILD_IMAGE=rust:1.95-bookworm
-# It has the certificate authorities.
+# The runtime image has the certificate authorities.
 ARG RUNTIME_IMAGE=gcr.io/distroless/cc-debian12:nonroot
 
 FROM $BUILD_IMAGE AS build

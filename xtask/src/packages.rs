@@ -16,7 +16,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 
 use self::docker::docker;
-use self::images::Bases;
+use self::images::BaseImages;
 use crate::run::{check, target};
 
 pub(crate) fn test() -> Result<()> {
@@ -28,7 +28,7 @@ pub(crate) fn test() -> Result<()> {
 
     // An interrupted run leaves its containers behind.
     docker::remove_all()?;
-    let bases = Bases::from_env();
+    let bases = BaseImages::from_env();
     let result = run_steps(&bases, &folder);
     if result.is_err() {
         // The first error matters more.
@@ -40,7 +40,7 @@ pub(crate) fn test() -> Result<()> {
     Ok(())
 }
 
-fn run_steps(bases: &Bases, folder: &Path) -> Result<()> {
+fn run_steps(bases: &BaseImages, folder: &Path) -> Result<()> {
     println!("{}", bases.describe());
     let manifests = api_server::apply_manifests(folder)?;
     println!("ok: an API server accepts the manifests, under the policy `restricted`");

@@ -22,16 +22,15 @@ never=7258118400
 get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat state/admin.token)" "$address$1"; }
 
 fill() {
-    local handler=--handler=acme/deployed
     # An empty custom section makes another version.
     for name in a b; do { cat "$here/ack.wasm"; printf '\0\2\1%s' $name; } > $name.wasm; done
-    pumphouse deploy $handler "$here/ack.wasm"
-    pumphouse deploy $handler a.wasm
-    pumphouse rollback $handler
-    pumphouse deploy $handler b.wasm --canary 50% --min-time 1s --min-messages 1 &
+    pumphouse deploy --handler acme/deployed "$here/ack.wasm"
+    pumphouse deploy --handler acme/deployed a.wasm
+    pumphouse rollback --handler acme/deployed
+    pumphouse deploy --handler acme/deployed b.wasm --canary 50% --min-time 1s --min-messages 1 &
     while kill -0 $! 2> /dev/null; do pumphouse publish deployed --body canary; sleep 1; done
-    pumphouse settings set $handler COLOR blue
-    printf 'a frozen secret' | pumphouse secrets set $handler PASSWORD
+    pumphouse settings set --handler acme/deployed COLOR blue
+    printf 'a frozen secret' | pumphouse secrets set --handler acme/deployed PASSWORD
     pumphouse tokens create acme/ci --role read > "$out/token.txt"
 
     pumphouse publish orders --header order=1 --body marked

@@ -7,12 +7,12 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use super::docker::{PROJECT, docker, inspect};
-use super::images::{Bases, stand_in};
+use super::images::{BaseImages, stand_in};
 use super::wait::wait_for;
 use crate::run::{check, output, run};
 
 /// Leaves PostgreSQL running.
-pub(super) fn test(bases: &Bases, folder: &Path) -> Result<()> {
+pub(super) fn test(bases: &BaseImages, folder: &Path) -> Result<()> {
     let overrides = write_overrides(bases, folder)?;
     let compose = |arguments: &[&str]| -> Command {
         let mut command = docker(&["compose", "--project-name", PROJECT]);
@@ -32,11 +32,11 @@ pub(super) fn test(bases: &Bases, folder: &Path) -> Result<()> {
 }
 
 /// Selects the stand-ins. It also removes the published ports, which may be in use.
-fn write_overrides(bases: &Bases, folder: &Path) -> Result<PathBuf> {
+fn write_overrides(bases: &BaseImages, folder: &Path) -> Result<PathBuf> {
     let build = format!("build: {{ args: {:?} }}", bases.build_arguments());
     let image = match bases {
-        Bases::Registry => String::new(),
-        Bases::StandIns { .. } => format!("image: {}", stand_in("postgres")),
+        BaseImages::Registry => String::new(),
+        BaseImages::StandIns { .. } => format!("image: {}", stand_in("postgres")),
     };
     let text = format!(
         "services:

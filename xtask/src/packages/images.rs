@@ -9,12 +9,12 @@ use super::docker::{IMAGE, PROJECT, docker};
 use crate::run::{root, run};
 
 /// Where the images come from that we don't build.
-pub(super) enum Bases {
+pub(super) enum BaseImages {
     Registry,
     StandIns { program: PathBuf },
 }
 
-impl Bases {
+impl BaseImages {
     pub(super) fn from_env() -> Self {
         match std::env::var_os("PUMPHOUSE_BINARY") {
             Some(program) => Self::StandIns { program: program.into() },

@@ -20,6 +20,9 @@ use crate::batching::{Batching, SHORT_LINGER};
 const MAX_QUEUED: usize = 1024;
 /// Maximum number of concurrent requests to the broker.
 const MAX_REQUESTS: usize = 8;
+
+/// The same for a source without batches. Otherwise the network's delay would limit its rate.
+const MAX_SINGLE_REQUESTS: usize = 256;
 /// Delay before the first retry. Three tries then take more than a second: long enough to
 /// reconnect on a busy machine.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(300);
@@ -122,7 +125,9 @@ struct Settler {
 impl Settler {
     /// Runs until the [`SettleQueue`] is stopped or dropped.
     async fn run(self: Arc<Self>, mut queue: mpsc::Receiver<Pending>) {
-        let requests = Arc::new(Semaphore::new(MAX_REQUESTS));
+        let has_batches = self.source.capabilities().settle_batch > 1;
+        let max_requests = if has_batches { MAX_REQUESTS } else { MAX_SINGLE_REQUESTS };
+        let requests = Arc::new(Semaphore::new(max_requests));
 
         while let Some(first) = queue.recv().await {
             let batch = self.collect(first, &mut queue).await;

@@ -108,3 +108,15 @@ async fn a_few_unordered_messages_that_finish_together_share_a_settlement() {
     assert_eq!(setup.source.left(), 0);
     assert_eq!(*setup.source.settle_requests.lock().unwrap(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_source_without_batches_gets_many_concurrent_settlements() {
+    let handler = FakeHandler::new(|_, _| async { Ok(Outcome::Ack) });
+    let setup = setup(Capabilities { settle_batch: 1, ..CAPABILITIES }, 50, handler);
+    *setup.source.settle_delay.lock().unwrap() = Duration::from_secs(1);
+    (0..100).for_each(|n| setup.source.publish(&format!("m{n:04}"), None));
+
+    let _pump = setup.start();
+    sleep(Duration::from_secs(2)).await;
+    assert_eq!(setup.source.left(), 0);
+}

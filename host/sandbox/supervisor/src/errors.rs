@@ -19,7 +19,7 @@ pub enum SandboxError {
     /// supports.
     #[error(
         "can't reserve a pool of {instances} instances with {memory} bytes of memory each: {reason}; \
-         each needs about 12 GiB of address space, or 68 GiB if composed, and some ARM64 kernels allow only 512 GiB; \
+         each instance needs about 12 GiB of address space, or 68 GiB if composed, and some ARM64 kernels allow only 512 GiB; \
          lower `host.max_instances` or the largest `limits.memory`, or raise the limit on address space (`ulimit -v`)"
     )]
     Pool {

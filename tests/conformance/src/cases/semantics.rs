@@ -134,12 +134,14 @@ async fn settle_together(
     deliveries: &[pumphouse_contract::Delivery],
     batch: usize,
 ) -> Result<()> {
-    ensure!(deliveries.len() <= batch, "a batch of {batch} is too small for this case");
     let settlements = deliveries.iter().enumerate().map(|(number, delivery)| Settlement {
         receipt: delivery.receipt.clone(),
         action: if number % 2 == 0 { Action::Remove } else { Action::Release(Duration::ZERO) },
     });
-    let answers = source.settle(settlements.collect()).await;
+    let mut answers = Vec::new();
+    for request in Vec::from_iter(settlements).chunks(batch) {
+        answers.extend(source.settle(request.to_vec()).await);
+    }
     ensure_eq("answers", answers.len(), deliveries.len())?;
     ensure!(answers.iter().all(Result::is_ok), "a settlement failed: {answers:?}");
     for _ in 0..deliveries.len() / 2 {

@@ -56,7 +56,7 @@ impl Service {
             Some(address) => writeln!(out, "Target: an emulator of {name} at {address}")?,
             None => writeln!(
                 out,
-                "Target: {name}, at your cost. Trials take minutes, because each count of messages waits for one."
+                "Target: {name}, at your cost. Trials take minutes, because each count of messages waits a minute."
             )?,
         }
         writeln!(

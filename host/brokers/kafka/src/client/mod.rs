@@ -277,7 +277,7 @@ fn default_ca_location(variable: impl Fn(&str) -> Option<String>) -> Option<Stri
     match paths.find(|path| !path.is_empty()) {
         // The OpenSSL in a release doesn't know this system's paths, so librdkafka must search.
         None => Some("probe".to_owned()),
-        // There, librdkafka searches by default, and would ignore the variables.
+        // On macOS, librdkafka searches by default, and would ignore the variables.
         Some(path) if cfg!(target_os = "macos") => Some(path),
         Some(_) => None,
     }

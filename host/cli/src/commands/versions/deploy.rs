@@ -24,7 +24,8 @@ use crate::remote::handler_name::connect;
 /// `pumphouse new` writes this file.
 const EXAMPLE_MESSAGE: &str = "message.json";
 const CHECKING: &str = "the host compiles and checks the version";
-const ALREADY_ACTIVE: &str = "warning: this version was already active; to undo it, give the number of the version to return to";
+const ALREADY_ACTIVE: &str =
+    "warning: this version was already active; to activate another version, give its number";
 
 pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
@@ -116,7 +117,8 @@ fn query(
 
 pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
-    let before: History = client.get(&format!("/v1/handlers/{handler}/versions"))?;
+    // Only the warning below needs this, so a failure must not prevent the rollback.
+    let before: Option<History> = client.get(&format!("/v1/handlers/{handler}/versions")).ok();
     let path = format!("/v1/handlers/{handler}/rollback");
     let request = RollbackRequest { version: arguments.to.clone(), force: arguments.force };
     let request = serde_json::to_vec(&request)?;
@@ -136,7 +138,10 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         entry.number
     ));
     // Not an error, so that the command is safe to repeat.
-    if before.desired.canary.is_none() && before.desired.active.as_ref() == Some(&entry.digest) {
+    if let Some(before) = before
+        && before.desired.canary.is_none()
+        && before.desired.active.as_ref() == Some(&entry.digest)
+    {
         note(ALREADY_ACTIVE);
     }
     let exit = wait_for_hosts(&client, &handler, &entry, arguments.wait.timeout)?;

@@ -309,7 +309,7 @@ impl History {
                 (ChangeKind::CanaryRolledBack, self.canary_digest()?, None)
             }
         };
-        // An earlier entry's commit has produced exactly this component.
+        // The same digest means the same component, so an earlier entry's commit still applies.
         let commit = commit.or_else(|| self.latest_entry(&digest)?.commit.clone());
 
         let running = [self.desired.active.clone(), self.canary_digest().ok()];

@@ -41,16 +41,30 @@ const SESSION_EXPIRED: &str = "the session has expired; joining the consumer gro
 /// Runs until the source is closed.
 pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: &Receiver<()>) {
     let mut retry_at = Mono::default();
+    let mut has_seen_newer_commit = false;
     while !shared.stopping.is_cancelled() {
         let now = client.clock.mono();
         if now < retry_at || shared.state.lock().is_unused(now) {
             let _ = wakeups.recv_timeout(TICK);
-        } else if let Err(error) = run_session(client, spec, shared, wakeups) {
+            continue;
+        }
+
+        // Each attempt to join would take partitions from the newer hosts.
+        let checked = if has_seen_newer_commit { check_commits(client, spec) } else { Ok(()) };
+        if let Err(error) = checked.and_then(|()| run_session(client, spec, shared, wakeups)) {
+            has_seen_newer_commit |= is_newer_commit(&error);
             let delay = if error.kind.is_retryable() { RETRY_DELAY } else { LONG_RETRY_DELAY };
             retry_at = client.clock.mono().plus(delay);
             shared.update(|state| state.member_error = Some(error));
         }
     }
+}
+
+/// Fails if a commit has a newer format. Doesn't join the group.
+fn check_commits(client: &Client, spec: &SourceSpec) -> Result<(), Error> {
+    let inspector = client.inspector()?;
+    inspector.commits(&spec.group, &spec.topic, &inspector.partitions(&spec.topic)?)?;
+    Ok(())
 }
 
 /// Joins the group with a new client, works, and leaves the group.
@@ -60,14 +74,6 @@ fn run_session(
     shared: &Shared,
     wakeups: &Receiver<()>,
 ) -> Result<(), Error> {
-    // Each attempt to join would take partitions from the newer hosts.
-    let has_seen_newer_commit =
-        shared.state.lock().member_error.as_ref().is_some_and(is_newer_commit);
-    if has_seen_newer_commit {
-        let inspector = client.inspector()?;
-        inspector.commits(&spec.group, &spec.topic, &inspector.partitions(&spec.topic)?)?;
-    }
-
     let mut consumer = client.consumer(&spec.group)?;
     let sender = shared.wakeups.clone();
     consumer.set_nonempty_callback(move || _ = sender.try_send(()));
