@@ -14,7 +14,7 @@ use pumphouse_contract::ports::{
     SettleError, SettleFailure, Settlement, Sink, Source,
 };
 use pumphouse_contract::{Delivery, Message, Outgoing, Receipt, TextError};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::recorder::tag;
 use crate::stalls::Stalls;
@@ -32,6 +32,7 @@ pub(crate) struct Settled {
 struct Records {
     requests: Vec<ReceiveRequest>,
     deliveries: Vec<Delivery>,
+    first_delivery_at: Option<Instant>,
     batches: Vec<usize>,
     tags: HashMap<Receipt, String>,
     settled: Vec<Settled>,
@@ -91,6 +92,10 @@ impl RecordingSource {
         self.records.lock().deliveries.clone()
     }
 
+    pub(crate) fn first_delivery_at(&self) -> Option<Instant> {
+        self.records.lock().first_delivery_at
+    }
+
     /// The number of messages of each receive, without empty ones.
     pub(crate) fn batches(&self) -> Vec<usize> {
         self.records.lock().batches.clone()
@@ -133,6 +138,7 @@ impl RecordingSource {
         }
 
         let mut records = self.records.lock();
+        records.first_delivery_at.get_or_insert_with(Instant::now);
         records.batches.push(received.len());
         for delivery in &received {
             records.tags.insert(delivery.receipt.clone(), tag(&delivery.message.body));

@@ -167,10 +167,10 @@ async fn window(fixture: Fixture) -> Result<Verdict> {
     // On a busy machine, a call may start long after its receive, and end long after its start.
     let rejected_at = Timestamp::parse(metadata(&copy, names::REJECTION_TIMESTAMP));
     let rejected_at = rejected_at.context("the copy has no time")?;
-    let first_call = host.calls.all().first().context("not handled")?.started;
+    let first_delivery = host.source.first_delivery_at().context("not received")?;
     let age = match host.source.deliveries().iter().find_map(|it| it.first_received_at) {
         Some(received_at) => rejected_at.since(received_at.max(sent_at)),
-        None => first_call.elapsed().saturating_sub(clock.wall().since(rejected_at)),
+        None => first_delivery.elapsed().saturating_sub(clock.wall().since(rejected_at)),
     };
     ensure!(
         age + CLOCK_TOLERANCE >= Duration::from_secs(2),
