@@ -18,11 +18,12 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/source/target \
     cargo build --locked --release --package pumphouse --no-default-features --features "$FEATURES" \
     && cp target/release/pumphouse /pumphouse \
+    && cargo run --locked --package xtask -- dist --notices > /THIRD-PARTY-NOTICES \
     && mkdir /empty
 
 FROM $RUNTIME_IMAGE
 COPY --from=build /pumphouse /usr/local/bin/pumphouse
-COPY LICENSE-APACHE LICENSE-MIT /usr/share/doc/pumphouse/
+COPY --from=build /source/LICENSE-* /THIRD-PARTY-NOTICES /usr/share/doc/pumphouse/
 # For `host.state`. A new volume gets the owner of this folder.
 COPY --from=build --chown=65532:65532 /empty /var/lib/pumphouse
 # Kubernetes can only tell from a number that the user isn't root.

@@ -16,7 +16,7 @@ use anyhow::{Result, ensure};
 
 use self::contents::{Contents, FEATURES, VERSION, write};
 use self::platform::Platform;
-use crate::run::{cargo, output, run, target};
+use crate::run::{cargo, output, recreate_folder, run, target};
 
 pub(crate) fn dist() -> Result<()> {
     let program = match std::env::var_os("PUMPHOUSE_BINARY") {
@@ -31,7 +31,7 @@ pub(crate) fn dist() -> Result<()> {
     );
 
     let platform = Platform::inspect(&program)?;
-    let notices = notices::collect(&platform.target)?;
+    let notices = notices::collect()?;
     let contents = Contents { program, platform, notices };
 
     let staging = recreate_folder("dist-staging")?;
@@ -47,6 +47,11 @@ pub(crate) fn dist() -> Result<()> {
     Ok(())
 }
 
+pub(crate) fn print_notices() -> Result<()> {
+    print!("{}", notices::collect()?);
+    Ok(())
+}
+
 fn build() -> Result<PathBuf> {
     let target = std::path::absolute(target())?;
     let mut build = cargo(&["build", "--locked", "--release", "--package", "pumphouse"]);
@@ -57,15 +62,6 @@ fn build() -> Result<PathBuf> {
     }
     run(build.arg("--target-dir").arg(&target))?;
     Ok(target.join("release/pumphouse"))
-}
-
-fn recreate_folder(name: &str) -> Result<PathBuf> {
-    let folder = std::path::absolute(target().join(name))?;
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
-    }
-    fs::create_dir_all(&folder)?;
-    Ok(folder)
 }
 
 fn checksums(folder: &Path) -> Result<String> {

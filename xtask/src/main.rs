@@ -38,6 +38,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
   dist                     make this platform's archive, wheel and npm packages in target/dist;
                            PUMPHOUSE_BINARY names a finished program to pack
+  dist --notices           only print the licences of third-party code
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
@@ -93,6 +94,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),
         ["dist"] => Some(dist::dist()),
+        ["dist", "--notices"] => Some(dist::print_notices()),
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["browser", rest @ ..] => Some(browser::test(rest)),

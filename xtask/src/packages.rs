@@ -10,21 +10,17 @@ mod pod;
 mod rollout;
 mod wait;
 
-use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result};
 
 use self::docker::docker;
 use self::images::BaseImages;
-use crate::run::{check, target};
+use crate::run::{check, recreate_folder};
 
 pub(crate) fn test() -> Result<()> {
     check(&mut docker(&["info"])).context("no Docker engine; start one, or set DOCKER_HOST")?;
-    let folder = std::path::absolute(target().join("packages"))?;
-    // The folder exists only after an earlier run.
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder)?;
+    let folder = recreate_folder("packages")?;
 
     // An interrupted run leaves its containers behind.
     docker::remove_all()?;

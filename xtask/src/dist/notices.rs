@@ -17,10 +17,10 @@ Some files are alternatives that we don't choose, or cover parts that the progra
 
 const FILE_PREFIXES: [&str; 5] = ["COPYING", "COPYRIGHT", "LICEN", "NOTICE", "UNLICENSE"];
 
-pub(super) fn collect(target: &str) -> Result<String> {
+pub(super) fn collect() -> Result<String> {
     let mut lines = vec![INTRODUCTION.to_owned()];
     let mut sources_by_text: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for package in dependencies(target)? {
+    for package in dependencies()? {
         let name = string(&package, "name")?;
         let (version, license) = (string(&package, "version")?, string(&package, "license")?);
         lines.push(format!("{name} {version}: {license}"));
@@ -44,12 +44,12 @@ pub(super) fn collect(target: &str) -> Result<String> {
 }
 
 /// Cargo's metadata of each crate. Build dependencies count, because OpenSSL's source is one.
-fn dependencies(target: &str) -> Result<Vec<Value>> {
+fn dependencies() -> Result<Vec<Value>> {
     let program = ["--locked", "--manifest-path=host/cli/Cargo.toml", "--features", FEATURES];
-    let mut tree = cargo(&["tree", "--edges=no-dev", "--prefix=none", "--target", target]);
+    let mut tree = cargo(&["tree", "--edges=no-dev", "--prefix=none", "--target=host-tuple"]);
     let tree = output(tree.args(program))?;
     // The metadata also has the crates that only tests use.
-    let mut metadata = cargo(&["metadata", "--format-version=1", "--filter-platform", target]);
+    let mut metadata = cargo(&["metadata", "--format-version=1", "--filter-platform=host-tuple"]);
     let metadata: Value = serde_json::from_str(&output(metadata.args(program))?)?;
 
     let packages = metadata.get("packages").and_then(Value::as_array);

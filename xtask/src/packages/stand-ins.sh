@@ -47,6 +47,11 @@ add_programs /bin/{sh,cp,mkdir}
 install "$program" "$root/finished-program"
 install /dev/stdin "$root/bin/cargo" <<'END'
 #!/bin/sh -e
+if [ "$1" = run ]; then
+    test -f xtask/Cargo.toml
+    echo "stand-in for the notices"
+    exit
+fi
 echo "stand-in for cargo: copying a finished program"
 test "$1" = build
 test -f Cargo.lock
