@@ -71,12 +71,16 @@ impl ComputingCalls {
         ComputingGuard(self)
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.count.load(SeqCst)
+    }
+
     /// Reports an unchanged count too, because the supervisor counts a new call until the next report.
     pub(crate) async fn report_changes(self: Arc<Self>, report: impl Fn(usize)) {
         loop {
             self.changed.notified().await;
             sleep(REPORT_DELAY).await;
-            report(self.count.load(SeqCst));
+            report(self.count());
         }
     }
 }

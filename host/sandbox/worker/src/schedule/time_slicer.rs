@@ -25,6 +25,10 @@ const LONG_CALL: Duration = Duration::from_millis(250);
 /// before that, and so never yield.
 const MIN_SLICE: Duration = Duration::from_millis(2);
 
+/// A call that has used this much processor time is counted in [`ComputingCalls`] while it waits for
+/// a thread. For cheaper calls, the extra switch would be noticeable.
+const EXPENSIVE_CALL: Duration = Duration::from_micros(500);
+
 thread_local! {
     static SLICE_START: Cell<Option<Instant>> = const { Cell::new(None) };
     static YIELDED: Cell<bool> = const { Cell::new(false) };
@@ -147,8 +151,16 @@ impl<'a> TimeSlicer<'a> {
         future: Pin<&mut F>,
         cx: &mut Context<'_>,
     ) -> Poll<Result<F::Output, Overrun>> {
+        let was_in_host_call = self.is_in_host_call;
         self.leave_host_call();
         self.set_computing(true);
+        if was_in_host_call && self.computing.is_some() && self.meter.cpu >= EXPENSIVE_CALL {
+            // Go to the back of the thread's queue. Otherwise a backlog would consist of unread
+            // responses, which nobody counts, and the supervisor would keep starting instances.
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+
         ready!(self.poll_permit(cx));
         let PollResult { output, used, yielded } = self.meter.poll(future, cx);
         self.throttle_if_late();
@@ -329,6 +341,27 @@ mod tests {
 
         let limits = Limits { cpu: Some(WORK / 2), ..Limits::default() };
         assert_eq!(run_without_yield(limits).await.0, Some(Overrun::CpuLimit));
+    }
+
+    #[tokio::test]
+    async fn calls_whose_responses_have_arrived_count_as_computing() {
+        let (queue, waiting_calls) = (RunQueue::new(1, 1), WaitingCalls::default());
+        let (computing, limits) = (ComputingCalls::default(), Limits::default());
+        let responses = tokio::sync::Notify::new();
+        let call = async || {
+            let guest = pin!(async {
+                compute();
+                responses.notified().await;
+                Ok::<_, ()>(computing.count())
+            });
+            let mut slicer =
+                TimeSlicer::new(&queue, &waiting_calls, Some(&computing), &limits, Duration::ZERO);
+            slicer.run(guest, Instant::now() + limits.deadline).await
+        };
+
+        let respond = async { responses.notify_waiters() };
+        let (seen_by_first, ..) = tokio::join!(biased; call(), call(), call(), respond);
+        assert_eq!(seen_by_first, Ok(Ok(3)));
     }
 
     #[tokio::test]
