@@ -6,7 +6,7 @@ program=$(node -e '
   try {
     console.log(require.resolve(`pumphouse-${platform}/bin/pumphouse`, { paths }));
   } catch {
-    console.error(`error: the program for ${platform} is missing; it is an optional dependency of this package`);
+    console.error(`error: the program for ${platform} is missing; allow optional dependencies, or install the file pumphouse-*-${platform}.tgz`);
     process.exit(1);
   }
 ' "$0") || exit

@@ -1,12 +1,12 @@
-//! The archive: the program with its completions and documentation.
+//! The archive: the program with its completions and source.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
 
-use super::contents::{Contents, VERSION, copy_tracked, write};
-use crate::run::{output, run};
+use super::contents::{Contents, README, VERSION, write};
+use crate::run::{check, output, root, run};
 
 /// Each shell, with the name of the file that it looks for.
 const COMPLETIONS: [(&str, &str); 3] =
@@ -17,7 +17,8 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
     let folder = staging.join(&name);
     contents.add_program(&folder)?;
     contents.add_licenses(&folder)?;
-    copy_tracked("", &["README.md", "CHANGELOG.md", "deploy", "docs"], &folder)?;
+    write(&folder.join("README.md"), README)?;
+    add_source(staging, &folder)?;
     for (shell, file) in COMPLETIONS {
         let script = output(Command::new(folder.join("pumphouse")).args(["completions", shell]))?;
         write(&folder.join("completions").join(file), &script)?;
@@ -32,4 +33,13 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
     }
     tar.args(["--numeric-owner", "-czf"]).arg(dist.join(format!("{name}.tar.gz")));
     run(tar.arg(name).current_dir(staging))
+}
+
+/// Adds the whole last commit, because the documentation links to examples and other files in it.
+fn add_source(staging: &Path, folder: &Path) -> Result<()> {
+    let source = staging.join("source.tar");
+    let mut git = Command::new("git");
+    git.args(["-c", "tar.umask=022", "archive", "--prefix=source/", "--output"]).arg(&source);
+    check(git.arg("HEAD").current_dir(root()))?;
+    check(Command::new("tar").arg("-xf").arg(source).current_dir(folder))
 }

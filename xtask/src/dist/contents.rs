@@ -13,7 +13,7 @@ use crate::run::{output, root};
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(super) const LICENSE: &str = env!("CARGO_PKG_LICENSE");
 pub(super) const SUMMARY: &str = "Runs message handlers as sandboxed WebAssembly components";
-/// For the registries, where the links of the repository's README wouldn't work.
+/// The links of the repository's README wouldn't work in a package.
 pub(super) const README: &str = include_str!("../../dist/README.md.in");
 /// The program has these in addition to its default features.
 pub(super) const FEATURES: &str = "vendored-openssl";

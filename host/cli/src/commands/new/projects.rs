@@ -85,6 +85,7 @@ const PYTHON: Files = &[
     ("pricing.py", guests!("python/orders/pricing.py")),
     ("test_handler.py", template!("python/test_handler.py.in")),
     ("requirements.txt", template!("python/requirements.txt")),
+    ("mypy.ini", template!("python/mypy.ini")),
     (".gitignore", "/.venv\n/state\n__pycache__\n*.wasm\n"),
     ("README.md", template!("python/README.md.in")),
 ];
