@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use pumphouse_build::AlreadyReported;
 use pumphouse_contract::copy::shorten;
+use pumphouse_runtime::Error as HostError;
 use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 
 /// The exit codes, as documented in `docs/reference/admin-api.md`.
@@ -17,7 +18,7 @@ pub(crate) enum Exit {
     Failed,
     /// An invalid command line.
     Usage,
-    /// An invalid configuration.
+    /// An invalid configuration, or state that another version of Pumphouse wrote.
     Configuration,
 }
 
@@ -85,6 +86,8 @@ pub(crate) fn report(error: &anyhow::Error) -> Exit {
 
     let (prefix, exit) = if error.is::<InvalidConfig>() {
         ("", Exit::Configuration)
+    } else if let Some(HostError::IncompatibleState(_)) = error.downcast_ref::<HostError>() {
+        ("error: ", Exit::Configuration)
     } else {
         ("error: ", Exit::Failed)
     };

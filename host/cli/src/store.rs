@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::Result;
 use pumphouse_config::{CheckDatabaseUrl, Secret};
 use pumphouse_contract::ports::Databases;
-use pumphouse_runtime::Store;
+use pumphouse_runtime::{Error, Note, NoteKind, Store};
 
 /// Checks a URL in `host.store` or `grants.database`.
 #[cfg(feature = "postgres")]
@@ -19,14 +19,38 @@ pub(crate) const CHECK_URL: Option<CheckDatabaseUrl> = None;
 #[cfg(feature = "postgres")]
 pub(crate) async fn open(url: &Secret) -> Result<Store> {
     use anyhow::Context;
+    use pumphouse_postgres::OpenError;
 
     let read_url = pumphouse_runtime::url_reader(url);
-    pumphouse_postgres::open(move || read_url()).await.context("host.store")
+    match pumphouse_postgres::open(move || read_url()).await {
+        Err(error @ (OpenError::NewerSchema { .. } | OpenError::OlderSchema(_))) => {
+            Err(Error::IncompatibleState(format!("host.store: {error}")).into())
+        }
+        result => result.context("host.store"),
+    }
 }
 
 #[cfg(not(feature = "postgres"))]
 pub(crate) async fn open(_url: &Secret) -> Result<Store> {
-    Err(pumphouse_runtime::Error::NoSharedStore.into())
+    Err(Error::NoSharedStore.into())
+}
+
+/// Checks the version of the database at `host.store`, and changes nothing.
+#[cfg(feature = "postgres")]
+pub(crate) async fn rehearse(url: &Secret) -> Option<Note> {
+    let read_url = pumphouse_runtime::url_reader(url);
+    let (kind, text) = match pumphouse_postgres::schema_mismatch(read_url).await {
+        Ok(None) => return None,
+        Ok(Some(mismatch)) => (NoteKind::Error, format!("host.store: {mismatch}")),
+        // An outage of the store doesn't prevent a start.
+        Err(error) => (NoteKind::Unverified, format!("the schema version of host.store: {error}")),
+    };
+    Some(Note { kind, text })
+}
+
+#[cfg(not(feature = "postgres"))]
+pub(crate) async fn rehearse(_url: &Secret) -> Option<Note> {
+    Some(Note { kind: NoteKind::Error, text: Error::NoSharedStore.to_string() })
 }
 
 /// Opens the databases of handlers. It keeps them away from the store.

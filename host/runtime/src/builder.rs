@@ -1,6 +1,7 @@
 //! Starts a host.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 use pumphouse_config::Config;
@@ -157,8 +158,7 @@ impl Builder {
         let config = self.config;
         let lock = StateLock::acquire(&config.host.state).await?;
         // Each later step writes to the folder, so check all of its databases first.
-        pumphouse_sqlite::refuse_newer(&config.host.state)?;
-        EmbeddedBroker::refuse_newer(&config.host.state)?;
+        refuse_newer_state(&config.host.state)?;
 
         // Bind before any message is received, so that a port in use costs no deliveries.
         let listeners = Listeners::bind(&config.host, self.admin_listener).await?;
@@ -233,6 +233,17 @@ impl Builder {
 
         Ok(Host::new(services, lock, listeners))
     }
+}
+
+/// Checks the databases in a state folder, as [`Builder::start`] does. It changes nothing, and a
+/// host may be using the folder. Blocks.
+///
+/// # Errors
+///
+/// Fails if a newer version of Pumphouse wrote one of them.
+pub fn refuse_newer_state(state: &Path) -> Result<()> {
+    pumphouse_sqlite::refuse_newer(state).map_err(|it| Error::IncompatibleState(it.to_string()))?;
+    EmbeddedBroker::refuse_newer(state).map_err(|it| Error::IncompatibleState(it.message))
 }
 
 /// Opens the store even if no subscription needs it yet, because a reload may change that.

@@ -49,6 +49,9 @@ pub enum Error {
         .0.display()
     )]
     StateInUse(PathBuf),
+    /// Another version of Pumphouse wrote the state, so a restart doesn't help.
+    #[error("{0}")]
+    IncompatibleState(String),
     /// A file or a port can't be used.
     #[error("{problem}")]
     Io {

@@ -27,7 +27,6 @@ use crate::{reload, rotation, timeline, versions};
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-const READINESS_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a stopping host waits for the admin API, the last log lines and the last minute.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -145,11 +144,9 @@ impl Host {
         self.services.registry.active().config.tenants.keys().cloned().collect()
     }
 
-    /// Waits until `/readyz` would succeed: the store works, and each handler has loaded or failed.
-    pub async fn ready(&self) {
-        while (self.readiness)() != Readiness::Ready {
-            sleep(READINESS_CHECK_INTERVAL).await;
-        }
+    /// The answer of `/readyz`.
+    pub fn readiness(&self) -> Readiness {
+        (self.readiness)()
     }
 
     /// Waits until the host can't go on, because its state directory was removed or replaced. Then

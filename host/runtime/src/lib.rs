@@ -57,7 +57,7 @@ mod values;
 mod versions;
 pub mod watch;
 
-pub use builder::Builder;
+pub use builder::{Builder, refuse_newer_state};
 pub use config_watcher::ConfigWatcher;
 pub use connections::Connections;
 pub use connections::databases::url_reader;
@@ -67,6 +67,7 @@ pub use error::{Error, Result};
 pub use handlers::components::{ComponentWatcher, Fallback};
 pub use handlers::{grants, to_spec};
 pub use host::Host;
+pub use pumphouse_admin::Readiness;
 pub use pumphouse_broker_common::Brokers;
 pub use pumphouse_embedded::EmbeddedBroker;
 pub use pumphouse_pump::Stopped;

@@ -77,7 +77,7 @@ test("a canary is shown next to the active version until it is ended", async ({
   await expect(canary).toContainText(`${handled} of 100 messages`);
   await expect(page.getByRole("log")).toContainText("version=2");
   await expect(rows(page, "Limits").filter({ hasText: "Duration of a call" })).toContainText(
-    /\d m?s on average, [\d.]+ m?s at most/,
+    /\d m?s on average, longest [\d.]+ m?s/,
   );
   await expectAccessible(page, "canary");
 
@@ -109,6 +109,7 @@ test("a rolled-back version is marked, and returns only after a warning", async 
   await expect(page.getByRole("dialog")).toContainText("This version was rolled back.");
   await button(page.getByRole("dialog"), `Activate ${two} again`).click();
   await expectResult(page, `Version ${two} is active.`);
+  await expect(actions(page)).toHaveText([`Roll back to ${one}`]);
 });
 
 test("a canary that the hosts rolled back is marked", async ({ page, startHost }) => {
@@ -135,7 +136,8 @@ test("an open dialog can't undo a colleague's deployment", async ({ page, startH
   await button(page, "Abort canary").click();
   await host.deploy("acme/orders", "bench");
   const dialog = page.getByRole("dialog");
-  await expect(dialog).toContainText("The versions have changed");
+  await button(dialog, "Abort canary").click();
+  await expect(dialog).toContainText("another deployment or rollback of this handler finished");
   await expect(button(dialog, "Abort canary")).toBeDisabled();
 
   await button(dialog, "Cancel").click();

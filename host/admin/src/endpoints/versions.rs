@@ -73,6 +73,9 @@ pub struct RollbackRequest {
     /// A number from the history, or the first six or more digits of a digest. The default is the
     /// version that was active before. There is no default if the latest change was a rollback.
     pub version: Option<String>,
+    /// The history's `desired.number` when you read it. If it has changed, the answer is 409.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expected_number: Option<u64>,
     /// Allows a version that was rolled back.
     #[serde(default)]
     pub force: bool,
@@ -124,11 +127,13 @@ pub(crate) async fn roll_back(
     body: JsonBody,
 ) -> ApiResult {
     let (ports, handler) = caller.handler(Role::Deploy, &path)?;
-    let RollbackRequest { version, force } = body.read().await?;
+    let RollbackRequest { version, expected_number, force } = body.read().await?;
 
     connection.begin_deployment();
     let author = author_of(&caller);
-    let entry = ports.deployments.roll_back(&handler, version.as_deref(), force, author).await?;
+    let version = version.as_deref();
+    let entry =
+        ports.deployments.roll_back(&handler, version, expected_number, force, author).await?;
     Ok(json_response(StatusCode::OK, entry))
 }
 

@@ -60,7 +60,7 @@ pub struct UsageJson {
     pub faults: BTreeMap<String, u64>,
     pub limit_trips: BTreeMap<String, u64>,
     pub dropped: u64,
-    /// The total duration of `calls`.
+    /// The sum of the durations of all calls.
     pub duration_seconds: f64,
     /// The duration of the longest call.
     pub duration_peak_seconds: f64,

@@ -27,11 +27,13 @@ pub trait Deployments: Send + Sync {
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 
-    /// Does the same with a version from the history. The default is the previous one.
+    /// Does the same with a version from the history. The default is the previous one. With
+    /// `expected_number`, fails unless the latest change has that number.
     fn roll_back<'a>(
         &'a self,
         handler: &'a str,
         version: Option<&'a str>,
+        expected_number: Option<u64>,
         force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;

@@ -337,6 +337,7 @@ impl Deployments for FakeHost {
         &'a self,
         _: &'a str,
         _: Option<&'a str>,
+        _: Option<u64>,
         _: bool,
         _: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {

@@ -50,7 +50,7 @@ function Content({ handler, tenant }) {
 function handlerLimits({ limits, usage }) {
   const limit = (key) => ({ allowed: limits[key], trips: usage.limit_trips[key] ?? 0 });
   const average = (seconds) => `${callTime(seconds / usage.calls)} on average`;
-  const longest = `${callTime(usage.duration_peak_seconds)} at most`;
+  const longest = `longest ${callTime(usage.duration_peak_seconds)}`;
 
   return [
     {

@@ -77,16 +77,18 @@ function latestEntry(entries, digest) {
   return entries.findLast((entry) => entry.digest === digest);
 }
 
-/** Says what activating a version means. Only the return to a proven version is a rollback. */
-function describeAction(latest) {
-  const version = shortDigest(latest.digest);
+/** The button says "Roll back" only if the version was active before, and wasn't rolled back. */
+function describeAction(entries, digest) {
+  const latest = latestEntry(entries, digest);
+  const version = shortDigest(digest);
   if (latest.is_rolled_back) {
     const warning = latest.error
       ? `This version failed as a canary: ${latest.error}`
       : "This version was rolled back. Activating it may bring its problem back.";
     return { label: `Activate ${version} again`, warning };
   }
-  if (latest.kind === "canary-started") {
+  const activation = lastActivation(entries.filter((entry) => entry.digest === digest));
+  if (!activation || activation.is_rolled_back) {
     const warning = "This version was a canary, and was replaced before it was promoted.";
     return { label: `Activate ${version}`, warning };
   }
@@ -148,7 +150,7 @@ function History({ name, desired, entries, onChoose }) {
     const isRunning = entry.digest === desired.active || entry.digest === desired.canary?.digest;
     if (isRunning || entry !== latestEntry(entries, entry.digest)) return null;
 
-    const { label, warning } = describeAction(entry);
+    const { label, warning } = describeAction(entries, entry.digest);
     return html`<${Button}
       kind=${warning ? "small danger" : "small"}
       needs="deploy"
@@ -228,23 +230,25 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
   <//>`;
 }
 
-/** Sends the digest that it shows, because "the previous version" can change meanwhile. */
+/** The host refuses the request if the history has changed since the dialog opened. */
 function RollbackDialog({ name, digest, history, onClose }) {
   const [{ isBusy, isDone, error }, setState] = useState({});
   // The button must not change its meaning while the dialog is open.
   const [{ desired, entries }] = useState(history);
-  const isOutdated = !isBusy && history.desired.number !== desired.number;
 
   const latest = latestEntry(entries, digest);
   const force = latest.is_rolled_back;
   const abortsCanary = digest === desired.active;
-  const { label, warning } = abortsCanary ? { label: "Abort canary" } : describeAction(latest);
+  const { label, warning } = abortsCanary
+    ? { label: "Abort canary" }
+    : describeAction(entries, digest);
   const failure = error?.isTemporary ? "Not confirmed; check the versions" : "The host refused it";
 
   async function send() {
     setState({ isBusy: true });
     try {
-      const options = { body: { version: digest, force }, timeoutMs: ROLLBACK_TIMEOUT_MS };
+      const body = { version: digest, expected_number: desired.number, force };
+      const options = { body, timeoutMs: ROLLBACK_TIMEOUT_MS };
       await request("POST", `${handlerPath(name)}/rollback`, options);
       setState({ isDone: true });
     } catch (error) {
@@ -277,10 +281,6 @@ function RollbackDialog({ name, digest, history, onClose }) {
     </p>
     ${latest.commit && html`<p><${Commit} commit=${latest.commit} /></p>`}
     ${warning && html`<${Notice} level="warning"><${Text} value=${warning} max=${340} /><//>`}
-    ${
-      isOutdated &&
-      html`<${Notice} level="error">The versions have changed. Cancel, and check them again.<//>`
-    }
     <${ErrorNotice} error=${error} title=${failure} />
     ${isBusy && html`<p role="status">The host checks the version…</p>`}
     <${Command} text=${command("rollback", { handler: name, force }, [shortDigest(digest)])} />
@@ -288,7 +288,7 @@ function RollbackDialog({ name, digest, history, onClose }) {
       <${Button} onClick=${onClose}>${isBusy ? "Close" : "Cancel"}<//>
       <${Button}
         kind=${warning ? "primary danger" : "primary"}
-        isDisabled=${isBusy || isOutdated}
+        isDisabled=${isBusy || error?.status === 409}
         onClick=${send}
       >
         ${label}

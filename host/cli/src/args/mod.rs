@@ -139,8 +139,8 @@ pub(crate) struct Check {
     pub(crate) config: ConfigFile,
     /// Also ask the brokers about the queues; receives nothing and changes nothing
     ///
-    /// Exits with 78 if a subscription can't work, and with 1 if a broker doesn't answer. Warnings
-    /// don't change the exit code.
+    /// Exits with 78 if a subscription can't work or a newer pumphouse wrote the state, and with 1
+    /// if a broker doesn't answer. Warnings don't change the exit code.
     #[arg(long)]
     pub(crate) connect: bool,
     /// Print every key of tenants, handlers and subscriptions, defaults included

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_config::{Config, Loaded};
-use pumphouse_runtime::{ConfigWatcher, Host, log_warnings};
+use pumphouse_runtime::{ConfigWatcher, Host, log_warnings, refuse_newer_state};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::args::Run;
@@ -55,7 +55,7 @@ async fn run_until_stopped(
 
     let reloading = reload_on_change(&host, arguments.config.path(), watcher, hang_up);
     let running = async {
-        tokio::join!(reloading, systemd::notify_when_ready(&host));
+        tokio::join!(reloading, systemd::notify_until_ready(&host));
     };
     tokio::select! {
         () = running => {}
@@ -73,7 +73,7 @@ async fn run_until_stopped(
 }
 
 async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host> {
-    let store_url = config.host.store.clone();
+    let (state, store_url) = (config.host.state.clone(), config.host.store.clone());
     let mut builder = Host::builder(config)
         .worker_program(host::worker_program())
         .sts(brokers::sts())
@@ -84,6 +84,8 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
         builder = builder.databases(databases);
     }
     if let Some(url) = store_url {
+        // Opening the store creates its tables, and the builder's own check comes after that.
+        refuse_newer_state(&state)?;
         builder = builder.store(store::open(&url).await?);
     }
     Ok(builder.start().await?)

@@ -160,10 +160,13 @@ impl Deployments for Deployer {
             let expected = history.desired.number;
 
             let digest = upload.digest().clone();
+            let commit = upload.commit().cloned();
             if !force {
                 history.check_not_rolled_back(&digest)?;
+                if let Some(commit) = &commit {
+                    history.check_commit_not_rolled_back(commit)?;
+                }
             }
-            let commit = upload.commit().cloned();
             let change = match canary {
                 Some(plan) => {
                     check_canary_is_safe(&self.services.registry.active().config, name)?;
@@ -192,6 +195,7 @@ impl Deployments for Deployer {
         &'a self,
         name: &'a str,
         version: Option<&'a str>,
+        expected_number: Option<u64>,
         force: bool,
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry> {
@@ -199,6 +203,10 @@ impl Deployments for Deployer {
             let handler = self.find(name)?;
             let permit = self.rollbacks.acquire(tenant_of(name))?;
             let history = self.read_history(name).await?;
+            let expected = history.desired.number;
+            if expected_number.is_some_and(|number| number != expected) {
+                return Err(ChangeError::Conflict.into());
+            }
 
             let digest = version.map_or_else(|| history.previous(), |it| history.find(it))?;
             if !force {
@@ -209,7 +217,6 @@ impl Deployments for Deployer {
             component.fetch().await.map_err(|error| describe(&error))?;
             self.update_values(name).await;
 
-            let expected = history.desired.number;
             let candidate =
                 Candidate { handler, component, expected, quota: None, _permit: permit };
             self.commit(candidate.check().await?, VersionChange::Rollback(digest), author).await

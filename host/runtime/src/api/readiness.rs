@@ -1,4 +1,4 @@
-//! Decides whether this host can work, for `/readyz` and `Host::ready`.
+//! Decides whether this host can work, for `/readyz` and `Host::readiness`.
 
 use std::sync::Arc;
 use std::time::Duration;

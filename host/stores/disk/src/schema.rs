@@ -4,9 +4,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use rusqlite::config::DbConfig;
-use rusqlite::{Connection, OpenFlags, Result, TransactionBehavior};
+use rusqlite::{Connection, ErrorCode, OpenFlags, Result, TransactionBehavior};
 
 use crate::files::{file_size, wal_path};
+
+/// A running host locks a file briefly when it closes a connection.
+const BUSY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The tables of one file.
 #[derive(Debug)]
@@ -76,13 +79,19 @@ impl Schema {
         }
     }
 
-    /// A read-only connection would leave a new log and its index behind.
     fn mismatch_of_file(&self, path: &Path) -> Result<Option<SchemaMismatch>> {
-        let has_log = wal_path(path).exists();
-        let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
-        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_log)?;
-        connection.busy_timeout(Duration::ZERO)?;
-        // Keeps the log's index in memory.
+        match self.mismatch_with_exclusive_lock(path) {
+            // Another program has the file open.
+            Err(error) if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) => {
+                self.mismatch(&open_for_check(path, BUSY_TIMEOUT)?)
+            }
+            result => result,
+        }
+    }
+
+    /// With this lock, SQLite doesn't create or change the `-shm` file.
+    fn mismatch_with_exclusive_lock(&self, path: &Path) -> Result<Option<SchemaMismatch>> {
+        let connection = open_for_check(path, Duration::ZERO)?;
         connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
         self.mismatch(&connection)
     }
@@ -103,6 +112,16 @@ impl Schema {
         transaction.pragma_update(None, "user_version", self.version)?;
         transaction.commit()
     }
+}
+
+/// SQLite creates a `-wal` file even for reading. The connection is writable only so that it can
+/// delete that file when it closes. A `-wal` file that already exists stays unchanged.
+fn open_for_check(path: &Path, busy_timeout: Duration) -> Result<Connection> {
+    let has_log = wal_path(path).exists();
+    let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, has_log)?;
+    connection.busy_timeout(busy_timeout)?;
+    Ok(connection)
 }
 
 fn is_new(connection: &Connection) -> Result<bool> {

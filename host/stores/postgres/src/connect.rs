@@ -53,6 +53,14 @@ pub enum OpenError {
     },
 }
 
+pub(crate) fn check_version(found: i32) -> Result<(), OpenError> {
+    match found {
+        schema::VERSION => Ok(()),
+        ..schema::VERSION => Err(OpenError::OlderSchema(found)),
+        _ => Err(OpenError::NewerSchema { found, supported: schema::VERSION }),
+    }
+}
+
 /// Knows where the database is. All pools of a store share it.
 #[derive(Clone)]
 pub(crate) struct Connector {
@@ -100,11 +108,7 @@ impl Connector {
 
     /// Fails if the database belongs to another version of Pumphouse.
     pub(crate) fn check_schema(&self) -> Result<(), OpenError> {
-        match self.schema_version.load(Ordering::Relaxed) {
-            schema::VERSION => Ok(()),
-            found @ ..schema::VERSION => Err(OpenError::OlderSchema(found)),
-            found => Err(OpenError::NewerSchema { found, supported: schema::VERSION }),
-        }
+        check_version(self.schema_version.load(Ordering::Relaxed))
     }
 
     async fn connect(&self, timeout: Duration) -> Result<Connection, TextError> {

@@ -48,6 +48,7 @@ mod versions;
 use std::sync::Arc;
 
 use pumphouse_contract::TextError;
+use pumphouse_contract::ports::ReadUrl;
 use pumphouse_store::Store;
 
 use crate::binding_states::PostgresBindingStates;
@@ -130,4 +131,19 @@ pub async fn open(
         pauses: cluster.clone(),
         cluster: Some(cluster),
     })
+}
+
+/// Says why [`open`] would refuse the database's schema, if it would. Creates and changes nothing.
+///
+/// # Errors
+/// The schema version can't be read.
+pub async fn schema_mismatch(read_url: ReadUrl) -> Result<Option<OpenError>, TextError> {
+    let read = async {
+        let session = login::log_in(read_url, REQUEST_TIMEOUT).await.map_err(|it| it.text)?;
+        schema::read_version(&session.client).await.map_err(|error| advice::describe(&error))
+    };
+    match tokio::time::timeout(REQUEST_TIMEOUT, read).await {
+        Ok(version) => Ok(version?.and_then(|found| connect::check_version(found).err())),
+        Err(_) => Err(TextError::new("no answer")),
+    }
 }

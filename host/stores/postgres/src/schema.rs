@@ -53,7 +53,9 @@ pub(crate) async fn create_if_new(client: &mut Client) -> Result<i32, Error> {
 
 /// Returns `None` for a new database, and for one that a restore hasn't filled yet. Creating the
 /// tables fails in the second case, so the host tries again later.
-async fn read_version(client: &(impl GenericClient + Sync)) -> Result<Option<i32>, Error> {
+pub(crate) async fn read_version(
+    client: &(impl GenericClient + Sync),
+) -> Result<Option<i32>, Error> {
     if client.query_typed(HAS_MIGRATIONS, &[]).await?.is_empty() {
         return Ok(None);
     }

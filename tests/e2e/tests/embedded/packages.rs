@@ -88,9 +88,18 @@ fn systemd_is_notified_when_the_handlers_are_compiled() {
     env.set_var("NOTIFY_SOCKET", path.to_str().unwrap());
 
     let host = env.spawn();
-    let mut report = [0; 64];
-    let length = systemd.recv(&mut report).unwrap();
-    assert_eq!(report.get(..length), Some("READY=1".as_bytes()));
+    let receive = || {
+        let mut report = vec![0; 128];
+        let length = systemd.recv(&mut report).unwrap();
+        report.truncate(length);
+        String::from_utf8(report).unwrap()
+    };
+    let mut report = receive();
+    // On a fast machine, the handlers may be compiled before the first report.
+    if report == "STATUS=loading the handlers" {
+        report = receive();
+    }
+    assert_eq!(report, "READY=1\nSTATUS=");
     assert_eq!(host.readiness(), 200);
     assert_eq!(host.stop(), 0);
 }

@@ -13,6 +13,7 @@ use serde_json::Value;
 pumphouse_e2e::tests! {
     a_single_host_continues_from_release_0_1,
     a_newer_file_stops_the_start_and_no_file_changes,
+    a_newer_file_stops_the_start_while_another_program_has_it_open,
     every_operation_of_release_0_1_still_exists,
 }
 
@@ -69,6 +70,7 @@ fn includes(new: &Value, old: &Value) -> bool {
 fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
     // The host is ready only if it can load the deployed version and decrypt its secret.
     let host = env.start();
+    let _ = env.command("check", &["--connect"]).ok();
 
     let answers: BTreeMap<String, Value> =
         serde_json::from_str(&sample(&format!("{kind}/answers.json"))).unwrap();
@@ -111,6 +113,16 @@ fn digests_in(folder: &Path) -> BTreeMap<PathBuf, String> {
     digests
 }
 
+#[track_caller]
+fn assert_refused(env: &TestEnv, error: &str) {
+    for options in [&["--connect"][..], &["--connect", "--json"]] {
+        let output = env.command("check", options);
+        assert!(output.code == 78 && output.stdout.contains(error), "{output:#?}");
+    }
+    let output = env.command("run", &[]);
+    assert!(output.code == 78 && output.stderr.contains(error), "{output:#?}");
+}
+
 fn a_newer_file_stops_the_start_and_no_file_changes() {
     for file in FILES {
         // After a crash, only the write-ahead log has the new version.
@@ -124,13 +136,21 @@ fn a_newer_file_stops_the_start_and_no_file_changes() {
             drop(newer);
             let before = digests_in(&state);
 
-            let output = env.command("run", &[]);
-
             let error = format!("{file}: a newer pumphouse wrote the file (schema version 999)");
-            assert!(output.code == 1 && output.stderr.contains(&error), "{output:#?}");
+            assert_refused(&env, &error);
             assert_eq!(digests_in(&state), before, "{file}");
         }
     }
+}
+
+fn a_newer_file_stops_the_start_while_another_program_has_it_open() {
+    let env = restore_single_host();
+    let other = Connection::open(env.path("state/tenants.db")).unwrap();
+    // In this mode, even an idle connection holds a lock.
+    other.pragma_update(None, "journal_mode", "WAL").unwrap();
+    other.pragma_update(None, "user_version", 999).unwrap();
+
+    assert_refused(&env, "tenants.db: a newer pumphouse wrote the file");
 }
 
 fn every_operation_of_release_0_1_still_exists() {
@@ -147,11 +167,35 @@ pub(crate) mod shared {
     use pumphouse_e2e::TIMEOUT;
     use pumphouse_e2e::script::done;
     use pumphouse_test_brokers::Postgres;
+    use rusqlite::Connection;
 
-    use super::{BROKER_FILE, create_env, restore_file, sample, start_and_continue};
+    use super::{
+        BROKER_FILE, assert_refused, create_env, restore_file, sample, start_and_continue,
+    };
 
     pumphouse_e2e::tests! {
         a_host_with_a_shared_store_continues_from_release_0_1: postgres,
+        newer_state_is_refused_before_the_shared_store_changes: postgres,
+    }
+
+    fn newer_state_is_refused_before_the_shared_store_changes() {
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let server = runtime.block_on(Postgres::start()).unwrap();
+        let store = runtime.block_on(server.create_database()).unwrap();
+        let client = runtime.block_on(Postgres::connect(&store)).unwrap();
+        let mut env = create_env("store.env = 'STORE_URL'", "");
+        env.set_var("STORE_URL", &store);
+
+        restore_file(&env, "single", "tenants.db");
+        let file = env.path("state/tenants.db");
+        Connection::open(&file).unwrap().pragma_update(None, "user_version", 999).unwrap();
+        assert_refused(&env, "tenants.db: a newer pumphouse wrote the file");
+        std::fs::remove_file(file).unwrap();
+
+        let newer = "CREATE SCHEMA pumphouse;
+            CREATE TABLE pumphouse.migrations AS SELECT 999 AS version";
+        runtime.block_on(client.batch_execute(newer)).expect("the database is still empty");
+        assert_refused(&env, "host.store: the database has schema version 999");
     }
 
     fn a_host_with_a_shared_store_continues_from_release_0_1() {

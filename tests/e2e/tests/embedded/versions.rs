@@ -6,7 +6,7 @@ use std::net::{Shutdown, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, digest, guest, publish_to};
+use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, digest, guest, post, publish_to};
 use serde_json::{Value, json};
 
 use crate::new_project::shell;
@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     a_tenant_that_uploads_slowly_or_all_day_is_stopped_alone,
     a_tenant_deploys_and_rolls_back,
     the_history_has_the_commit_of_a_build_but_not_of_a_file: c,
+    another_build_of_a_rolled_back_commit_needs_force,
     a_rollback_never_activates_a_canary_that_was_replaced,
     a_restart_begins_the_time_of_a_canary_again,
     a_handler_without_a_version_is_no_problem,
@@ -161,7 +162,7 @@ fn a_tenant_deploys_and_rolls_back() {
         (&["deploy", two().to_str().unwrap()][..], 2),
         (&["rollback"], 1),
         (&["rollback", "2", "--force"], 2),
-        (&["rollback", &digest(&one())[..8], "--force"], 1),
+        (&["rollback", &digest(&one())[..8]], 1),
     ] {
         let _ = setup.run(arguments).ok();
         setup.wait_until_handled(&setup.publish(), version);
@@ -169,6 +170,9 @@ fn a_tenant_deploys_and_rolls_back() {
     assert_fails(&setup.run(&["rollback"]), "already a rollback");
     assert_fails(&setup.run(&["rollback", "2"]), "add --force");
     assert_fails(&setup.deploy(&two()), "add --force");
+    let outdated = json!({ "version": "2", "force": true, "expected_number": 4 });
+    let url = format!("{}/v1/handlers/acme/orders/rollback", setup.env.admin());
+    assert_eq!(post(&url, &outdated).status, 409);
     assert_fails(&setup.run(&["rollback", "99"]), "no version \"99\"");
     setup.wait_for_only_file(&one());
 
@@ -184,6 +188,7 @@ fn a_tenant_deploys_and_rolls_back() {
     setup.host.wait_for_line("configuration reloaded");
     for is_repeated in [false, true] {
         let output = setup.run(&["rollback", "2", "--force"]).ok();
+        assert!(output.stdout.contains("activated version"), "{output:#?}");
         assert_eq!(output.stderr.contains("already active"), is_repeated, "{output:#?}");
     }
     setup.wait_until_handled(&setup.publish(), 2);
@@ -217,6 +222,22 @@ fn the_history_has_the_commit_of_a_build_but_not_of_a_file() {
     let column = Vec::from_iter(table.lines().map(|line| line.split_whitespace().nth(2).unwrap()));
     let short = &hash[..7];
     assert_eq!(column, ["COMMIT", &format!("{short}-dirty"), "-", short]);
+}
+
+fn another_build_of_a_rolled_back_commit_needs_force() {
+    let setup = Setup::new();
+    let _ = setup.deploy(&one()).ok();
+    let commit = "a".repeat(40);
+    let component = fs::read(two()).unwrap();
+    let mut upload =
+        setup.begin_upload(&format!("{}&commit={commit}", digest(&two())), component.len());
+    upload.write_all(&component).unwrap();
+    assert_answer(upload, 200, &commit);
+    let _ = setup.run(&["rollback"]).ok();
+
+    let rebuilt = format!("{}&commit={commit}", "b".repeat(64));
+    assert_answer(setup.announce(&rebuilt, 100), 409, "Git commit aaaaaaa was rolled back");
+    setup.begin_upload(&format!("{rebuilt}&force=true"), 100);
 }
 
 fn a_rollback_never_activates_a_canary_that_was_replaced() {

@@ -17,6 +17,9 @@ on_every_store![
     every_host_sees_deployments_and_rollbacks,
     a_plain_rollback_undoes_one_change_and_skips_versions_that_were_rolled_back,
     a_canary_that_was_rolled_back_stays_so_until_it_runs_again,
+    a_rollback_marks_every_version_that_it_skips,
+    a_rollback_undoes_the_activation_of_a_canary_or_a_rolled_back_version,
+    a_clean_commit_stays_rolled_back_until_it_runs_again,
     a_version_keeps_its_commit,
     of_concurrent_changes_one_succeeds,
     a_component_belongs_to_its_handler,
@@ -114,6 +117,60 @@ async fn a_canary_that_was_rolled_back_stays_so_until_it_runs_again(hosts: Hosts
         assert_eq!(history.previous(), Err(ChangeError::AlreadyRolledBack(good.clone())));
         assert_eq!(history.check_not_rolled_back(&good), Ok(()));
         assert!(history.check_not_rolled_back(&bad).is_err());
+    }
+}
+
+async fn rolled_back_numbers(store: &Store) -> Vec<u64> {
+    let entries = history(store).await.entries;
+    entries.iter().filter(|entry| entry.is_rolled_back).map(|entry| entry.number).collect()
+}
+
+async fn a_rollback_marks_every_version_that_it_skips(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    for name in ["good", "old", "good", "bad", "worse"] {
+        deploy(a, name.as_bytes()).await;
+    }
+
+    for _ in 0..2 {
+        let entry = change(a, Rollback(Digest::of(b"good"))).await.unwrap();
+        assert_eq!(entry.kind, ChangeKind::Rollback);
+        assert_eq!(rolled_back_numbers(b).await, [4, 5]);
+    }
+}
+
+async fn a_rollback_undoes_the_activation_of_a_canary_or_a_rolled_back_version(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    deploy(a, b"old").await;
+    let bad = put(a, ORDERS, b"bad").await;
+    change(a, StartCanary(bad.clone(), None, PLAN)).await.unwrap();
+    let good = deploy(a, b"good").await;
+
+    // The first round activates a replaced canary, and the others a rolled-back version.
+    for repetitions in [1, 1, 2] {
+        let before = rolled_back_numbers(b).await;
+        for _ in 0..repetitions {
+            change(a, Rollback(bad.clone())).await.unwrap();
+        }
+        assert_eq!(rolled_back_numbers(b).await, before);
+        assert_eq!(history(b).await.previous(), Ok(good.clone()));
+
+        change(a, Rollback(good.clone())).await.unwrap();
+        assert!(history(b).await.check_not_rolled_back(&bad).is_err());
+    }
+}
+
+async fn a_clean_commit_stays_rolled_back_until_it_runs_again(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let good = deploy(a, b"good").await;
+
+    for is_dirty in [false, true] {
+        let commit = GitCommit::new(&"a".repeat(40), is_dirty).unwrap();
+        change(a, Deploy(Digest::of(b"bad"), Some(commit.clone()))).await.unwrap();
+        change(a, Rollback(good.clone())).await.unwrap();
+        assert_eq!(history(b).await.check_commit_not_rolled_back(&commit).is_ok(), is_dirty);
+
+        change(a, Deploy(Digest::of(b"rebuilt"), Some(commit.clone()))).await.unwrap();
+        assert_eq!(history(b).await.check_commit_not_rolled_back(&commit), Ok(()));
     }
 }
 

@@ -67,6 +67,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         print(format!("\n{LIMITS_NOTE}\n"));
     }
 
+    rehearsal.describe_state().for_each(print);
+
     let errors = (findings.errors() + rehearsal.errors()) as u64;
     let warnings = (findings.warnings() + rehearsal.warnings()) as u64;
     let totals = format!("{}, {}", count(errors, "error"), count(warnings, "warning"));
@@ -100,6 +102,7 @@ impl<'a> EffectiveSettings<'a> {
         let subscriptions = self.subscriptions.iter().map(|it| subscription_to_json(it, rehearsal));
         json!({
             "findings": findings,
+            "state": rehearsal.state_to_json(),
             "tenants": self.tenants.iter().map(tenant_to_json).collect::<Vec<_>>(),
             "handlers": self.handlers.iter().map(handler_to_json).collect::<Vec<_>>(),
             "subscriptions": subscriptions.collect::<Vec<_>>(),

@@ -1,4 +1,5 @@
-//! `pumphouse check --connect`: shows what the brokers report about each subscription.
+//! `pumphouse check --connect`: checks the stored state, and asks the brokers about each
+//! subscription.
 
 use std::collections::BTreeMap;
 
@@ -7,26 +8,32 @@ use pumphouse_config::{Config, EffectiveSubscription};
 use pumphouse_contract::Rule;
 use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Diagnostic, join};
-use pumphouse_runtime::{Inspection, NoteKind, rehearse};
+use pumphouse_runtime::{Inspection, Note, NoteKind, refuse_newer_state, rehearse};
 use serde_json::{Value, json};
 
 use crate::exit::Exit;
 use crate::output::render::{escape, size};
+use crate::store;
 
-/// The results by subscription. Empty without `--connect`.
+/// Empty without `--connect`.
 #[derive(Default)]
-pub(super) struct Rehearsal(BTreeMap<String, Inspection>);
+pub(super) struct Rehearsal {
+    /// About `host.state` and `host.store`.
+    state: Vec<Note>,
+    subscriptions: BTreeMap<String, Inspection>,
+}
 
 impl Rehearsal {
     pub(super) fn run(config: &Config) -> Result<Self> {
         pumphouse_sandbox::raise_open_files();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let state = runtime.block_on(check_state(config));
         let inspections = runtime.block_on(rehearse(config));
         // A client may still be waiting for a silent broker.
         runtime.shutdown_background();
 
         let names = config.subscriptions.iter().map(|subscription| subscription.name.clone());
-        Ok(Self(names.zip(inspections).collect()))
+        Ok(Self { state, subscriptions: names.zip(inspections).collect() })
     }
 
     /// Tells a mistake from an outage, so that a pipeline knows whether to try again.
@@ -53,7 +60,8 @@ impl Rehearsal {
     }
 
     fn count(&self, kind: NoteKind) -> usize {
-        self.0.values().flat_map(|it| &it.notes).filter(|note| note.kind == kind).count()
+        let notes = self.subscriptions.values().flat_map(|it| &it.notes);
+        notes.chain(&self.state).filter(|note| note.kind == kind).count()
     }
 
     /// Whether a finding says that rejected messages are discarded, although the broker moves them.
@@ -61,14 +69,22 @@ impl Rehearsal {
         if finding.code != Code::Rule(Rule::F5) {
             return false;
         }
-        self.0.iter().any(|(name, inspection)| {
+        self.subscriptions.iter().any(|(name, inspection)| {
             finding.key == join("subscriptions", name)
                 && inspection.source.as_ref().is_some_and(|it| it.routes_rejections_to.is_some())
         })
     }
 
+    pub(super) fn describe_state(&self) -> impl Iterator<Item = String> {
+        self.state.iter().map(|it| escape(&format!("{}: {}", it.kind.label(), it.text)))
+    }
+
+    pub(super) fn state_to_json(&self) -> Value {
+        notes_to_json(&self.state)
+    }
+
     pub(super) fn describe(&self, effective: &EffectiveSubscription<'_>) -> Option<String> {
-        let inspection = self.0.get(&effective.subscription.name)?;
+        let inspection = self.subscriptions.get(&effective.subscription.name)?;
         let mut lines = vec![summarize(effective, inspection)];
         lines.extend(describe_source(inspection).map(|found| format!("  found: {found}")));
         lines.extend(
@@ -78,15 +94,28 @@ impl Rehearsal {
     }
 
     pub(super) fn to_json(&self, effective: &EffectiveSubscription<'_>) -> Option<Value> {
-        let inspection = self.0.get(&effective.subscription.name)?;
-        let notes =
-            inspection.notes.iter().map(|it| json!({ "kind": it.kind.label(), "text": it.text }));
+        let inspection = self.subscriptions.get(&effective.subscription.name)?;
         Some(json!({
             "summary": summarize(effective, inspection),
             "found": describe_source(inspection),
-            "notes": notes.collect::<Vec<_>>(),
+            "notes": notes_to_json(&inspection.notes),
         }))
     }
+}
+
+async fn check_state(config: &Config) -> Vec<Note> {
+    let mut notes = Vec::new();
+    if let Err(error) = refuse_newer_state(&config.host.state) {
+        notes.push(Note { kind: NoteKind::Error, text: error.to_string() });
+    }
+    if let Some(url) = &config.host.store {
+        notes.extend(store::rehearse(url).await);
+    }
+    notes
+}
+
+fn notes_to_json(notes: &[Note]) -> Value {
+    notes.iter().map(|it| json!({ "kind": it.kind.label(), "text": it.text })).collect()
 }
 
 /// The sentence that says what happens to a failing message.

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::Result;
 use indicatif::{HumanBytes, ProgressBar};
 use pumphouse_admin::RollbackRequest;
-use pumphouse_store::versions::{Digest, GitCommit, History, HistoryEntry};
+use pumphouse_store::versions::{ChangeKind, Digest, GitCommit, History, HistoryEntry};
 
 use super::canary::wait_for_verdict;
 use super::git::with_commit;
@@ -41,6 +41,10 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
             refuse_other_entry(arguments.handler.host.config.path())?;
             let (built, commit) =
                 with_commit(Path::new("."), || build_component(&Build::default()));
+            let commit = commit.unwrap_or_else(|error| {
+                note(format!("note: no Git commit is recorded, because Git failed: {error}"));
+                None
+            });
             (built?, commit)
         }
     };
@@ -120,7 +124,11 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     // Only the warning below needs this, so a failure must not prevent the rollback.
     let before: Option<History> = client.get(&format!("/v1/handlers/{handler}/versions")).ok();
     let path = format!("/v1/handlers/{handler}/rollback");
-    let request = RollbackRequest { version: arguments.to.clone(), force: arguments.force };
+    let request = RollbackRequest {
+        version: arguments.to.clone(),
+        expected_number: None,
+        force: arguments.force,
+    };
     let request = serde_json::to_vec(&request)?;
 
     if !client.is_configured() {
@@ -132,11 +140,12 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;
     drop((spinner, lines));
 
-    print(format!(
-        "rolled {handler} back to version {} (history entry {})",
-        entry.digest.short(),
-        entry.number
-    ));
+    let (version, number) = (entry.digest.short(), entry.number);
+    if entry.kind == ChangeKind::Rollback {
+        print(format!("rolled {handler} back to version {version} (history entry {number})"));
+    } else {
+        print(format!("activated version {version} of {handler} (history entry {number})"));
+    }
     // Not an error, so that the command is safe to repeat.
     if let Some(before) = before
         && before.desired.canary.is_none()

@@ -1,21 +1,30 @@
 //! Finds the Git commit that a project is built from.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::process::Command;
 
+use anyhow::{Result, bail};
 use pumphouse_store::versions::GitCommit;
 
+/// Git has no separate exit code for this. For a broken repository, the text continues differently.
+const NO_REPOSITORY: &str = "not a git repository (or any";
+
 /// Runs `build`, and returns its result with the commit of the project in `folder`. There is no
-/// commit if Git fails, if it doesn't track the project, or if the commit changes meanwhile.
-pub(super) fn with_commit<T>(folder: &Path, build: impl FnOnce() -> T) -> (T, Option<GitCommit>) {
+/// commit if Git doesn't track the project, or if the commit changes meanwhile.
+pub(super) fn with_commit<T>(
+    folder: &Path,
+    build: impl FnOnce() -> T,
+) -> (T, Result<Option<GitCommit>>) {
     let before = read_checkout(folder);
     let result = build();
 
     let commit = match (before, read_checkout(folder)) {
-        (Some(before), Some(after)) if before.hash == after.hash => {
-            GitCommit::new(&after.hash, before.is_dirty || after.is_dirty)
+        (Ok(Some(before)), Ok(Some(after))) if before.hash == after.hash => {
+            Ok(GitCommit::new(&after.hash, before.is_dirty || after.is_dirty))
         }
-        _ => None,
+        (Err(error), _) | (_, Err(error)) => Err(error),
+        _ => Ok(None),
     };
     (result, commit)
 }
@@ -25,10 +34,10 @@ struct Checkout {
     is_dirty: bool,
 }
 
-fn read_checkout(folder: &Path) -> Option<Checkout> {
+fn read_checkout(folder: &Path) -> Result<Option<Checkout>> {
     // The project may be inside an unrelated repository, such as a home folder.
     if git(folder, &["ls-tree", "HEAD"])?.is_empty() {
-        return None;
+        return Ok(None);
     }
     let hash = git(folder, &["rev-parse", "HEAD"])?.trim().to_owned();
 
@@ -36,20 +45,30 @@ fn read_checkout(folder: &Path) -> Option<Checkout> {
     let changes = git(folder, &["status", "--porcelain", "-z", "--untracked-files=normal"])?;
     let is_build_output = |change: &str| change.starts_with("??") && change.ends_with(".wasm");
     let is_dirty = !changes.split_terminator('\0').all(is_build_output);
-    Some(Checkout { hash, is_dirty })
+    Ok(Some(Checkout { hash, is_dirty }))
 }
 
-fn git(folder: &Path, arguments: &[&str]) -> Option<String> {
+/// The output is empty if Git isn't installed, or if there is no repository.
+fn git(folder: &Path, arguments: &[&str]) -> Result<String> {
     let mut command = Command::new("git");
     command.arg("--no-optional-locks").args(arguments).current_dir(folder);
     // In a Git hook, these may name another repository.
     command.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+    // Git would translate its errors.
+    command.env("LC_ALL", "C");
 
-    let output = command.output().ok()?;
-    if !output.status.success() {
-        return None;
+    let output = match command.output() {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(String::new()),
+        result => result?,
+    };
+    let errors = String::from_utf8_lossy(&output.stderr);
+    if !output.status.success() && !errors.contains(NO_REPOSITORY) {
+        match errors.lines().next() {
+            Some(line) => bail!("{line}"),
+            None => bail!("{}", output.status),
+        }
     }
-    Some(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 #[cfg(test)]
@@ -75,7 +94,7 @@ mod tests {
         let hash = commit_file(folder, "handler.py", "one");
         let build_that_writes = |name: &str, text: &str| {
             let build = || fs::write(folder.join(name), text).unwrap();
-            with_commit(folder, build).1.unwrap().to_string()
+            with_commit(folder, build).1.unwrap().unwrap().to_string()
         };
 
         let dirty = format!("{hash}-dirty");
@@ -86,14 +105,25 @@ mod tests {
     }
 
     #[test]
+    fn a_repository_that_git_refuses_is_reported() {
+        let repository = tempfile::tempdir().unwrap();
+        let folder = repository.path();
+        commit_file(folder, "handler.py", "");
+        fs::write(folder.join(".git/config"), "[").unwrap();
+
+        let error = with_commit(folder, || ()).1.unwrap_err().to_string();
+        assert!(error.contains("bad config") && !error.contains('\n'), "{error}");
+    }
+
+    #[test]
     fn a_commit_that_may_be_wrong_is_left_out() {
         let repository = tempfile::tempdir().unwrap();
         let (folder, ignored) = (repository.path(), repository.path().join("ignored"));
-        assert_eq!(with_commit(folder, || ()).1, None);
+        assert_eq!(with_commit(folder, || ()).1.unwrap(), None);
 
         fs::create_dir(&ignored).unwrap();
         commit_file(folder, ".gitignore", "ignored");
-        assert_eq!(with_commit(&ignored, || ()).1, None);
-        assert_eq!(with_commit(folder, || commit_file(folder, "handler.py", "")).1, None);
+        assert_eq!(with_commit(&ignored, || ()).1.unwrap(), None);
+        assert_eq!(with_commit(folder, || commit_file(folder, "handler.py", "")).1.unwrap(), None);
     }
 }

@@ -26,11 +26,15 @@ impl GitCommit {
         Self::try_from(format!("{hash}{suffix}")).ok()
     }
 
+    pub(super) fn is_dirty(&self) -> bool {
+        self.0.ends_with(DIRTY_SUFFIX)
+    }
+
     /// For example `3f9c2ab` or `3f9c2ab-dirty`.
     #[must_use]
     pub fn short(&self) -> String {
         let mut text: String = self.0.chars().take(SHORT_LENGTH).collect();
-        if self.0.ends_with(DIRTY_SUFFIX) {
+        if self.is_dirty() {
             text.push_str(DIRTY_SUFFIX);
         }
         text

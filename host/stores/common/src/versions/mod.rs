@@ -163,7 +163,7 @@ pub struct HistoryEntry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
-    /// An uploaded version became active.
+    /// A version became active, and nothing was rolled back.
     Deploy,
     /// An earlier version became active.
     Rollback,
@@ -202,7 +202,8 @@ impl ChangeKind {
 pub enum VersionChange {
     /// Activates a new version, and ends a canary.
     Deploy(Digest, Option<GitCommit>),
-    /// Activates a version from the history, and ends a canary.
+    /// Activates a version from the history, and ends a canary. It counts as a deployment if that
+    /// version was rolled back, or was never active.
     Rollback(Digest),
     /// Puts a new version on trial.
     StartCanary(Digest, Option<GitCommit>, CanaryPlan),
@@ -243,6 +244,12 @@ pub enum ChangeError {
         .0.short()
     )]
     RolledBackVersion(Digest),
+    /// The same applies to a new build of that version's commit.
+    #[error(
+        "a version from Git commit {} was rolled back; see `pumphouse history`, and add --force to run it again",
+        .0.short()
+    )]
+    RolledBackCommit(GitCommit),
     /// A canary needs a version to be compared with.
     #[error("the handler has no version yet, so the first one can't be a canary")]
     NoActiveVersion,
@@ -294,7 +301,7 @@ impl History {
         let (kind, digest, commit) = match change {
             VersionChange::Deploy(digest, commit) => (ChangeKind::Deploy, digest, commit),
             VersionChange::Rollback(digest) => {
-                (ChangeKind::Rollback, self.find(digest.as_str())?, None)
+                (self.kind_of_return_to(&digest), self.find(digest.as_str())?, None)
             }
             VersionChange::StartCanary(digest, commit, plan) => {
                 self.check_new_canary(&digest)?;
@@ -312,7 +319,11 @@ impl History {
         // The same digest means the same component, so an earlier entry's commit still applies.
         let commit = commit.or_else(|| self.latest_entry(&digest)?.commit.clone());
 
-        let running = [self.desired.active.clone(), self.canary_digest().ok()];
+        let rolled_back = match kind {
+            ChangeKind::Rollback => self.versions_after(&digest),
+            ChangeKind::CanaryRolledBack => vec![digest.clone()],
+            _ => Vec::new(),
+        };
         let number = self.desired.number + 1;
         let active =
             if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
@@ -330,9 +341,7 @@ impl History {
             error,
             is_rolled_back: false,
         });
-        if kind.is_rollback() {
-            running.iter().flatten().for_each(|digest| self.mark_unless_active(digest));
-        }
+        self.mark_as_rolled_back(&rolled_back);
         self.forget_old_entries();
         Ok(())
     }
@@ -365,7 +374,7 @@ impl History {
         if self.desired.canary.is_some() {
             return Ok(active);
         }
-        if self.entries.last().is_some_and(|entry| entry.kind.is_rollback()) {
+        if self.ends_with_rollback() {
             return Err(ChangeError::AlreadyRolledBack(active));
         }
 
@@ -384,6 +393,18 @@ impl History {
         Ok(())
     }
 
+    /// Checks the same for an upload's commit, because each build of it may have another digest.
+    ///
+    /// # Errors
+    /// The commit has no uncommitted changes, and was rolled back the last time that it ran.
+    pub fn check_commit_not_rolled_back(&self, commit: &GitCommit) -> Result<(), ChangeError> {
+        let latest = self.entries.iter().rfind(|entry| entry.commit.as_ref() == Some(commit));
+        if !commit.is_dirty() && latest.is_some_and(|entry| entry.is_rolled_back) {
+            return Err(ChangeError::RolledBackCommit(commit.clone()));
+        }
+        Ok(())
+    }
+
     /// The components that the store must keep.
     #[must_use]
     pub fn digests(&self) -> BTreeSet<&Digest> {
@@ -393,7 +414,7 @@ impl History {
     /// The entry that made the active version active.
     #[must_use]
     pub fn last_activation(&self) -> Option<&HistoryEntry> {
-        self.entries.iter().rfind(|entry| entry.kind.activates())
+        self.activations().next_back()
     }
 
     /// The latest entry about a version.
@@ -404,14 +425,47 @@ impl History {
 
     fn previous_activation(&self) -> Option<&HistoryEntry> {
         let active = self.desired.active.as_ref()?;
-        let mut activations = self.entries.iter().filter(|entry| entry.kind.activates());
-        activations.rfind(|entry| entry.digest != *active && !entry.is_rolled_back)
+        self.activations().rfind(|entry| entry.digest != *active && !entry.is_rolled_back)
     }
 
-    fn mark_unless_active(&mut self, digest: &Digest) {
-        if self.desired.active.as_ref() != Some(digest) {
-            let entries = self.entries.iter_mut().filter(|entry| entry.digest == *digest);
-            entries.for_each(|entry| entry.is_rolled_back = true);
+    fn activations(&self) -> impl DoubleEndedIterator<Item = &HistoryEntry> {
+        self.entries.iter().filter(|entry| entry.kind.activates())
+    }
+
+    fn ends_with_rollback(&self) -> bool {
+        self.entries.last().is_some_and(|entry| entry.kind.is_rollback())
+    }
+
+    /// Trying a rolled-back version or a canary again doesn't mean that the active version is bad.
+    /// So it counts as a deployment, which a rollback can undo.
+    fn kind_of_return_to(&self, target: &Digest) -> ChangeKind {
+        let is_repeated =
+            self.desired.active.as_ref() == Some(target) && self.desired.canary.is_none();
+        let is_rollback = if is_repeated {
+            self.ends_with_rollback()
+        } else {
+            self.activations().any(|entry| entry.digest == *target && !entry.is_rolled_back)
+        };
+        if is_rollback { ChangeKind::Rollback } else { ChangeKind::Deploy }
+    }
+
+    /// The versions that were activated after the last activation of `target`, and the canary.
+    fn versions_after(&self, target: &Digest) -> Vec<Digest> {
+        let later = self.activations().rev().take_while(|entry| entry.digest != *target);
+        let mut versions: Vec<_> = later.map(|entry| entry.digest.clone()).collect();
+        if let Some(canary) = &self.desired.canary
+            && canary.digest != *target
+        {
+            versions.push(canary.digest.clone());
+        }
+        versions
+    }
+
+    fn mark_as_rolled_back(&mut self, versions: &[Digest]) {
+        for entry in &mut self.entries {
+            if versions.contains(&entry.digest) {
+                entry.is_rolled_back = true;
+            }
         }
     }
 

@@ -254,11 +254,18 @@ pub(super) fn deploy(run: &Run<'_>, random: &mut StdRng) {
 pub(super) fn roll_back(run: &Run<'_>, random: &mut StdRng) {
     let tenant = Tenant::choose(run, random);
     let good = tenant.deploy_new();
-    tenant.deploy_new();
+    let bad = tenant.deploy_new();
 
     let arguments: &[&str] =
         if random.random_bool(0.6) { &["rollback"] } else { &["rollback", &good.digest] };
-    if run.expect_success(|| tenant.change(&good, arguments)) {
+    let mut has_succeeded = run.expect_success(|| tenant.change(&good, arguments));
+    if has_succeeded && random.random_bool(0.3) {
+        // Somebody tries the bad version again, and regrets it.
+        let activate = ["rollback", &bad.digest, "--force"];
+        has_succeeded = run.expect_success(|| tenant.change(&bad, &activate))
+            && run.expect_success(|| tenant.change(&good, arguments));
+    }
+    if has_succeeded {
         tenant.roll_back_again();
     } else {
         tenant.deploy_new();
