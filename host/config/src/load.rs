@@ -141,11 +141,12 @@ fn check_database_url(
 }
 
 fn check_grants(handler: &HandlerConfig, used: &BTreeSet<&str>, report: &Report<'_>) {
-    let Grants { config, secrets, http, publish, database, .. } = &handler.grants;
+    let Grants { config, secrets, http, tcp, publish, database, .. } = &handler.grants;
     for (key, is_missing) in [
         ("settings", config.is_empty()),
         ("secrets", secrets.is_empty()),
         ("http", http.is_empty()),
+        ("tcp", tcp.is_empty()),
         ("publish", publish.is_empty()),
         ("database", database.is_none()),
     ] {
@@ -185,6 +186,7 @@ fn parse_and_check(
     shared_store::check(&config, &report);
     findings::check(&config, &report);
     config.handlers.values().for_each(|handler| handler.warn_about_private_hosts(&report));
+    config.handlers.values().for_each(|handler| handler.warn_about_tcp_rules(&report));
     check_files(&config, &report);
     let diagnostics = report.finish();
     if diagnostics.errors() > 0 {

@@ -64,14 +64,8 @@ impl HttpRule {
             return Err(HttpRuleError::ExtraParts(text));
         }
 
-        let (host, port) = match rest.rsplit_once(':') {
-            // An IPv6 address needs brackets before a port.
-            Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
-                let number = port.parse().ok().filter(|number| *number != 0);
-                (host, number.ok_or_else(|| HttpRuleError::Port(port.to_owned()))?)
-            }
-            _ => (rest, scheme.port()),
-        };
+        let (host, port) = split_port(rest)?;
+        let port = port.unwrap_or(scheme.port());
         Ok(Self { scheme, port, ..Self::new(HttpHost::parse(host)?) })
     }
 
@@ -187,6 +181,11 @@ impl HttpHost {
         self.name == ANY_HOST
     }
 
+    /// Of two hosts that match the same server, the more specific one has the higher number.
+    pub(crate) fn specificity(&self) -> usize {
+        if self.is_any() { 0 } else { self.name.len() }
+    }
+
     /// Whether the host has a private address for certain, without resolving its name.
     #[must_use]
     pub fn is_private(&self) -> bool {
@@ -213,6 +212,20 @@ impl HttpHost {
 impl fmt::Display for HttpHost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", if self.is_wildcard { "*." } else { "" }, self.name)
+    }
+}
+
+/// Splits `HOST[:PORT]`.
+pub(crate) fn split_port(text: &str) -> Result<(&str, Option<u16>), HttpRuleError> {
+    match text.rsplit_once(':') {
+        // An IPv6 address needs brackets before a port.
+        Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
+            match port.parse::<u16>() {
+                Ok(0) | Err(_) => Err(HttpRuleError::Port(port.to_owned())),
+                Ok(number) => Ok((host, Some(number))),
+            }
+        }
+        _ => Ok((text, None)),
     }
 }
 

@@ -68,6 +68,7 @@ pub mod ports;
 pub mod routing;
 pub mod settings;
 pub mod store;
+pub mod tcp_rule;
 pub mod time;
 pub mod trace;
 pub mod usage;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Databases, Sts, Tracer};
+use pumphouse_contract::ports::{Databases, StoreServers, Sts, Tracer};
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Subscription, SystemClock};
@@ -111,7 +111,8 @@ impl Builder {
     }
 
     /// Opens the databases in `grants.database` with this, such as the result of
-    /// `pumphouse_sql::databases`. Without it, the subscriptions of those handlers wait.
+    /// `pumphouse_sql::databases`. Without it, the subscriptions of those handlers wait, and
+    /// nothing keeps `grants.tcp` away from the server of `host.store`.
     pub fn databases(mut self, databases: Arc<dyn Databases>) -> Self {
         self.databases = Some(databases);
         self
@@ -167,9 +168,10 @@ impl Builder {
         let connections = Connections::open(&config, &clock).await?;
         let store = open_store(&config, self.store).await?;
         let values = Arc::new(TenantValues::load(&config, store.values.clone()).await?);
+        let store_servers = self.databases.as_ref().and_then(|it| it.store_servers());
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
-            None => create_sandbox(&config, self.worker_program, self.sts).await?,
+            None => create_sandbox(&config, self.worker_program, self.sts, store_servers).await?,
         };
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
@@ -267,10 +269,12 @@ async fn create_sandbox(
     config: &Config,
     worker: Option<WorkerProgram>,
     sts: Option<Arc<dyn Sts>>,
+    store_servers: Option<Arc<dyn StoreServers>>,
 ) -> Result<Sandbox> {
     let defaults = SandboxSettings::default();
     let sandbox = pumphouse_sandbox::start(SandboxSettings {
         sts,
+        store_servers,
         ..handlers::sandbox_settings(config, worker)
     })?;
     if sandbox.check_isolation().await?.isolation != config.host.isolation {

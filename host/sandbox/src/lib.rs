@@ -50,7 +50,7 @@ use pumphouse_worker::ThreadWorkers;
 
 pub use pumphouse_protocol as protocol;
 pub use pumphouse_protocol::MIN_SECRET_BYTES;
-pub use pumphouse_protocol::network::{HttpGrant, HttpHost, HttpRule, HttpScheme};
+pub use pumphouse_protocol::network::{HttpGrant, HttpHost, HttpRule, HttpScheme, TcpRule};
 pub use pumphouse_supervisor::*;
 pub use pumphouse_worker::{HttpMock, run_worker};
 

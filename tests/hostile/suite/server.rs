@@ -12,6 +12,10 @@ use flate2::write::GzEncoder;
 pub(crate) static ADDRESS: LazyLock<String> =
     LazyLock::new(|| format!("127.0.0.1:{}", start().unwrap_or(1)));
 
+/// A second server, because `grants.tcp` can't reach the host's proxy.
+pub(crate) static TCP_ADDRESS: LazyLock<String> =
+    LazyLock::new(|| format!("127.0.0.1:{}", start().unwrap_or(1)));
+
 /// The value of the first `x-token` header that the server got.
 pub(crate) static TOKEN: OnceLock<String> = OnceLock::new();
 
@@ -61,7 +65,7 @@ fn answer(mut stream: &TcpStream, request: &str, bomb: &[u8]) -> io::Result<()> 
         "GET /unfinished" => stream.write_all(head.as_bytes()),
         "GET /redirect" => stream.write_all(REDIRECT),
         "GET /" => stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n"),
-        "GET /endless" => {
+        "GET /endless" | "flood" => {
             // The length of a chunk may have any number of leading zeros. The guest sees nothing.
             stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n")?;
             loop {

@@ -45,7 +45,7 @@ pub struct HandlerDetails {
     pub problem: Option<String>,
     pub instances: Option<String>,
     pub limits: BTreeMap<String, String>,
-    /// Names and HTTP destinations, but never secret values.
+    /// Names and servers, but never secret values.
     pub grants: Vec<String>,
     pub usage: UsageJson,
 }

@@ -73,6 +73,7 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
     names.extend(grants.config.keys().map(|name| format!("settings.{name}")));
     names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
     names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
+    names.extend(grants.tcp.iter().map(|grant| format!("tcp {grant}")));
     names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));
     if let Some(database) = &grants.database {
         names.push(format!("database (max_connections {})", database.max_connections));

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 
 use pumphouse_broker_common::Endpoint;
 use pumphouse_contract::TextError;
-use pumphouse_contract::http_rule::HttpRule;
+use pumphouse_contract::http_rule::{HttpHost, HttpRule};
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::network::is_metadata_host;
 use pumphouse_contract::ports::TransactionMode;
 use pumphouse_contract::settings::{Limits, Rate, TenantLimits};
+use pumphouse_contract::tcp_rule::TcpRule;
 use pumphouse_reader::parser::{
     as_strings, boolean, duration, integer, one_of, path, rate, size, string,
 };
@@ -140,6 +141,26 @@ impl HandlerConfig {
         }
     }
 
+    /// Warns about rules that can never allow a connection, or that undo the limits of `grants.http`.
+    pub(crate) fn warn_about_tcp_rules(&self, report: &Report<'_>) {
+        for rule @ TcpRule { host, port, private, .. } in &self.grants.tcp {
+            let is_bypassed = |http: &HttpRule| {
+                http.port == *port && (http.host == *host || host.matches(&http.host.to_string()))
+            };
+            let problem = if is_metadata_host(&host.to_string()) {
+                "will be denied, because it is a cloud's metadata service; remove the rule"
+            } else if host.is_private() && !private {
+                "will be denied, because its address is private; add `private = true`"
+            } else if self.grants.http.iter().any(is_bypassed) {
+                "can send any HTTP request, whatever `grants.http` allows; keep only one of the rules"
+            } else {
+                continue;
+            };
+            let message = format!("connections to {} {problem}", rule.server());
+            report.warn(&self.key_path("grants.tcp"), Problem::new(Code::Grant, message));
+        }
+    }
+
     /// The full path of one of its keys.
     pub(crate) fn key_path(&self, key: &str) -> String {
         handler_key_path(&self.name, key)
@@ -163,6 +184,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, Secret>,
     /// The allowed outgoing requests.
     pub http: Vec<HttpRule>,
+    /// The allowed TCP connections.
+    pub tcp: Vec<TcpRule>,
     /// The queues and topics that it may publish to, by the names that it uses for them.
     pub publish: BTreeMap<String, Endpoint>,
     /// Its PostgreSQL database.
@@ -178,6 +201,7 @@ impl Grants {
             config: table.named_values("settings", Setting::parser(table.directory())),
             secrets: table.named_values("secrets", Secret::parser(table.directory())),
             http: read_http_rules(table),
+            tcp: read_tcp_rules(table),
             publish: read_publish_grants(table, sections),
             database: DatabaseConfig::read(&table.table("database")),
             aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
@@ -251,12 +275,41 @@ fn read_http_rule(table: &Table<'_>) -> Option<HttpRule> {
     let parse = |text: &str| HttpRule::parse(text).map_err(TextError::new);
     let rule = table.required("host", string("`\"[SCHEME://]HOST[:PORT]\"`", parse));
     let methods = table.optional("methods", http_methods());
-    let private = table.optional("private", boolean()).unwrap_or(false);
-    if private && rule.as_ref().is_some_and(|rule| rule.host.is_any()) {
-        let message = "`*` allows only public hosts; name each private host in a separate rule";
-        table.error("private", Problem::new(Code::Contradiction, message));
-    }
+    let private = read_private(table, rule.as_ref().map(|rule| &rule.host));
     rule.map(|rule| HttpRule { methods: methods.unwrap_or(rule.methods), private, ..rule })
+}
+
+fn read_tcp_rules(grants: &Table<'_>) -> Vec<TcpRule> {
+    let mut rules: Vec<TcpRule> = Vec::new();
+    grants.table_list("tcp", |table| {
+        let Some(rule) = read_tcp_rule(table) else { return };
+        let server = rule.server();
+        if rules.iter().any(|earlier| earlier.server() == server) {
+            let message = format!("{server} is granted twice: remove one entry");
+            grants.error("tcp", Problem::new(Code::Contradiction, message));
+        }
+        rules.push(rule);
+    });
+    rules
+}
+
+fn read_tcp_rule(table: &Table<'_>) -> Option<TcpRule> {
+    let parse = |text: &str| TcpRule::parse(text).map_err(TextError::new);
+    let rule = table.required("host", string("`\"HOST:PORT\"`", parse));
+    let private = read_private(table, rule.as_ref().map(|rule| &rule.host));
+    let max_connections = table
+        .optional("max_connections", integer(1..=1_000))
+        .unwrap_or(TcpRule::DEFAULT_MAX_CONNECTIONS);
+    Some(TcpRule { private, max_connections, ..rule? })
+}
+
+fn read_private(rule: &Table<'_>, host: Option<&HttpHost>) -> bool {
+    let private = rule.optional("private", boolean()).unwrap_or(false);
+    if private && host.is_some_and(HttpHost::is_any) {
+        let message = "`*` allows only public hosts; name each private host in a separate rule";
+        rule.error("private", Problem::new(Code::Contradiction, message));
+    }
+    private
 }
 
 fn http_methods() -> Parser<Vec<String>> {

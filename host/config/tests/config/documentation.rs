@@ -81,7 +81,7 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
         }
         let (implicit, line) = match path.split_once("[0].") {
             Some((list, key)) => (
-                format!("{}[[{list}]]\nhost = \"example.com\"\n", minimal_config(&path)),
+                format!("{}[[{list}]]\nhost = \"example.com:443\"\n", minimal_config(&path)),
                 assignment(key, value),
             ),
             None => (minimal_config(&path), assignment(&path, value)),

@@ -6,7 +6,9 @@ use pumphouse_config::{Code, Config, Secret, Setting};
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::settings::{Rate, TenantLimits};
 
-use crate::common::{diagnostics, errors, parse_valid, single_error, try_parse, with_handler};
+use crate::common::{
+    diagnostics, errors, parse_valid, single_error, try_parse, warnings, with_handler,
+};
 
 const SECONDS: fn(u64) -> Duration = Duration::from_secs;
 
@@ -24,9 +26,17 @@ fn a_tenant_without_limits_has_the_defaults() {
     assert_eq!(config.tenants["acme"].storage, 1 << 30);
     let handler = &config.handlers["acme/orders"];
     assert_eq!((handler.limits.cpu, handler.reuse_instances), (None, None));
-    let pumphouse_config::Grants { logging, config, secrets, http, publish, database, aws_role } =
-        &handler.grants;
-    assert!(aws_role.is_none() && publish.is_empty() && database.is_none());
+    let pumphouse_config::Grants {
+        logging,
+        config,
+        secrets,
+        http,
+        tcp,
+        publish,
+        database,
+        aws_role,
+    } = &handler.grants;
+    assert!(aws_role.is_none() && publish.is_empty() && database.is_none() && tcp.is_empty());
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
 
@@ -277,5 +287,46 @@ fn a_rate_is_per_second_or_per_minute() {
     }
     for text in ["0", "\"0/m\"", "\"10/d\"", "\"1.5/s\"", "\"/m\""] {
         assert_eq!(crate::common::single_error(&with(text)).code, Code::WrongValue, "{text}");
+    }
+}
+
+#[test]
+fn every_key_of_a_tcp_rule_is_read() {
+    let rules =
+        r#"tcp = [{ host = "DB:3306", private = true, max_connections = 8 }, { host = "*:25" }]"#;
+    let config = parse_valid(&with_grants(rules));
+    let rules = config.handlers["acme/orders"].grants.tcp.iter().map(ToString::to_string);
+    assert_eq!(
+        rules.collect::<Vec<_>>(),
+        ["db:3306 (max_connections 8, private addresses too)", "*:25 (max_connections 64)"]
+    );
+}
+
+#[test]
+fn errors_in_tcp_rules_say_what_to_write() {
+    for (rules, expected) in [
+        (r#"{ host = "redis.internal" }"#, "the port is missing"),
+        (r#"{ host = "redis://db:6379" }"#, "not a URL"),
+        (r#"{ host = "db:0" }"#, "invalid port"),
+        (r#"{ host = "*:25", private = true }"#, "only public hosts"),
+        (r#"{ host = "db:1" }, { host = "DB:1" }"#, "granted twice"),
+    ] {
+        let message = single_error(&with_grants(&format!("tcp = [{rules}]"))).message;
+        assert!(message.contains(expected), "{rules}: {message}");
+    }
+}
+
+#[test]
+fn a_tcp_rule_that_is_useless_or_bypasses_an_http_rule_gets_a_warning() {
+    for (host, expected) in [
+        ("localhost:6379", true),
+        ("169.254.169.254:80", true),
+        ("*.example.com:443", true),
+        ("api.example.com:25", false),
+    ] {
+        let grants =
+            format!("http = [{{ host = \"api.example.com\" }}]\ntcp = [{{ host = {host:?} }}]");
+        let found = warnings(&with_grants(&grants));
+        assert_eq!(found.iter().any(|(key, _)| key.ends_with("grants.tcp")), expected, "{host}");
     }
 }

@@ -66,6 +66,17 @@ pub trait Databases: Send + Sync {
     /// Waits a few seconds at most, until the transactions of all pools have ended on their servers.
     /// Call it after the last call, or a statement that ignores cancellation may keep running.
     fn close(&self) -> BoxFuture<'_, ()>;
+
+    /// The servers of the host's store, if it has any. `grants.tcp` can't reach them.
+    fn store_servers(&self) -> Option<Arc<dyn StoreServers>> {
+        None
+    }
+}
+
+/// Finds the servers of the host's store. Its URL can change while the host runs.
+pub trait StoreServers: fmt::Debug + Send + Sync {
+    /// The name or address of each server, and its port. Fails if the URL can't be read.
+    fn list(&self) -> BoxFuture<'_, Result<Vec<(String, u16)>, TextError>>;
 }
 
 /// Why no transaction can begin: the server is away, it refuses the connection, or the host refuses

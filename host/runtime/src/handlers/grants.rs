@@ -49,6 +49,7 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         config_references: list_references(&grants.config),
         secrets: BTreeMap::new(),
         http: allow_http(&grants.http),
+        tcp: grants.tcp.clone(),
         aws_role: grants.aws_role.as_ref().map(|arn| AwsRole::new(arn, &handler.name)),
         blocked_by: None,
     }

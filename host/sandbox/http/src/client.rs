@@ -7,9 +7,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::TextError;
 use pumphouse_net::{Limit, ReservedServers, Target, shorten_names};
-use pumphouse_protocol::network::HttpGrant;
+use pumphouse_protocol::network::{HttpGrant, TcpRule};
 use rustls::ClientConfig;
-use rustls::client::Resumption;
+use tokio::sync::Semaphore;
 
 use crate::aws::AwsEndpoint;
 use crate::connect::HttpConnector;
@@ -17,10 +17,12 @@ use crate::dialer::Dialer;
 use crate::errors::{Failure, explain_refusal};
 use crate::mock::HttpMock;
 use crate::pool::Pool;
-use crate::tls;
+use crate::tcp::TcpClient;
+use crate::tls::Roots;
 
-/// TLS sessions that a handler remembers: eight for each server.
-const MAX_TLS_SESSIONS: usize = 64;
+/// Maximum number of TCP connections that a worker waits for. With those for HTTP, this stays below
+/// the number of open requests at which the supervisor stops reading.
+const MAX_TCP_DIALS: usize = 768;
 
 /// A worker's settings for outgoing HTTP.
 #[derive(Debug, Clone, Default)]
@@ -33,7 +35,7 @@ pub struct HttpSettings {
     pub mock: Option<Arc<dyn HttpMock>>,
 }
 
-/// The resources that the handlers of one tenant share for outgoing HTTP.
+/// The resources that the handlers of one tenant share for outgoing HTTP and TCP.
 #[derive(Debug)]
 pub struct HttpClients {
     mock: Option<Arc<dyn HttpMock>>,
@@ -42,7 +44,8 @@ pub struct HttpClients {
     idle_limit: Limit,
     pools: Mutex<Vec<Weak<Pool>>>,
     /// Empty until the host has sent the certificate authorities.
-    tls: OnceLock<ClientConfig>,
+    roots: OnceLock<Arc<Roots>>,
+    tcp_dials: Arc<Semaphore>,
 }
 
 impl Default for HttpClients {
@@ -62,7 +65,8 @@ impl HttpClients {
             active_limit: Limit::for_worker(settings.max_open_files),
             idle_limit: Limit::for_worker(settings.max_open_files),
             pools: Mutex::default(),
-            tls: OnceLock::new(),
+            roots: OnceLock::new(),
+            tcp_dials: Arc::new(Semaphore::new(MAX_TCP_DIALS)),
         }
     }
 
@@ -95,6 +99,22 @@ impl HttpClients {
         })
     }
 
+    /// Creates the client for `grants.tcp` of one version of a handler.
+    pub fn create_tcp(&self, rules: &[TcpRule]) -> TcpClient {
+        let roots = match self.roots.get() {
+            Some(roots) if !rules.is_empty() => roots.clone(),
+            _ => Arc::new(Roots::empty()),
+        };
+        TcpClient {
+            rules: rules.to_vec(),
+            roots,
+            default_tls: OnceLock::new(),
+            reserved: self.reserved.clone(),
+            dials: self.tcp_dials.clone(),
+            has_network: self.mock.is_none(),
+        }
+    }
+
     /// Closes the connections that were idle for too long. Call it every few seconds.
     pub fn close_expired(&self) {
         let mut pools = self.pools.lock();
@@ -109,18 +129,17 @@ impl HttpClients {
     /// Trusts these certificate authorities, given as DER. Does nothing if the list is empty, or if
     /// there are trusted ones already.
     pub fn set_roots(&self, roots: Vec<Bytes>) {
-        if self.tls.get().is_none()
-            && let Ok(config) = tls::config(&roots)
+        if self.roots.get().is_none()
+            && let Ok(roots) = Roots::parse(roots)
         {
-            self.tls.get_or_init(|| config);
+            self.roots.get_or_init(|| Arc::new(roots));
         }
     }
 
     fn new_tls_config(&self) -> Result<Arc<ClientConfig>, TextError> {
-        let mut config = self.tls.get().ok_or("the host sent no certificate authorities")?.clone();
-
-        // With a shared cache, a handler could tell which servers other handlers call.
-        config.resumption = Resumption::in_memory_sessions(MAX_TLS_SESSIONS);
+        let roots = self.roots.get().ok_or("the host sent no certificate authorities")?;
+        let mut config = roots.new_config()?;
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
         Ok(Arc::new(config))
     }
 }
@@ -153,7 +172,8 @@ impl HttpClient {
         let reason = match failure {
             Failure::Refused(refusal) => {
                 // Don't advise a rule that wouldn't help.
-                let refusal = self.reserved.find_by_url(&target).unwrap_or(*refusal);
+                let refusal =
+                    self.reserved.find_by_name(&target.host, target.port).unwrap_or(*refusal);
                 explain_refusal(refusal, &method, &target, &self.grant)
             }
             Failure::Failed(_) => format!("failed: {failure}"),

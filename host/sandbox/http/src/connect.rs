@@ -60,7 +60,7 @@ impl HttpConnector {
 
 /// The engine can't interrupt the host's parser. Without this, a server that sends endlessly would
 /// keep a thread from other guests for 128 full buffers at a time.
-fn count_steps(received: &[u8]) {
+pub(crate) fn count_steps(received: &[u8]) {
     let mut cx = Context::from_waker(Waker::noop());
     for _ in 0..received.len() / BYTES_PER_STEP {
         let Poll::Ready(step) = coop::poll_proceed(&mut cx) else { return };

@@ -88,7 +88,7 @@ impl Failure {
 fn from_refusal(refusal: Refusal) -> Error {
     match refusal {
         Refusal::NoRule => Error::HttpRequestDenied,
-        Refusal::Private | Refusal::Admin | Refusal::Metadata => Error::DestinationIpProhibited,
+        _ => Error::DestinationIpProhibited,
     }
 }
 
@@ -104,8 +104,6 @@ pub(crate) fn explain_refusal(
     let new_rule = || suggest_rule(method, target, is_private);
 
     match (refusal, grant.rules.iter().find(is_for_target)) {
-        (Refusal::Admin, _) => "goes to the host's admin address, which no rule can allow".into(),
-        (Refusal::Metadata, _) => "goes to a cloud's metadata service, which no rule can allow; for AWS keys, use `grants.aws_role`".into(),
         (Refusal::Private, Some(_)) => "goes to a private address; if you want that, add `private = true` to its rule in `grants.http`".into(),
         (Refusal::Private, None) => format!(
             "goes to a private address; if you want that, add `{}` to `grants.http`",
@@ -120,7 +118,26 @@ pub(crate) fn explain_refusal(
             format!("is not granted; add `grants.http = [{}]`", new_rule())
         }
         (Refusal::NoRule, None) => format!("is not granted; add `{}` to `grants.http`", new_rule()),
+        _ => explain_reserved(refusal).into(),
     }
+}
+
+pub(crate) fn explain_reserved(refusal: Refusal) -> &'static str {
+    match refusal {
+        Refusal::Admin => "goes to the host's admin address, which no rule can allow",
+        Refusal::Metadata => {
+            "goes to a cloud's metadata service, which no rule can allow; for AWS keys, use `grants.aws_role`"
+        }
+        Refusal::Store => {
+            "goes to the server of `host.store`, which no rule can allow; use `grants.database`, or another server"
+        }
+        Refusal::Proxy => "goes to the host's proxy, which no rule can allow",
+        Refusal::NoRule | Refusal::Private => "is not granted",
+    }
+}
+
+pub(crate) fn looks_private(host: &str) -> bool {
+    host == "localhost" || host.parse().is_ok_and(|ip| !is_public(ip))
 }
 
 /// Returns a rule that allows the request, as it is written in the configuration.
@@ -131,9 +148,7 @@ fn suggest_rule(method: &str, target: &Target, is_private: bool) -> String {
         keys.push(format!("methods = [{method:?}]"));
     }
 
-    let looks_private =
-        target.host == "localhost" || target.host.parse().is_ok_and(|ip| !is_public(ip));
-    if is_private || looks_private {
+    if is_private || looks_private(&target.host) {
         keys.push("private = true".to_owned());
     }
     format!("{{ {} }}", keys.join(", "))

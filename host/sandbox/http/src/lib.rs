@@ -1,4 +1,4 @@
-//! Outgoing HTTP for handlers. This crate runs only in a worker, which the host doesn't trust.
+//! Outgoing HTTP and TCP for handlers. This crate runs only in a worker, which the host doesn't trust.
 //!
 //! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`). Our runtimes for
 //! JavaScript, Python and Go prefer `pumphouse:requests` (`requests`), which needs fewer host calls.
@@ -12,6 +12,9 @@
 //! checked again. The guest's `call` runs its `open_requests`, and ends them. Their `memory` is
 //! counted. The worker itself answers a request for the handler's `aws` keys, and requests to SQS
 //! with the host's own `receipt_handles`. In a handler's tests, a `mock` answers all others.
+//!
+//! [`tcp`] has the connections of `grants.tcp`. They get their sockets and certificate authorities
+//! in the same way.
 //!
 //! Each layer uses only the layers after it:
 //!
@@ -78,6 +81,7 @@ mod receipt_handles;
 mod request_body;
 mod requests;
 mod response_body;
+pub mod tcp;
 mod tls;
 mod trace;
 mod traffic;

@@ -6,12 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use pumphouse_contract::TextError;
 use pumphouse_net::parse_roots;
-use rustls::ClientConfig;
+use rustls::client::{Resumption, WantsClientCert};
 use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::Error;
 
 use crate::connection::Stream;
+
+/// TLS sessions that a handler remembers: eight for each server.
+const MAX_SESSIONS: usize = 64;
 
 pub(crate) async fn connect(
     config: Arc<ClientConfig>,
@@ -36,14 +40,37 @@ fn convert_error(error: &io::Error) -> Error {
     }
 }
 
-/// Trusts these certificate authorities. Fails if there are none.
-pub(crate) fn config(certificates: &[Bytes]) -> Result<ClientConfig, TextError> {
-    let roots = parse_roots(certificates)?;
+/// The certificate authorities that the host trusts.
+#[derive(Debug)]
+pub(crate) struct Roots {
+    pub(crate) der: Vec<Bytes>,
+    pub(crate) store: Arc<RootCertStore>,
+}
+
+impl Roots {
+    pub(crate) fn empty() -> Self {
+        Self { der: Vec::new(), store: Arc::new(RootCertStore::empty()) }
+    }
+
+    /// Fails if there are none.
+    pub(crate) fn parse(der: Vec<Bytes>) -> Result<Self, TextError> {
+        Ok(Self { store: Arc::new(parse_roots(&der)?), der })
+    }
+
+    /// Each handler needs a separate configuration. With a shared cache of sessions, it could tell
+    /// which servers other handlers call.
+    pub(crate) fn new_config(&self) -> Result<ClientConfig, TextError> {
+        let mut config = config_builder(self.store.clone())?.with_no_client_auth();
+        config.resumption = Resumption::in_memory_sessions(MAX_SESSIONS);
+        Ok(config)
+    }
+}
+
+pub(crate) fn config_builder(
+    roots: Arc<RootCertStore>,
+) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TextError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(TextError::new)?;
-    let mut config = builder.with_root_certificates(roots).with_no_client_auth();
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok(config)
+    Ok(builder.map_err(TextError::new)?.with_root_certificates(roots))
 }

@@ -1,9 +1,17 @@
 //! Decides where a connection to an address may arrive.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 pub(crate) use pumphouse_contract::network::{is_metadata, is_metadata_host, is_public};
+
+/// The addresses that a host shows without a lookup.
+pub(crate) fn known_addresses(host: &str) -> Vec<IpAddr> {
+    match host {
+        "localhost" => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
+        _ => host.parse().into_iter().collect(),
+    }
+}
 
 /// One private address makes the whole host private.
 pub(crate) fn has_private(addresses: &[IpAddr]) -> bool {
@@ -23,7 +31,7 @@ pub(crate) fn reaches(target: SocketAddr, listener: SocketAddr) -> bool {
 
 /// Only the addresses of this machine can be bound. If the system can't tell, the address counts as
 /// local.
-fn is_local(address: IpAddr) -> bool {
+pub(crate) fn is_local(address: IpAddr) -> bool {
     // macOS can bind only one of the loopback addresses.
     if address.is_loopback() {
         return true;

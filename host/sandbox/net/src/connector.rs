@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use pumphouse_protocol::network::{DialError, HttpGrant, Refusal, SocketRequest};
+use pumphouse_protocol::network::{DialError, HttpGrant, Refusal, SocketRequest, TcpRule};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-use crate::address::has_private;
+use crate::address::{has_private, known_addresses};
 use crate::dns::{Resolver, dns_error};
 use crate::limit::{Limit, Permit};
 use crate::proxy::Proxies;
@@ -29,6 +29,16 @@ pub struct Connection {
     pub is_private: bool,
     /// Keep this as long as the connection is open.
     pub permit: Permit,
+}
+
+/// A server that a rule matches.
+pub(crate) struct GrantedServer<'a> {
+    /// In lower case.
+    pub(crate) host: &'a str,
+    pub(crate) port: u16,
+    pub(crate) allows_private: bool,
+    /// False if only `host = "*"` matches.
+    pub(crate) is_named: bool,
 }
 
 /// Opens the connections of one version of a handler.
@@ -55,39 +65,72 @@ impl Connector {
         let rules = self.grant.rules.iter().filter(|rule| target.matches(rule));
         let rule = rules.max_by_key(|rule| rule.allows_private());
         let rule = rule.ok_or(Refusal::NoRule)?;
+        let is_named =
+            self.grant.rules.iter().any(|rule| !rule.host.is_any() && target.matches(rule));
         let allows_private = allows_private && rule.allows_private();
+        let server = GrantedServer { host: &target.host, port, allows_private, is_named };
 
         let deadline = Instant::now().checked_add(timeout).ok_or(DialError::Timeout)?;
-        // The host doesn't know when the connection is idle, so either kind of permit will do.
+        let permit = self.acquire_permit(deadline).await?;
+        let (addresses, is_private) = self.find_addresses(&server, deadline).await?;
+        let stream = try_each(&addresses, deadline, |ip| self.open(&target, ip, deadline)).await?;
+        let stream = stream.into_std().map_err(|error| convert_error(&error))?;
+        Ok(Connection { stream, is_private, permit })
+    }
+
+    /// Connects to the port of a rule in `grants.tcp`, without the proxy. The caller counts the
+    /// rule's connections.
+    ///
+    /// # Errors
+    /// The rule doesn't allow the server, or it can't be reached.
+    pub async fn connect_tcp(
+        &self,
+        rule: &TcpRule,
+        host: &str,
+        timeout: Duration,
+    ) -> Result<Connection, DialError> {
+        let (host, port) = (host.to_ascii_lowercase(), rule.port);
+        if !rule.host.matches(&host) {
+            return Err(Refusal::NoRule.into());
+        }
+        let (allows_private, is_named) = (rule.allows_private(), !rule.host.is_any());
+        let server = GrantedServer { host: &host, port, allows_private, is_named };
+
+        let deadline = Instant::now().checked_add(timeout).ok_or(DialError::Timeout)?;
+        let permit = self.acquire_permit(deadline).await?;
+        let (addresses, is_private) = self.find_addresses(&server, deadline).await?;
+        let check = self.reserved.check_tcp(port, &addresses, &self.resolver);
+        timeout_at(deadline, check).await.unwrap_or(Err(DialError::DnsTimeout))?;
+
+        let open = |ip| tcp::connect(SocketAddr::new(ip, port));
+        let stream = try_each(&addresses, deadline, open).await?;
+        let stream = stream.into_std().map_err(|error| convert_error(&error))?;
+        Ok(Connection { stream, is_private, permit })
+    }
+
+    /// The host doesn't know when the connection is idle, so either kind of permit will do.
+    async fn acquire_permit(&self, deadline: Instant) -> Result<Permit, DialError> {
         let permit = async {
             tokio::select! {
                 permit = self.active_limit.acquire() => permit,
                 permit = self.idle_limit.acquire() => permit,
             }
         };
-        let permit = timeout_at(deadline, permit).await;
-        let permit = permit.ok().flatten().ok_or(DialError::LimitReached)?;
-
-        let (addresses, is_private) =
-            self.find_addresses(&target, allows_private, deadline).await?;
-        let stream = try_each(&addresses, deadline, |ip| self.open(&target, ip, deadline)).await?;
-        let stream = stream.into_std().map_err(|error| convert_error(&error))?;
-        Ok(Connection { stream, is_private, permit })
+        timeout_at(deadline, permit).await.ok().flatten().ok_or(DialError::LimitReached)
     }
 
     /// Returns the server's checked addresses, and whether one of them is private.
     pub(crate) async fn find_addresses(
         &self,
-        target: &Target,
-        allows_private: bool,
+        server: &GrantedServer<'_>,
         deadline: Instant,
     ) -> Result<(Vec<IpAddr>, bool), DialError> {
-        let addresses = timeout_at(deadline, self.resolve(target)).await;
+        let addresses = timeout_at(deadline, self.resolve(server)).await;
         let addresses = addresses.unwrap_or(Err(DialError::DnsTimeout));
-        let addresses = addresses.map_err(|failure| self.hide_cause(target, failure))?;
+        let addresses = addresses.map_err(|failure| self.hide_cause(server, failure))?;
         let is_private = has_private(&addresses);
-        if is_private && !allows_private {
-            return Err(self.hide_cause(target, Refusal::Private.into()));
+        if is_private && !server.allows_private {
+            return Err(self.hide_cause(server, Refusal::Private.into()));
         }
 
         Ok((addresses, is_private))
@@ -95,17 +138,15 @@ impl Connector {
 
     /// Gives one answer for all unusable names that only `host = "*"` allows. Otherwise a tenant
     /// could find out which private names exist. This runs in the host, so no worker sees the cause.
-    fn hide_cause(&self, target: &Target, failure: DialError) -> DialError {
-        let is_named =
-            self.grant.rules.iter().any(|rule| !rule.host.is_any() && target.matches(rule));
-        if is_named || !target.known_addresses().is_empty() {
+    fn hide_cause(&self, server: &GrantedServer<'_>, failure: DialError) -> DialError {
+        if server.is_named || !known_addresses(server.host).is_empty() {
             return failure;
         }
 
         let mut last_logged = self.last_logged.lock();
         if last_logged.is_none_or(|time| time.elapsed() >= MIN_LOG_INTERVAL) {
             *last_logged = Some(Instant::now());
-            let (_, host) = shorten_names("", &target.host);
+            let (_, host) = shorten_names("", server.host);
             let cause = failure.to_string();
             tracing::info!(handler = self.handler, host, cause, "no public address found");
         }
@@ -113,9 +154,9 @@ impl Connector {
     }
 
     /// Returns the server's addresses, unless one of them is reserved.
-    async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, DialError> {
-        let addresses = self.resolver.resolve(&target.host).await?;
-        self.reserved.check(target, &addresses, &self.resolver).await?;
+    async fn resolve(&self, server: &GrantedServer<'_>) -> Result<Vec<IpAddr>, DialError> {
+        let addresses = self.resolver.resolve(server.host).await?;
+        self.reserved.check(server.host, server.port, &addresses, &self.resolver).await?;
         Ok(addresses)
     }
 

@@ -4,7 +4,7 @@
 //! worker's request against the handler's grant (`target`) and waits for the tenant's `limit`. Then
 //! it looks up the server's addresses (`dns`), checks all of them (`address`, `reserved`) and
 //! connects to one of them (`tcp`), perhaps through a `proxy`. There is no second lookup that could
-//! return another address.
+//! return another address. [`Connector::connect_tcp`] does the same for `grants.tcp`.
 //!
 //! TLS and HTTP run in the worker, in `pumphouse-http`. The host only reads the certificate
 //! authorities for it (`roots`). The worker also uses [`Target`], [`ReservedServers`] and [`Limit`],

@@ -83,6 +83,10 @@ impl Limit {
         Some(Permit { _reserved_or_host, _tenant })
     }
 
+    pub(crate) fn is_tenant_exhausted(&self) -> bool {
+        self.tenant.available_permits() == 0
+    }
+
     /// Returns `None` if a limit is reached.
     pub fn try_acquire(&self) -> Option<Permit> {
         let take = |semaphore: &Arc<Semaphore>| semaphore.clone().try_acquire_owned().ok();

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::TextError;
 use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::ports::StoreServers;
 use pumphouse_protocol::network::HttpGrant;
 
 use crate::connector::Connector;
@@ -15,7 +16,7 @@ use crate::dns::{self, Resolver};
 use crate::limit::{Limits, MAX_CONNECTIONS_PER_TENANT};
 use crate::proxy::Proxies;
 use crate::reserved::ReservedServers;
-use crate::roots::{parse_roots, read_roots};
+use crate::roots::{NO_ROOTS, parse_roots, read_roots};
 
 /// The host's settings for the connections of handlers.
 #[derive(Debug, Clone, Default)]
@@ -24,6 +25,8 @@ pub struct NetworkSettings {
     pub ca_files: Vec<PathBuf>,
     /// The host's addresses for the admin API and for metrics. No handler connects to them.
     pub admin_addresses: Vec<SocketAddr>,
+    /// The servers of the host's store. `grants.tcp` can't reach them.
+    pub store_servers: Option<Arc<dyn StoreServers>>,
     /// The process's limit on open files, if it has one. Connections use at most half of them.
     pub max_open_files: Option<u64>,
 }
@@ -53,11 +56,13 @@ impl Network {
             );
         }
 
+        let mut reserved = ReservedServers::new(settings.admin_addresses, &variable);
+        reserved.store = settings.store_servers;
         Self {
             ca_files: settings.ca_files,
             lookup_limits: dns::limits(),
             proxies: Arc::new(Proxies::from_variables(&variable)),
-            reserved: Arc::new(ReservedServers::new(settings.admin_addresses, &variable)),
+            reserved: Arc::new(reserved),
             active_limits,
             idle_limits: Limits::for_connections(settings.max_open_files),
             roots: OnceLock::new(),
@@ -88,12 +93,27 @@ impl Network {
         if !grant.allows_https() {
             return Ok(Vec::new());
         }
+
+        let roots = self.roots_for_tcp()?;
+        if roots.is_empty() {
+            return Err(NO_ROOTS.into());
+        }
+        Ok(roots)
+    }
+
+    /// Like [`Self::roots`], but there may be none, because TCP also works without TLS.
+    ///
+    /// # Errors
+    /// A file is unreadable or invalid.
+    pub fn roots_for_tcp(&self) -> Result<Vec<Bytes>, TextError> {
         if let Some(roots) = self.roots.get() {
             return Ok(roots.clone());
         }
 
         let roots = read_roots(&self.ca_files)?;
-        parse_roots(&roots)?;
+        if parse_roots(&roots).is_err() {
+            return Ok(Vec::new());
+        }
         Ok(self.roots.get_or_init(|| roots).clone())
     }
 
@@ -101,17 +121,23 @@ impl Network {
     pub fn is_full(&self) -> bool {
         self.active_limits.is_exhausted() && self.idle_limits.is_exhausted()
     }
+
+    /// Whether a tenant has as many connections as one tenant may have.
+    pub fn is_tenant_full(&self, tenant: &str) -> bool {
+        self.active_limits.for_tenant(tenant).is_tenant_exhausted()
+            && self.idle_limits.for_tenant(tenant).is_tenant_exhausted()
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use pumphouse_protocol::network::{DialError, HttpRule, HttpScheme};
+    use pumphouse_protocol::network::{DialError, HttpRule};
     use tokio::time::Instant;
 
     use super::*;
-    use crate::target::Target;
+    use crate::connector::GrantedServer;
 
     #[tokio::test]
     async fn a_rule_for_any_host_does_not_reveal_which_names_exist() {
@@ -121,9 +147,9 @@ mod tests {
 
         // The resolver needs no network for these: private, a metadata service, and not found.
         for host in ["127.1", "169.254.43518", "no..name"] {
-            let target = Target { scheme: HttpScheme::Http, host: host.to_owned(), port: 80 };
+            let server = GrantedServer { host, port: 80, allows_private: false, is_named: false };
             let deadline = Instant::now() + Duration::from_secs(60);
-            let failure = connector.find_addresses(&target, false, deadline).await.unwrap_err();
+            let failure = connector.find_addresses(&server, deadline).await.unwrap_err();
             assert!(matches!(failure, DialError::Dns(_)), "{host}");
             assert_eq!(failure.to_string(), "no public address found", "{host}");
         }

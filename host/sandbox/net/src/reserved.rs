@@ -1,10 +1,13 @@
 //! The servers that no rule can allow, because they would give a handler the host's powers.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 
+use http::Uri;
+use pumphouse_contract::ports::StoreServers;
 use pumphouse_protocol::network::{DialError, HttpRule, Refusal};
 
-use crate::address;
+use crate::address::{self, known_addresses};
 use crate::dns::Resolver;
 use crate::target::Target;
 
@@ -15,49 +18,72 @@ const CREDENTIAL_VARIABLES: [&str; 3] = [
     "GCE_METADATA_HOST",
 ];
 
-/// The host's admin addresses, and the servers that have its credentials.
+const PROXY_VARIABLES: [&str; 6] =
+    ["ALL_PROXY", "HTTP_PROXY", "HTTPS_PROXY", "all_proxy", "http_proxy", "https_proxy"];
+
+/// A name or an address, and a port.
+type Server = (String, u16);
+
+/// The host's admin addresses, the servers that have its credentials, its proxies and its store.
 #[derive(Debug)]
 pub struct ReservedServers {
     admin: Vec<SocketAddr>,
-    credential_servers: Vec<Target>,
+    credential_servers: Vec<Server>,
+    proxies: Vec<Server>,
+    pub(crate) store: Option<Arc<dyn StoreServers>>,
 }
 
 impl ReservedServers {
     /// `variable` reads one of the host's environment variables.
     pub fn new(admin: Vec<SocketAddr>, variable: impl Fn(&str) -> Option<String>) -> Self {
-        let urls = CREDENTIAL_VARIABLES.into_iter().filter_map(variable);
-        Self { admin, credential_servers: urls.filter_map(|url| parse_server(&url)).collect() }
+        let read = |names: &[&str]| -> Vec<Server> {
+            names.iter().filter_map(|name| parse_server(&variable(name)?)).collect()
+        };
+        let credential_servers = read(&CREDENTIAL_VARIABLES);
+        Self { admin, credential_servers, proxies: read(&PROXY_VARIABLES), store: None }
     }
 
     /// Refuses a server if any of its addresses is reserved.
     pub(crate) async fn check(
         &self,
-        target: &Target,
+        host: &str,
+        port: u16,
         addresses: &[IpAddr],
         resolver: &Resolver,
     ) -> Result<(), DialError> {
-        self.check_without_lookup(target, addresses)?;
+        self.check_without_lookup(host, port, addresses)?;
 
-        // A failed lookup below refuses the request. That must not affect public servers.
-        if addresses.iter().all(|ip| address::is_public(*ip)) {
-            return Ok(());
-        }
-
-        for server in self.credential_servers.iter().filter(|server| server.port == target.port) {
-            for ip in resolver.resolve(&server.host).await? {
-                // A server that is reached through loopback may listen on every local address.
-                let ip = if ip.is_loopback() { Ipv4Addr::UNSPECIFIED.into() } else { ip };
-                if any_reaches(addresses, target.port, SocketAddr::new(ip, server.port)) {
-                    return Err(Refusal::Metadata.into());
-                }
-            }
+        // A failed lookup refuses the request. That must not affect public servers.
+        if address::has_private(addresses)
+            && reaches_one_of(&self.credential_servers, port, addresses, resolver).await?
+        {
+            return Err(Refusal::Metadata.into());
         }
         Ok(())
     }
 
-    /// Why a server is reserved, if its URL alone shows that.
-    pub fn find_by_url(&self, target: &Target) -> Option<Refusal> {
-        self.check_without_lookup(target, &target.known_addresses()).err()
+    /// Refuses the servers that a handler could abuse with other protocols than its HTTP requests.
+    pub(crate) async fn check_tcp(
+        &self,
+        port: u16,
+        addresses: &[IpAddr],
+        resolver: &Resolver,
+    ) -> Result<(), DialError> {
+        if reaches_one_of(&self.proxies, port, addresses, resolver).await? {
+            return Err(Refusal::Proxy.into());
+        }
+
+        let Some(store) = &self.store else { return Ok(()) };
+        let servers = store.list().await.map_err(|_| DialError::Unavailable)?;
+        if reaches_one_of(&servers, port, addresses, resolver).await? {
+            return Err(Refusal::Store.into());
+        }
+        Ok(())
+    }
+
+    /// Why a server is reserved, if its name alone shows that.
+    pub fn find_by_name(&self, host: &str, port: u16) -> Option<Refusal> {
+        self.check_without_lookup(host, port, &known_addresses(host)).err()
     }
 
     /// Refuses what connecting would refuse, as far as the URL shows it.
@@ -65,24 +91,28 @@ impl ReservedServers {
     /// # Errors
     /// The server is reserved, or it is private and the rule doesn't allow that.
     pub fn check_url(&self, target: &Target, rule: &HttpRule) -> Result<(), Refusal> {
-        if let Some(refusal) = self.find_by_url(target) {
+        if let Some(refusal) = self.find_by_name(&target.host, target.port) {
             return Err(refusal);
         }
-        if address::has_private(&target.known_addresses()) && !rule.allows_private() {
+        if address::has_private(&known_addresses(&target.host)) && !rule.allows_private() {
             return Err(Refusal::Private);
         }
         Ok(())
     }
 
-    fn check_without_lookup(&self, target: &Target, addresses: &[IpAddr]) -> Result<(), Refusal> {
-        if self.admin.iter().any(|admin| any_reaches(addresses, target.port, *admin)) {
+    fn check_without_lookup(
+        &self,
+        host: &str,
+        port: u16,
+        addresses: &[IpAddr],
+    ) -> Result<(), Refusal> {
+        if self.admin.iter().any(|admin| any_reaches(addresses, port, *admin)) {
             return Err(Refusal::Admin);
         }
 
-        let is_target = |server: &Target| server.host == target.host && server.port == target.port;
         if addresses.iter().any(|ip| address::is_metadata(*ip))
-            || address::is_metadata_host(&target.host)
-            || self.credential_servers.iter().any(is_target)
+            || address::is_metadata_host(host)
+            || self.credential_servers.contains(&(host.to_owned(), port))
         {
             return Err(Refusal::Metadata);
         }
@@ -90,12 +120,37 @@ impl ReservedServers {
     }
 }
 
+/// Looks up only the servers that have this port.
+async fn reaches_one_of(
+    servers: &[Server],
+    port: u16,
+    addresses: &[IpAddr],
+    resolver: &Resolver,
+) -> Result<bool, DialError> {
+    for (host, server_port) in servers {
+        if *server_port != port {
+            continue;
+        }
+        for ip in resolver.resolve(host).await? {
+            // A server on this machine may listen on every local address.
+            let ip = if address::is_local(ip) { Ipv4Addr::UNSPECIFIED.into() } else { ip };
+            if any_reaches(addresses, port, SocketAddr::new(ip, port)) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
 fn any_reaches(addresses: &[IpAddr], port: u16, listener: SocketAddr) -> bool {
     addresses.iter().any(|ip| address::reaches(SocketAddr::new(*ip, port), listener))
 }
 
-/// Google's variable has no scheme.
-fn parse_server(url: &str) -> Option<Target> {
+/// Google's variable has no scheme, and a proxy's may have a password.
+fn parse_server(url: &str) -> Option<Server> {
     let scheme = if url.contains("://") { "" } else { "http://" };
-    Target::parse(&format!("{scheme}{}", url.trim()).parse().ok()?)
+    let uri: Uri = format!("{scheme}{}", url.trim()).parse().ok()?;
+    let default_port = if uri.scheme_str() == Some("https") { 443 } else { 80 };
+    let host = uri.host()?.trim_matches(['[', ']']).to_ascii_lowercase();
+    Some((host, uri.port_u16().unwrap_or(default_port)))
 }

@@ -8,6 +8,9 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
+pub(crate) const NO_ROOTS: &str =
+    "no trusted certificate authorities found; install `ca-certificates`, or set `SSL_CERT_FILE`";
+
 /// Reads the system's certificate authorities and those in `files`, as DER.
 ///
 /// # Errors
@@ -32,9 +35,7 @@ pub fn parse_roots(certificates: &[Bytes]) -> Result<RootCertStore, TextError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates.iter().map(|der| CertificateDer::from_slice(der)));
     if roots.is_empty() {
-        return Err("no trusted certificate authorities found; install `ca-certificates`, or set \
-                    `SSL_CERT_FILE`"
-            .into());
+        return Err(NO_ROOTS.into());
     }
 
     Ok(roots)

@@ -1,7 +1,5 @@
 //! Parses the destination of a request, and finds the rule that allows it.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-
 use http::Uri;
 use http::uri::{Authority, Scheme};
 use pumphouse_contract::copy::shorten;
@@ -50,14 +48,6 @@ impl Target {
     /// Whether the rule is for this server.
     pub fn matches(&self, rule: &HttpRule) -> bool {
         rule.scheme == self.scheme && rule.port == self.port && rule.host.matches(&self.host)
-    }
-
-    /// The addresses that the URL shows without a lookup.
-    pub(crate) fn known_addresses(&self) -> Vec<IpAddr> {
-        match self.host.as_str() {
-            "localhost" => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
-            host => host.parse().into_iter().collect(),
-        }
     }
 
     /// The `host` header for the checked destination. It replaces the guest's own header.

@@ -83,7 +83,7 @@ pub struct VersionData {
     pub digest: String,
     /// The paths of its bundled files, if it has any.
     pub bundle: Option<BundleIndex>,
-    /// The trusted certificate authorities. Empty if no rule allows HTTPS.
+    /// The trusted certificate authorities. Empty if no rule allows HTTPS or TCP.
     pub roots: Vec<Bytes>,
     /// The token with which the guest asks for its AWS keys, and the recent keys.
     pub role: Option<(String, Vec<AwsKeys>)>,
@@ -98,6 +98,8 @@ pub struct CallData {
     pub version: Id,
     /// The instance to reuse or to keep. The worker creates it if it has none with this id.
     pub instance: Option<Id>,
+    /// Whether the supervisor has closed the instance's TCP connections since its last call began.
+    pub has_lost_connections: bool,
     /// What the call does with its instance.
     pub purpose: Purpose,
     /// The message and its delivery.
@@ -228,7 +230,7 @@ pub enum Reply {
         /// Whether the server has a private address.
         is_private: bool,
     },
-    /// A `Request::Dial` wasn't allowed, or has failed.
+    /// A `Request::Dial` or `Request::DialTcp` wasn't allowed, or has failed.
     NotConnected(DialError),
     /// The request's call or version has ended, or may not do this.
     Refused,

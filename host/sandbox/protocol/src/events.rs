@@ -68,8 +68,8 @@ pub enum Event {
     /// Asks for a `Command::Reply` with this id, which the worker chooses. With 2,048 replies
     /// outstanding, the supervisor stops reading. Queries and memory have limits per call instead.
     Request(Id, Request),
-    /// Withdraws the [`Request::Dial`] with this id, or closes its connection. The supervisor
-    /// ignores an unknown id.
+    /// Withdraws the [`Request::Dial`] or [`Request::DialTcp`] with this id, or closes its
+    /// connection. The supervisor ignores an unknown id.
     Disconnect(Id),
     /// Ends a span of the call's trace. The supervisor ignores an unknown span.
     EndSpan {
@@ -148,6 +148,20 @@ pub enum Request {
         call: Id,
         /// The size that its instance has reached.
         bytes: u64,
+    },
+    /// Like [`Request::Dial`], for `grants.tcp`. The supervisor also refuses the store's server and
+    /// the host's proxy, and the reply waits for the rule's `max_connections`.
+    ///
+    /// The connection belongs to the call's instance. The supervisor ends it, or drops the request
+    /// without a reply, if a call of that instance doesn't acknowledge, if the instance is dropped,
+    /// or if it is idle and other calls need connections.
+    DialTcp {
+        /// The call whose grant applies.
+        call: Id,
+        /// The server's name or address.
+        host: String,
+        /// The server's port.
+        port: u16,
     },
 }
 

@@ -1,4 +1,4 @@
-//! What the host and a worker tell each other about outgoing HTTP.
+//! What the host and a worker tell each other about outgoing HTTP and TCP.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub use pumphouse_contract::http_rule::{HttpHost, HttpRule, HttpScheme};
+pub use pumphouse_contract::tcp_rule::TcpRule;
 
 /// The values that `error.type` can have in the span of a request.
 pub const FAILURE_KINDS: [&str; 7] =
@@ -52,7 +53,7 @@ pub enum DialError {
     DnsTimeout,
     /// Connecting took too long.
     Timeout,
-    /// The tenant or the host has too many connections.
+    /// The rule, the tenant or the host has too many connections.
     LimitReached,
     /// The server refused the connection.
     Refused,
@@ -100,6 +101,10 @@ pub enum Refusal {
     Admin,
     /// The server has the host's credentials.
     Metadata,
+    /// The server has the host's store. Only for `grants.tcp`.
+    Store,
+    /// The server is the host's proxy, which could reach all others. Only for `grants.tcp`.
+    Proxy,
 }
 
 /// A request, without secrets.

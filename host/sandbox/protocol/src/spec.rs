@@ -6,7 +6,7 @@ use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::settings::Limits;
 use serde::{Deserialize, Serialize};
 
-use crate::network::HttpGrant;
+use crate::network::{HttpGrant, TcpRule};
 
 /// Shorter secrets aren't redacted, because they would match unrelated text.
 pub const MIN_SECRET_BYTES: usize = 8;
@@ -39,6 +39,8 @@ pub struct VersionGrants {
     pub secrets: BTreeMap<String, String>,
     /// The allowed requests. The supervisor checks their servers again.
     pub http: HttpGrant,
+    /// The allowed connections. The supervisor checks them again, and counts them.
+    pub tcp: Vec<TcpRule>,
 }
 
 impl VersionGrants {

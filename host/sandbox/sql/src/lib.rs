@@ -22,19 +22,23 @@ mod pool;
 mod reply;
 mod roles;
 mod statement;
+mod store_url;
 mod transaction;
 mod wire;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::{BoxFuture, Database, DatabaseGrant, Databases, ReadUrl};
+use pumphouse_contract::ports::{
+    BoxFuture, Database, DatabaseGrant, Databases, ReadUrl, StoreServers,
+};
 use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 
 use crate::database::PostgresDatabase;
 use crate::pool::{Pool, Shared};
 use crate::roles::Roles;
+use crate::store_url::StoreUrl;
 
 /// Terminating a backend takes just over a second. A service manager kills the host ten seconds after
 /// its shutdown timeout.
@@ -60,6 +64,11 @@ impl Databases for PostgresDatabases {
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database> {
         let pool = Pool::new(grant, self.0.clone());
         Arc::new(PostgresDatabase(Arc::new(pool)))
+    }
+
+    fn store_servers(&self) -> Option<Arc<dyn StoreServers>> {
+        let read_url = self.0.roles.store_url.clone()?;
+        Some(Arc::new(StoreUrl(read_url)))
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {

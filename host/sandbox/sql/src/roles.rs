@@ -29,7 +29,7 @@ const MAY_BE_STORE_SERVER: &str = "refused the server until `host.store` answers
 
 /// What all pools of a host know about roles.
 pub(crate) struct Roles {
-    store_url: Option<ReadUrl>,
+    pub(crate) store_url: Option<ReadUrl>,
     /// Locked while the store is queried, so that concurrent role checks share one query.
     store: tokio::sync::Mutex<KnownStore>,
     in_use: Mutex<Vec<Weak<RoleGuard>>>,

@@ -18,7 +18,7 @@
 //! | `pool` | Limits the number of instances, and keeps idle ones. |
 //! | `workers`, `compile` | Start, call, watch and replace workers and compilers. |
 //! | `tenant`, `component`, `cache` | Track limits and usage; read files; keep compiled code. |
-//! | `budget`, `schedule`, `role` | Share memory and instances fairly; renew the keys of AWS roles. |
+//! | `budget`, `schedule`, `tcp`, `role` | Share memory, instances and connections; renew the keys of AWS roles. |
 //! | `settings`, `errors`, `digest`, `os` | Types and helpers for all of these. |
 
 mod budget;
@@ -37,6 +37,7 @@ mod role;
 mod sandbox;
 mod schedule;
 mod settings;
+mod tcp;
 mod tenant;
 mod workers;
 

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::lambda::LambdaTrigger;
-use pumphouse_contract::ports::{AwsRole, Sts};
-use pumphouse_protocol::network::HttpGrant;
+use pumphouse_contract::ports::{AwsRole, StoreServers, Sts};
+use pumphouse_protocol::network::{HttpGrant, TcpRule};
 use pumphouse_protocol::{PoolSizes, VersionGrants, VersionSpec};
 use tokio::process::Command;
 
@@ -67,11 +67,13 @@ pub struct SandboxSettings {
     pub max_component_bytes: u64,
     /// How often the host drops expired instances and connections.
     pub cleanup_interval: Duration,
-    /// PEM files with certificate authorities that handlers' HTTP requests trust in addition to the
+    /// PEM files with certificate authorities that handlers' connections trust in addition to the
     /// system's.
     pub http_ca_files: Vec<PathBuf>,
     /// The host's own addresses. Handlers can't connect to them, whatever their grants.
     pub admin_addresses: Vec<SocketAddr>,
+    /// The servers of the host's store. `grants.tcp` can't reach them.
+    pub store_servers: Option<Arc<dyn StoreServers>>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
     /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
@@ -98,6 +100,7 @@ impl Default for SandboxSettings {
             cleanup_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
             admin_addresses: Vec::new(),
+            store_servers: None,
             sts: None,
             read_variable: |name| std::env::var(name).ok(),
         }
@@ -202,7 +205,8 @@ impl HandlerSpec {
 
     /// The part that the tenant's worker gets.
     pub(crate) fn for_worker(&self) -> VersionSpec {
-        let Grants { logging, config, config_references, secrets, http, .. } = self.grants.clone();
+        let Grants { logging, config, config_references, secrets, http, tcp, .. } =
+            self.grants.clone();
         let secrets = secrets.into_iter().map(|(name, it)| (name, it.expose().into())).collect();
         let http = http.unwrap_or_default();
 
@@ -211,7 +215,7 @@ impl HandlerSpec {
             takes_uploads: self.component.is_none(),
             limits: self.limits,
             lambda_trigger: self.lambda_trigger,
-            grants: VersionGrants { logging, config, config_references, secrets, http },
+            grants: VersionGrants { logging, config, config_references, secrets, http, tcp },
         }
     }
 }
@@ -239,6 +243,8 @@ pub struct Grants {
     pub secrets: BTreeMap<String, SecretText>,
     /// `grants.http`: outgoing HTTP. Without it, every request is denied.
     pub http: Option<HttpGrant>,
+    /// `grants.tcp`: the servers that the handler may connect to.
+    pub tcp: Vec<TcpRule>,
     /// `grants.aws_role`: the role whose keys the handler's AWS SDK gets. It can't change while the
     /// handler is loaded.
     pub aws_role: Option<AwsRole>,
@@ -255,6 +261,7 @@ impl Default for Grants {
             config_references: BTreeSet::new(),
             secrets: BTreeMap::new(),
             http: None,
+            tcp: Vec::new(),
             aws_role: None,
             blocked_by: None,
         }
@@ -271,6 +278,7 @@ impl fmt::Debug for Grants {
             .field("config_references", &self.config_references)
             .field("secrets", &self.secrets)
             .field("http", &self.http)
+            .field("tcp", &self.tcp)
             .field("aws_role", &self.aws_role)
             .field("blocked_by", &self.blocked_by)
             .finish()

@@ -19,5 +19,6 @@ mod frozen;
 mod http;
 mod requests;
 mod secrets;
+mod tcp;
 mod toolchains;
 mod worlds;

@@ -46,6 +46,25 @@ pub async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect)
     spawn_blocking(read).await.map_err(TextError::new)?
 }
 
+/// The names and addresses in a URL, each with its port. A server with a Unix socket may also listen
+/// on `localhost`.
+///
+/// # Errors
+/// The URL is invalid.
+pub fn list_servers(text: &str) -> Result<Vec<(String, u16)>, TextError> {
+    let config = Url::parse(text).map_err(TextError::new)?.config;
+    let mut servers = Vec::new();
+    for (index, host) in config.get_hosts().iter().enumerate() {
+        let name = match (config.get_hostaddrs().get(index), host) {
+            (Some(address), _) => address.to_string(),
+            (None, Host::Tcp(name)) => name.clone(),
+            (None, Host::Unix(_)) => "localhost".to_owned(),
+        };
+        servers.push((name, port(&config, index)));
+    }
+    Ok(servers)
+}
+
 /// Where and how to connect.
 pub struct Url {
     /// Everything that the URL says, apart from the certificates.

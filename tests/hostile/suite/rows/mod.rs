@@ -7,6 +7,7 @@ mod effects;
 mod isolation;
 mod network;
 mod resources;
+mod tcp;
 
 use std::path::{Path, PathBuf};
 
@@ -21,6 +22,7 @@ pub(crate) fn all() -> Vec<Row> {
         answers::rows(),
         isolation::rows(),
         network::rows(),
+        tcp::rows(),
         credentials::rows(),
         effects::rows(),
         deploy::rows(),

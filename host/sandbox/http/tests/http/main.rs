@@ -10,3 +10,4 @@ mod host;
 mod proxy;
 mod receipt_handles;
 mod server;
+mod tcp;

@@ -16,7 +16,8 @@ use crate::errors::ComponentError;
 use crate::pool::{InstanceSlot, WarmPool};
 use crate::resources::LoadedComponent;
 use crate::settings::{HandlerSpec, InstancePolicy};
-use crate::tenant::{CallLog, VersionLog};
+use crate::tcp::VersionConnections;
+use crate::tenant::{CallLog, Tenant, VersionLog};
 use crate::workers::{FinishedCall, GuestCall, RemoteCode, RemoteVersion};
 
 /// Everything that the calls of one version share.
@@ -111,11 +112,12 @@ impl Call {
     }
 
     /// Waits for everything that the call needs. The order matters: calls don't hold the handler's
-    /// permit while their component loads, nor a slot of the pool while they wait for that permit.
+    /// permit while their component loads, nor a slot of the pool while they wait for that permit
+    /// or for connections. So they find the instances that already have connections.
     ///
     /// # Errors
     /// The component can't be loaded, or the grants allow no call.
-    pub(super) async fn reserve(self) -> Result<ReadyCall, Fault> {
+    pub(super) async fn reserve(mut self) -> Result<ReadyCall, Fault> {
         let VersionContext { component, instances, spec, remote, .. } = &*self.version;
         if let Some(problem) = &spec.grants.blocked_by {
             return Err(Fault::new(FaultKind::Host, problem.as_str()));
@@ -123,6 +125,14 @@ impl Call {
 
         component.get().await?;
         let _handler_permit = component.handler.call_limit.clone().acquire_owned().await.ok();
+        let mut _connections = Vec::new();
+        if let Some(tcp) = &remote.tcp {
+            let began = Instant::now();
+            _connections =
+                Box::pin(reserve_connections(tcp, &component.handler.owner.tenant)).await;
+            // This wait says nothing about the processors, so it must not throttle the tenant.
+            self.created += began.elapsed();
+        }
         let mut slot = instances.acquire().await;
 
         // While the call waited, the component may have been evicted, or its tenant reset.
@@ -139,7 +149,7 @@ impl Call {
             slot = instances.acquire().await;
         };
         component.code.warm_up(remote).await?;
-        Ok(ReadyCall { slot, component, call: self, _handler_permit })
+        Ok(ReadyCall { slot, component, call: self, _handler_permit, _connections })
     }
 
     /// Runs the guest and records its usage. The deadline starts when the guest first gets a
@@ -198,12 +208,38 @@ impl Drop for Call {
     }
 }
 
+async fn reserve_connections(
+    tcp: &VersionConnections,
+    tenant: &Tenant,
+) -> Vec<OwnedSemaphorePermit> {
+    let _waiting = tenant.count_as_waiting();
+    let _blocked = BlockedGuard::new(tenant);
+    tcp.reserve().await
+}
+
+/// Counts a call as one that needs no processor, so that the tenant's other handlers get messages.
+struct BlockedGuard<'a>(&'a Tenant);
+
+impl<'a> BlockedGuard<'a> {
+    fn new(tenant: &'a Tenant) -> Self {
+        tenant.concurrency.enter_host_call();
+        Self(tenant)
+    }
+}
+
+impl Drop for BlockedGuard<'_> {
+    fn drop(&mut self) {
+        self.0.concurrency.leave_host_call();
+    }
+}
+
 /// A call that has its component and a pool slot. It may still have to wait for a processor.
 pub(super) struct ReadyCall {
     slot: InstanceSlot,
     component: Arc<LoadedComponent>,
     call: Call,
     _handler_permit: Option<OwnedSemaphorePermit>,
+    _connections: Vec<OwnedSemaphorePermit>,
 }
 
 impl ReadyCall {

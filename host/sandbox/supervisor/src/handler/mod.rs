@@ -463,7 +463,9 @@ impl Handler for LoadedHandler {
 
     fn max_calls(&self) -> Option<usize> {
         let pool = self.current().map_or(usize::MAX, |version| version.component().pool.size);
-        Some(max_concurrency(&self.context.spec).min(pool))
+        // Each call reserves at least one connection of each rule.
+        let connections = self.context.spec.grants.tcp.iter().map(|rule| rule.max_connections);
+        Some(connections.fold(max_concurrency(&self.context.spec).min(pool), usize::min))
     }
 
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {

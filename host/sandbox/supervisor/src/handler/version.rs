@@ -62,12 +62,15 @@ impl LoadedVersion {
         let network = resources.workers.network();
         let roots = if resources.linked_worker.has_http_mock() {
             Vec::new()
-        } else {
+        } else if spec.grants.tcp.is_empty() || worker_spec.grants.http.allows_https() {
             network.roots(&worker_spec.grants.http).map_err(ComponentError::host)?
+        } else {
+            network.roots_for_tcp().map_err(ComponentError::host)?
         };
         let remote = RemoteVersion {
             handle: ObjectHandle::new(&resources.workers.tenant(&owner.tenant)),
             connector: Arc::new(network.connector(&spec.name, &worker_spec.grants.http)),
+            tcp: resources.workers.tcp_limits.add_version(&spec.name, &spec.grants.tcp),
             spec: worker_spec,
             digest: digest.clone(),
             bundle: component.file.bundle.clone(),

@@ -2,10 +2,9 @@
 //!
 //! An event names no tenant, handler or database, only ids. The host looks them up in the tables of
 //! this worker, so an event can reach only what the host has given to it. The receiver of a request
-//! then checks its content: `tenant/call_log.rs` for a log line, the crate `net` for a connection,
-//! the crate `sql` for a statement, and the pump's outbox for a message.
+//! then checks its content: `tenant/call_log.rs` for a log line, `dial.rs` and the crate `net` for
+//! a connection, the crate `sql` for a statement, and the pump's outbox for a message.
 
-use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,9 +13,8 @@ use pumphouse_contract::copy::shorten;
 use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
 use pumphouse_contract::ports::{Operation, OperationResult, Statement};
 use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome, Outgoing, Rejection};
-use pumphouse_net::{Connection, Connector};
 use pumphouse_protocol::common::{Stopwatch, escape};
-use pumphouse_protocol::network::{FAILURE_KINDS, SocketRequest};
+use pumphouse_protocol::network::FAILURE_KINDS;
 use pumphouse_protocol::{
     Answer, Command, Event, FaultData, Id, Lines, LoadError, MAX_LINE_BYTES, MAX_RESULT_BYTES,
     MAX_TAIL_LINE_BYTES, Publication, Reply, Request, SpanOperation, SpanResult, decode_event,
@@ -25,20 +23,18 @@ use tokio::io::BufReader;
 use tokio::net::unix::ReadHalf;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::yield_now;
-use tokio_util::task::JoinMap;
 
 use super::connection::{BUFFER_BYTES, Frame, read_event_frame, write_frames};
+use super::dial::Connections;
 use super::launcher::Launched;
 use super::process::Exit;
-use super::socket::WorkerSocket;
 use super::state::{MemoryRequest, OpenCall};
 use super::worker::Worker;
 
 /// With this many unwritten replies, the host stops reading. An honest worker asks for at most 1,024
-/// connections at a time.
+/// connections for HTTP at a time, and 768 for TCP.
 const MAX_OPEN_REQUESTS: usize = 2_048;
 const MAX_HOST_NAME_BYTES: usize = 255;
-const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
 
 /// How long the host works on one worker's events before other tasks get the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);
@@ -52,8 +48,7 @@ struct Violation;
 
 struct Reader<'a> {
     worker: &'a Arc<Worker>,
-    /// By the id of their request.
-    connections: JoinMap<Id, ()>,
+    connections: Connections,
 }
 
 /// Exchanges frames until the worker ends. Returns its processor time since the last check.
@@ -76,7 +71,7 @@ pub(super) async fn run_connection(
 /// Reads until the socket closes. Fails with `InvalidData` if the worker breaks the protocol.
 async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
     let mut input = BufReader::with_capacity(BUFFER_BYTES, socket);
-    let mut reader = Reader { worker, connections: JoinMap::new() };
+    let mut reader = Reader { worker, connections: Connections::new(worker.clone()) };
     let requests = Arc::new(Semaphore::new(MAX_OPEN_REQUESTS));
     let mut used = Duration::ZERO;
 
@@ -106,7 +101,7 @@ impl Reader<'_> {
             Event::Created(id, result) => self.finish_creation(id, result)?,
             Event::Finished(id, answer) => self.finish_call(id, answer)?,
             Event::Request(id, request) => self.handle_request(id, request, permit)?,
-            Event::Disconnect(id) => drop(self.connections.abort(&id)),
+            Event::Disconnect(id) => self.connections.close(id),
             Event::Log(call, entry) => {
                 if let Some(log) = self.with_call(call, |call| Some(call.log.clone()))? {
                     log.write(entry);
@@ -223,9 +218,16 @@ impl Reader<'_> {
                 drop(state);
 
                 if may_dial && let Some(connector) = connector {
-                    while self.connections.try_join_next().is_some() {}
-                    self.connections
-                        .spawn(id, dial(self.worker.clone(), connector, id, request, permit));
+                    self.connections.dial(id, connector, request, permit);
+                    return Ok(());
+                }
+                None
+            }
+            Request::DialTcp { call, host, port } => {
+                if let Some(access) = self.with_call(call, |call| call.tcp.clone())?
+                    && host.len() <= MAX_HOST_NAME_BYTES
+                {
+                    self.connections.dial_tcp(id, access, host, port, permit);
                     return Ok(());
                 }
                 None
@@ -235,38 +237,6 @@ impl Reader<'_> {
         let reply = Command::Reply(id, reply.unwrap_or(Reply::Refused));
         self.worker.send(Frame::new(&reply).holding(permit));
         Ok(())
-    }
-}
-
-/// Connects, and keeps the connection open until the future is dropped.
-async fn dial(
-    worker: Arc<Worker>,
-    connector: Arc<Connector>,
-    id: Id,
-    mut request: SocketRequest,
-    permit: OwnedSemaphorePermit,
-) {
-    request.timeout = request.timeout.min(MAX_DIAL_TIME);
-    let frame = |reply| Frame::new(&Command::Reply(id, reply));
-    let Connection { stream, is_private, permit: socket_permit } =
-        match worker.charge(connector.connect(request)).await {
-            Ok(connected) => connected,
-            Err(error) => return worker.send(frame(Reply::NotConnected(error)).holding(permit)),
-        };
-
-    let socket = Arc::new(WorkerSocket::new(stream, socket_permit));
-    worker.state.lock().sockets.add(&socket);
-    worker.send(frame(Reply::Connected { is_private }).with_file(socket.clone()).holding(permit));
-    drop(connector);
-    let _close_on_drop = CloseGuard(worker, socket);
-    pending().await
-}
-
-struct CloseGuard(Arc<Worker>, Arc<WorkerSocket>);
-
-impl Drop for CloseGuard {
-    fn drop(&mut self) {
-        self.0.close_socket(&self.1);
     }
 }
 

@@ -174,6 +174,7 @@ fn network(settings: &SandboxSettings) -> Network {
     let network = NetworkSettings {
         ca_files: settings.http_ca_files.clone(),
         admin_addresses: settings.admin_addresses.clone(),
+        store_servers: settings.store_servers.clone(),
         max_open_files: max_open_files.map(|files| files / copies),
     };
     Network::new(network, settings.read_variable)

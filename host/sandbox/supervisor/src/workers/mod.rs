@@ -7,6 +7,7 @@
 
 mod checks;
 mod connection;
+mod dial;
 mod launcher;
 mod process;
 mod reclaim;
@@ -34,6 +35,7 @@ use tokio::runtime::Handle;
 use crate::budget::Budget;
 use crate::errors::SandboxError;
 use crate::settings::SandboxSettings;
+use crate::tcp::TcpLimits;
 use crate::tenant::Tenant;
 use launcher::Launcher;
 use reclaim::Reclaimer;
@@ -56,6 +58,7 @@ const MIN_INTERVAL: Duration = Duration::from_millis(10);
 pub(crate) struct Workers {
     launcher: Arc<Launcher>,
     tenants: Mutex<BTreeMap<Arc<str>, Arc<TenantWorkers>>>,
+    pub(crate) tcp_limits: TcpLimits,
 }
 
 impl Workers {
@@ -69,7 +72,11 @@ impl Workers {
         let launcher = Arc::new(Launcher::new(settings, linked_worker, runtime));
         let sharing = Sharing::new(launcher.cores);
         let reclaimer = Reclaimer::new(budget, launcher.cores);
-        let all = Arc::new(Self { launcher, tenants: Mutex::default() });
+        let all = Arc::new(Self {
+            launcher,
+            tenants: Mutex::default(),
+            tcp_limits: TcpLimits::default(),
+        });
 
         let weak = Arc::downgrade(&all);
         spawn_thread("pumphouse-watch", move || watch(&weak, sharing, reclaimer))?;
@@ -143,7 +150,9 @@ fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
 
         let workers: Vec<_> = active.iter().flat_map(|tenant| tenant.workers()).collect();
         time_to_fill = reclaimer.run(&workers);
-        if all.launcher.network.is_full() {
+        let is_full = all.network().is_full();
+        all.tcp_limits.close_idle_if(|tenant| is_full || all.network().is_tenant_full(tenant));
+        if is_full {
             workers.iter().for_each(|worker| worker.close_idle_connections());
         }
 

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use pumphouse_contract::isolation::WorkerFailure;
 use pumphouse_contract::ports::{AwsKeys, Invocation, Queryable, Statement};
-use pumphouse_contract::{CallReport, Fault, FaultKind};
+use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use pumphouse_net::Connector;
 use pumphouse_protocol::common::monotonic_time;
 use pumphouse_protocol::{
@@ -27,7 +27,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::checks::check_answer;
 use super::connection::Frame;
-use super::state::{MemoryRequest, MemoryRequests, ObjectEntry, OpenCall};
+use super::state::{MemoryRequest, MemoryRequests, ObjectEntry, OpenCall, TcpAccess};
 use super::tenant::TenantWorkers;
 use super::watchdog::{MIB, TaskLimits};
 use super::worker::Worker;
@@ -35,6 +35,7 @@ use crate::budget::{InstanceReservation, UnnamedFile};
 use crate::component::Bundle;
 use crate::role::RoleKeys;
 use crate::schedule::ComputingCalls;
+use crate::tcp::{InstanceConnections, VersionConnections};
 use crate::tenant::CallLog;
 
 // The memory that the watchdog allows in addition to `limits.memory`.
@@ -88,6 +89,8 @@ pub(crate) struct RemoteVersion {
     pub(crate) roots: Vec<Bytes>,
     pub(crate) role: Option<Arc<RoleKeys>>,
     pub(crate) connector: Arc<Connector>,
+    /// `None` without `grants.tcp`.
+    pub(crate) tcp: Option<VersionConnections>,
     pub(crate) computing: Arc<ComputingCalls>,
 }
 
@@ -106,7 +109,10 @@ pub(crate) struct FinishedCall {
     pub(crate) is_late: bool,
 }
 
-pub(crate) struct RemoteInstance(ObjectHandle);
+pub(crate) struct RemoteInstance {
+    handle: ObjectHandle,
+    tcp: Option<Arc<InstanceConnections>>,
+}
 
 /// A compiled component. The host holds its file, but never maps it.
 pub(crate) struct RemoteCode {
@@ -199,11 +205,17 @@ impl RemoteCode {
         let worker = &assignment.worker;
         let version = self.create_objects(worker, call.version).await?;
         let instance = self.choose_instance(worker, call, reused);
+        let tcp = match &instance {
+            Some(instance) => instance.tcp.clone(),
+            None => call.version.add_tcp_instance(),
+        };
+        let has_lost_connections = tcp.as_ref().is_some_and(|tcp| tcp.begin_call());
 
         let data = CallData {
             component: self.handle.id,
             version,
-            instance: instance.as_ref().map(|instance| instance.0.id),
+            instance: instance.as_ref().map(|instance| instance.handle.id),
+            has_lost_connections,
             purpose: call.purpose,
             invocation: call.invocation.into(),
             logs_requests: call.log.logs_requests(),
@@ -211,9 +223,12 @@ impl RemoteCode {
             sent_at: monotonic_time(),
             waited: created.elapsed(),
         };
-        let Some(answer) = exchange(worker, call, data, memory).await? else {
+        let Some(answer) = exchange(worker, call, data, tcp.clone(), memory).await? else {
             return Err(workers.blame(message, &assignment));
         };
+        if let Some(tcp) = tcp {
+            tcp.end_call(matches!(answer.result, Ok(Outcome::Ack)));
+        }
 
         workers.forget_interruption(message);
         if !answer.keeps_instance || assignment.is_separate {
@@ -270,7 +285,7 @@ impl RemoteCode {
 
         // The idle instance may have belonged to an earlier worker.
         let reused =
-            reused.filter(|instance| worker.state.lock().objects.contains_key(&instance.0.id));
+            reused.filter(|instance| worker.state.lock().objects.contains_key(&instance.handle.id));
         reused.or_else(|| {
             let handle = ObjectHandle::new(&self.handle.workers);
             let memory = self.max_memory + INSTANCE_OVERHEAD;
@@ -278,12 +293,16 @@ impl RemoteCode {
                 .state
                 .lock()
                 .add_object(handle.id, ObjectEntry { memory, ..ObjectEntry::default() });
-            Some(RemoteInstance(handle))
+            Some(RemoteInstance { handle, tcp: call.version.add_tcp_instance() })
         })
     }
 }
 
 impl RemoteVersion {
+    fn add_tcp_instance(&self) -> Option<Arc<InstanceConnections>> {
+        self.tcp.as_ref().map(VersionConnections::add_instance)
+    }
+
     fn describe(&self, worker: &Arc<Worker>) -> (Frame, ObjectEntry) {
         let ObjectHandle { id, workers } = &self.handle;
         let mut data = VersionData {
@@ -320,6 +339,7 @@ async fn exchange(
     worker: &Worker,
     call: &GuestCall<'_>,
     data: CallData,
+    tcp: Option<Arc<InstanceConnections>>,
     memory: Option<&mut InstanceReservation>,
 ) -> Result<Option<Box<Answer>>, Fault> {
     let id = new_id();
@@ -341,6 +361,11 @@ async fn exchange(
         effects,
         queries,
         spans: HashMap::new(),
+        tcp: tcp.map(|instance| TcpAccess {
+            instance,
+            connector: call.version.connector.clone(),
+            deadline: call.version.spec.limits.deadline,
+        }),
     };
     let frame = Frame::new(&Command::Call(id, Box::new(data)));
     if !worker.start_call(id, open, task_limits(call), frame) {

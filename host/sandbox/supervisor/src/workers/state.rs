@@ -16,6 +16,7 @@ use super::socket::{MAX_LINGER, Sockets};
 use super::watchdog::Watchdog;
 use crate::os::ProcessId;
 use crate::schedule::ComputingCalls;
+use crate::tcp::InstanceConnections;
 use crate::tenant::CallLog;
 
 /// How long a worker without instances waits for another message.
@@ -62,6 +63,17 @@ pub(super) struct OpenCall {
     pub(super) queries: Option<mpsc::Sender<(Id, Statement)>>,
     pub(super) memory_requests: Arc<MemoryRequests>,
     pub(super) spans: HashMap<Id, Box<dyn ChildSpan>>,
+    /// `None` without `grants.tcp`.
+    pub(super) tcp: Option<TcpAccess>,
+}
+
+/// What a call needs to open TCP connections.
+#[derive(Clone)]
+pub(super) struct TcpAccess {
+    pub(super) instance: Arc<InstanceConnections>,
+    pub(super) connector: Arc<Connector>,
+    /// The call's `limits.deadline`.
+    pub(super) deadline: Duration,
 }
 
 pub(super) struct MemoryRequest {

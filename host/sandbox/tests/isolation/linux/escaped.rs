@@ -95,6 +95,9 @@ impl Attacker {
                     port.parse().unwrap(),
                 ));
             }
+            ["dial-tcp", host, port] => self.report_reply(dial_tcp(call, host, port)),
+            ["keep-tcp", port, outcome] => self.keep_tcp(port, outcome),
+            ["hoard-tcp", port] => self.hoard_tcp(port),
             ["publish", destination] => self.report_reply(publish(call, destination, 0)),
             ["publish-as", call] => self.report_reply(publish(call.parse().unwrap(), "out", 0)),
             ["query"] => {
@@ -198,6 +201,24 @@ impl Attacker {
         std::iter::from_fn(|| socket.write(&vec![0; MIB]).ok()).sum()
     }
 
+    /// Keeps the socket, and claims that the instance goes on.
+    fn keep_tcp(&mut self, port: &str, outcome: &str) {
+        self.request(dial_tcp(self.call, "127.0.0.1", port));
+        std::mem::forget(self.passed_file.take().unwrap());
+        let outcome = if outcome == "ack" { Outcome::Ack } else { Outcome::Defer(None) };
+        self.finish(self.call, Answer { keeps_instance: true, ..answer(outcome) });
+    }
+
+    /// Connects until the host refuses.
+    fn hoard_tcp(&mut self, port: &str) {
+        for count in 0.. {
+            let reply = self.request_with_id(count, dial_tcp(self.call, "127.0.0.1", port));
+            if !matches!(reply, Reply::Connected { .. }) {
+                return self.report(format!("{reply:?} after {count}"));
+            }
+        }
+    }
+
     fn request_with_id(&mut self, id: Id, request: Request) -> Reply {
         self.send(&Event::Request(id, request));
         loop {
@@ -251,6 +272,10 @@ fn dial(version: Id, host: &str, port: u16) -> Request {
         timeout: Duration::MAX,
     };
     Request::Dial { version, request }
+}
+
+fn dial_tcp(call: Id, host: &str, port: &str) -> Request {
+    Request::DialTcp { call, host: host.into(), port: port.parse().unwrap() }
 }
 
 fn publish(call: Id, destination: &str, bytes: usize) -> Request {

@@ -1,5 +1,5 @@
-//! The tests are in `confinement`, `connections`, `events` and `limits`. The code in `escaped`,
-//! `system_calls` and `compiler` runs in workers.
+//! The tests are in `confinement`, `connections`, `events`, `limits` and `tcp`. The code in
+//! `escaped`, `system_calls` and `compiler` runs in workers.
 
 /// Lists async functions as tests.
 macro_rules! trials {
@@ -17,6 +17,7 @@ mod events;
 mod host;
 mod limits;
 mod system_calls;
+mod tcp;
 
 use std::process::ExitCode;
 
@@ -34,7 +35,13 @@ pub(crate) fn main() -> ExitCode {
 
     let mut arguments = Arguments::from_args();
     arguments.test_threads.get_or_insert(TEST_THREADS);
-    let trials = [limits::trials(), confinement::trials(), connections::trials(), events::trials()];
+    let trials = [
+        limits::trials(),
+        confinement::trials(),
+        connections::trials(),
+        events::trials(),
+        tcp::trials(),
+    ];
     libtest_mimic::run(&arguments, trials.into_iter().flatten().collect()).exit_code()
 }
 

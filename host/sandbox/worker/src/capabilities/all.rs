@@ -4,7 +4,7 @@ use wasmtime::component::Linker;
 
 use super::{
     Capability, config, filesystem, http, lambda, logging, native, publisher, secrets, sql,
-    subscription, wasi,
+    subscription, tcp, wasi,
 };
 use crate::guest::Guest;
 
@@ -15,6 +15,7 @@ const ALL: &[Capability] = &[
     http::WASI,
     http::REQUESTS,
     http::FETCH,
+    tcp::CAPABILITY,
     logging::CAPABILITY,
     config::CAPABILITY,
     secrets::CAPABILITY,

@@ -45,7 +45,7 @@ impl HttpGuest for Guest {
     }
 
     fn check_request_memory(&self) -> wasmtime::Result<()> {
-        check_request_memory(&self.requests, &self.limiter.memory)?;
+        check_request_memory(&self.requests, &self.tcp, &self.limiter.memory)?;
         self.limiter.interrupt_above_allowance();
         Ok(())
     }

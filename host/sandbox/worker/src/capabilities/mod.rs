@@ -14,6 +14,7 @@ mod publisher;
 mod secrets;
 mod sql;
 mod subscription;
+mod tcp;
 mod wasi;
 
 use wasmtime::component::Linker;

@@ -36,7 +36,10 @@ const KNOWN_ERRORS: [(&str, &str); 9] = [
     ("(os error 44)", MISSING_FILE),
     ("Os { code: 44,", MISSING_FILE),
     ("(os error 69)", READ_ONLY),
-    ("address information: Non-recoverable error", "handlers have no sockets, so use fetch()"),
+    (
+        "address information: Non-recoverable error",
+        "std::net can't connect, so use fetch() or the SDK's `tcp::TcpStream`",
+    ),
 ];
 
 /// Rust's errors for a missing variable, with `?` and with `unwrap`.

@@ -24,6 +24,7 @@ impl Code {
     ) -> (Answer, Option<Instance>) {
         let deadline = slicer.started + call.services.spec.limits.deadline;
         let mut instance = Instance::prepare(reused, self, &call, deadline);
+        let tcp = instance.guest().tcp.clone();
         let mut instantiation_time = None;
         let mut memory_wait = MemoryWait::default();
         let result = {
@@ -35,9 +36,14 @@ impl Code {
                 if call.purpose == Purpose::CheckStart {
                     return instance.start(&self.linked).await.map(|()| Outcome::Ack);
                 }
-                instance.call(&self.linked, call.invocation, &mut instantiation_time).await
+                let result =
+                    instance.call(&self.linked, call.invocation, &mut instantiation_time).await;
+                if matches!(result, Ok(Outcome::Ack)) {
+                    tcp.flush().await;
+                }
+                result
             });
-            let guest = pin!(run_with_requests(guest, requests, memory.clone()));
+            let guest = pin!(run_with_requests(guest, requests, &tcp, memory.clone()));
             let guest = pin!(memory_wait.run(guest, &memory, request_memory));
             slicer.run(pin!(self.executor.ticker.run(guest)), deadline).await
         };
@@ -49,6 +55,10 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
+        // Otherwise the next message could read this one's reply, or inherit its transaction.
+        if !matches!(report.result, Ok(Outcome::Ack)) {
+            tcp.close_all();
+        }
         let is_kept = call.purpose == Purpose::HandleAndKeep
             && has_returned
             && !instance.should_be_replaced();
@@ -85,9 +95,13 @@ fn report(
                 fault.missing_grant = Some(MissingGrant::Other);
             }
             let fault = add_advice(fault, spec, guest.missing_value.as_ref());
+            let fault = add_refusal(fault, guest.tcp.last_refusal());
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }),
-        Err(overrun) => Err(context().overrun_fault(overrun)),
+        // Many clients try to connect until the deadline.
+        Err(overrun) => {
+            Err(add_refusal(context().overrun_fault(overrun), guest.tcp.last_refusal()))
+        }
     };
     redactor.redact_result(&mut result);
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
+use pumphouse_http::tcp::TcpDialer;
 use pumphouse_protocol::Purpose;
 use wasmtime::Store;
 use wasmtime::component::Func;
@@ -22,6 +23,9 @@ pub(crate) struct GuestCall<'a> {
     pub(crate) services: &'a Arc<Services>,
     pub(crate) invocation: &'a Invocation,
     pub(crate) log: Arc<dyn LogSink>,
+    pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
+    /// Whether the supervisor has closed the instance's TCP connections.
+    pub(crate) has_lost_connections: bool,
     /// How many bytes it may use without asking the supervisor.
     pub(crate) memory_allowance: u64,
 }
@@ -42,14 +46,19 @@ impl Instance {
         call: &GuestCall<'_>,
         deadline: Instant,
     ) -> Self {
-        let (invocation, log) = (call.invocation, call.log.clone());
+        let (invocation, log, dialer) =
+            (call.invocation, call.log.clone(), call.tcp_dialer.clone());
         if let Some(mut instance) = reused {
-            instance.store.data_mut().reset(invocation, log, deadline);
+            instance.store.data_mut().reset(invocation, log, dialer, deadline);
+            if call.has_lost_connections {
+                instance.guest().tcp.close_all();
+            }
             instance.store.set_epoch_deadline(1);
             return instance;
         }
 
-        let guest = Guest::new(call.services.clone(), code.profile, invocation, log, deadline);
+        let guest =
+            Guest::new(call.services.clone(), code.profile, invocation, log, dialer, deadline);
         Self { store: guest.into_store(code.component.engine()), function: None, messages: 0 }
     }
 

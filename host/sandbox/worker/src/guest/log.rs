@@ -254,7 +254,9 @@ mod tests {
     fn log() -> GuestLog {
         let clients = HttpClients::new(Default::default());
         let http = clients.create(&Default::default(), NoSupervisor).unwrap();
-        let services = Services::new(Default::default(), "abc".into(), Bundle::empty(), None, http);
+        let tcp = clients.create_tcp(&[]);
+        let services =
+            Services::new(Default::default(), "abc".into(), Bundle::empty(), None, http, tcp);
         GuestLog::new(Arc::new(services), Arc::new(NoSupervisor))
     }
 

@@ -1,4 +1,4 @@
-//! Runs a guest together with its HTTP requests, so that its limits apply to both.
+//! Runs a guest together with its HTTP requests and TCP connections, so that its limits apply to all.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use pumphouse_http::OpenRequests;
+use pumphouse_http::tcp::TcpConnections;
 use tokio::task::coop;
 
 use crate::memory::InstanceMemory;
@@ -16,14 +17,15 @@ pub(super) const UNCOUNTED_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A guest's requests and responses don't fit into the rest of its memory limit.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("the open HTTP requests and responses need too much memory")]
+#[error("the open HTTP requests, responses and TCP connections need too much memory")]
 pub(crate) struct RequestsTooLarge;
 
 pub(crate) fn check_request_memory(
     requests: &OpenRequests,
+    tcp: &TcpConnections,
     memory: &InstanceMemory,
 ) -> Result<(), RequestsTooLarge> {
-    let bytes = requests.memory().saturating_sub(UNCOUNTED_REQUEST_BYTES);
+    let bytes = (requests.memory() + tcp.memory()).saturating_sub(UNCOUNTED_REQUEST_BYTES);
     if memory.has_room_for(bytes) { Ok(()) } else { Err(RequestsTooLarge) }
 }
 
@@ -31,6 +33,7 @@ pub(crate) fn check_request_memory(
 pub(crate) async fn run_with_requests<T>(
     mut call: Pin<&mut impl Future<Output = wasmtime::Result<T>>>,
     requests: Arc<OpenRequests>,
+    tcp: &TcpConnections,
     memory: Arc<InstanceMemory>,
 ) -> wasmtime::Result<T> {
     // Requests go first, so that the guest sees a response without another wake-up. If they use up
@@ -47,7 +50,8 @@ pub(crate) async fn run_with_requests<T>(
         let answer = call.as_mut().poll(cx);
         if answer.is_pending() {
             requests.poll(cx);
-            if let Err(error) = check_request_memory(&requests, &memory) {
+            tcp.poll(cx);
+            if let Err(error) = check_request_memory(&requests, tcp, &memory) {
                 return Poll::Ready(Err(error.into()));
             }
         }

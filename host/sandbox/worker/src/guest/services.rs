@@ -1,8 +1,9 @@
-//! What the calls of one version share: its grants, its files and its HTTP client.
+//! What the calls of one version share: its grants, its files and its clients.
 
 use std::sync::Arc;
 
 use pumphouse_http::HttpClient;
+use pumphouse_http::tcp::TcpClient;
 use pumphouse_protocol::VersionSpec;
 
 use super::redactor::Redactor;
@@ -16,6 +17,7 @@ pub(crate) struct Services {
     pub(crate) digest: Arc<str>,
     pub(crate) bundle: Arc<Bundle>,
     pub(crate) http: Arc<HttpClient>,
+    pub(crate) tcp: Arc<TcpClient>,
     pub(crate) role: Option<Arc<RoleKeys>>,
     pub(crate) redactor: Redactor,
     pub(crate) computing: Arc<ComputingCalls>,
@@ -28,11 +30,21 @@ impl Services {
         bundle: Arc<Bundle>,
         role: Option<Arc<RoleKeys>>,
         http: HttpClient,
+        tcp: TcpClient,
     ) -> Self {
         let http = Arc::new(http.with_aws(role.as_ref().map(|role| role.endpoint.clone())));
         let role_redactor = role.as_ref().map(|role| role.redactor.clone());
         let redactor = Redactor::from_grants(&spec.grants, role_redactor);
 
-        Self { spec, digest, bundle, http, role, redactor, computing: Arc::default() }
+        Self {
+            spec,
+            digest,
+            bundle,
+            http,
+            tcp: Arc::new(tcp),
+            role,
+            redactor,
+            computing: Arc::default(),
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
 use pumphouse_contract::ports::{Effects, Invocation};
+use pumphouse_http::tcp::{TcpConnections, TcpDialer};
 use pumphouse_http::{HttpState, OpenRequests};
 use pumphouse_protocol::{MAX_RESULT_BYTES, Profile};
 use wasmtime::component::ResourceTable;
@@ -50,6 +51,8 @@ pub(crate) struct Guest {
     /// Created at the first request of each call.
     pub(crate) http: Option<Box<HttpState>>,
     pub(crate) requests: Arc<OpenRequests>,
+    pub(crate) tcp: Arc<TcpConnections>,
+    pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
     /// Created at the first use. The temporary files stay for the next message.
     pub(crate) files: Option<Box<FileSystem>>,
     pub(crate) table: ResourceTable,
@@ -78,21 +81,25 @@ impl Guest {
         profile: Profile,
         invocation: &Invocation,
         log: Arc<dyn LogSink>,
+        tcp_dialer: Arc<dyn TcpDialer>,
         deadline: Instant,
     ) -> Self {
         let mut table = ResourceTable::new();
         table.set_max_capacity(MAX_HANDLES);
+        let log = Arc::new(GuestLog::new(services.clone(), log));
         Self {
             wasi: None,
             http: None,
             requests: Arc::default(),
+            tcp: Arc::new(TcpConnections::new(services.tcp.clone(), log.clone())),
+            tcp_dialer,
             files: None,
             table,
             message_bytes: 0,
             created: Instant::now(),
             deadline,
             limiter: Limiter::new(services.spec.limits.memory, profile.limits().table_elements),
-            log: Arc::new(GuestLog::new(services, log)),
+            log,
             host_calls: 0,
             bytes_read: 0,
             bytes_written: 0,
@@ -107,6 +114,7 @@ impl Guest {
         &mut self,
         invocation: &Invocation,
         log: Arc<dyn LogSink>,
+        tcp_dialer: Arc<dyn TcpDialer>,
         deadline: Instant,
     ) {
         self.deadline = deadline;
@@ -116,6 +124,8 @@ impl Guest {
         self.invocation = invocation.clone();
         self.hold = None;
         self.missing_value = None;
+        self.tcp_dialer = tcp_dialer;
+        self.tcp.begin_call();
         self.limiter.reset();
         self.log.reset(log);
     }
@@ -146,8 +156,9 @@ impl Guest {
 
     /// The memory that the current call used, and the data that it exchanged in host calls.
     pub(crate) fn usage(&self) -> CallUsage {
-        let sent = self.http.as_ref().map_or(0, |http| http.bytes_sent());
-        let received = self.http.as_ref().map_or(0, |http| http.bytes_received());
+        let sent = self.http.as_ref().map_or(0, |http| http.bytes_sent()) + self.tcp.bytes_sent();
+        let received =
+            self.http.as_ref().map_or(0, |http| http.bytes_received()) + self.tcp.bytes_received();
 
         CallUsage {
             memory_peak: self.limiter.memory.peak(),

@@ -116,7 +116,9 @@ impl Calls {
             purpose: data.purpose,
             services: &services,
             invocation,
-            log: proxy,
+            log: proxy.clone(),
+            tcp_dialer: proxy,
+            has_lost_connections: data.has_lost_connections,
             memory_allowance: data.memory_allowance,
         };
         let request_memory = |bytes| self.request_memory(id, bytes);

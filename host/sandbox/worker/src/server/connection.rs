@@ -185,7 +185,7 @@ impl Connection {
         }
         drop(requests);
 
-        let is_dial = matches!(request, Request::Dial { .. });
+        let is_dial = matches!(request, Request::Dial { .. } | Request::DialTcp { .. });
         if !self.send(&Event::Request(id, request)) {
             self.receive_reply(id, Reply::Refused, None);
         }

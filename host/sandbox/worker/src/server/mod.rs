@@ -192,7 +192,11 @@ impl Server {
             clients.set_roots(roots);
             let http = clients.create(&spec.grants.http, dialer);
             let http = http.map_err(|error| LoadError::Host(error.into()))?;
-            Ok(Services { computing, ..Services::new(spec, digest.into(), bundle, role, http) })
+            let tcp = clients.create_tcp(&spec.grants.tcp);
+            Ok(Services {
+                computing,
+                ..Services::new(spec, digest.into(), bundle, role, http, tcp)
+            })
         });
         self.versions.insert(id, cell);
     }

@@ -9,6 +9,7 @@ use pumphouse_contract::ports::{
     SqlError, Statement, TransactionStatus,
 };
 use pumphouse_contract::{Outgoing, TraceContext};
+use pumphouse_http::tcp::TcpDialer;
 use pumphouse_http::{Dialer, Socket};
 use pumphouse_protocol::network::{DialError, SocketRequest};
 use pumphouse_protocol::{
@@ -23,7 +24,7 @@ const LIMIT_EXCEEDED: &str = "54000";
 /// A span needs only the beginning of a text.
 const MAX_SPAN_TEXT_BYTES: usize = 1024;
 
-/// The log and the outbox of one call.
+/// The log, the outbox and the TCP sockets of one call.
 pub(super) struct CallProxy {
     pub(super) connection: Arc<Connection>,
     pub(super) call: Id,
@@ -170,18 +171,27 @@ pub(super) struct DialerProxy {
 
 impl Dialer for DialerProxy {
     fn dial(&self, server: SocketRequest) -> BoxFuture<'_, Result<Socket, DialError>> {
-        Box::pin(async {
-            match self
-                .connection
-                .request(Request::Dial { version: self.version, request: server })
-                .await
-            {
-                (open, Reply::Connected { is_private }, Some(socket)) => {
-                    Ok(Socket { stream: socket.into(), is_private, guard: Some(Box::new(open)) })
-                }
-                (_, Reply::NotConnected(error), _) => Err(error),
-                _ => Err(DialError::Unavailable),
-            }
-        })
+        let request = Request::Dial { version: self.version, request: server };
+        Box::pin(request_socket(self.connection.clone(), request))
+    }
+}
+
+impl TcpDialer for CallProxy {
+    fn dial(&self, host: String, port: u16) -> BoxFuture<'static, Result<Socket, DialError>> {
+        let request = Request::DialTcp { call: self.call, host, port };
+        Box::pin(request_socket(self.connection.clone(), request))
+    }
+}
+
+async fn request_socket(
+    connection: Arc<Connection>,
+    request: Request,
+) -> Result<Socket, DialError> {
+    match connection.request(request).await {
+        (open, Reply::Connected { is_private }, Some(socket)) => {
+            Ok(Socket { stream: socket.into(), is_private, guard: Some(Box::new(open)) })
+        }
+        (_, Reply::NotConnected(error), _) => Err(error),
+        _ => Err(DialError::Unavailable),
     }
 }

@@ -1,0 +1,366 @@
+//! One connection, from the request for its socket until it fails or closes.
+
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_contract::tcp_rule::join_host_port;
+use pumphouse_protocol::common::escape;
+use pumphouse_protocol::network::DialError;
+use rustls::ClientConnection;
+
+use super::client::TcpClient;
+use super::stream::Stream;
+use super::types::{Direction, Failure, FailureKind, TlsOptions};
+use crate::dialer::Socket;
+use crate::log::RequestLog;
+use crate::traffic::Traffic;
+
+/// Each buffer counts as if it were full.
+const PLAIN_MEMORY: usize = 32 * 1024;
+/// For records in both directions, and for the server's certificates.
+const TLS_MEMORY: usize = 256 * 1024;
+
+const MAX_REASON_BYTES: usize = 400;
+const CERTIFICATE_ADVICE: &str = "the host always verifies the server; to trust a private \
+    authority, give its certificate to the client, or set `host.http.ca_file`";
+
+pub(super) type Dial = BoxFuture<'static, Result<Socket, DialError>>;
+
+/// What the connections of one instance share.
+pub(super) struct Shared {
+    pub(super) client: Arc<TcpClient>,
+    pub(super) log: Arc<dyn RequestLog>,
+    pub(super) traffic: Traffic,
+    pub(super) last_refusal: Mutex<Option<String>>,
+}
+
+/// A handle to a connection. `wit/tcp/tcp.wit` describes its functions.
+///
+/// Only the instance's task uses it. So a check may replace the task's waker: the task registers it
+/// again before it sleeps.
+#[derive(Clone)]
+pub struct TcpConnection(Arc<Mutex<Connection>>);
+
+struct Connection {
+    shared: Arc<Shared>,
+    host: String,
+    port: u16,
+    state: State,
+    /// In bytes. `None` before `start_tls`.
+    tls_memory: Option<usize>,
+    has_output_ended: bool,
+    /// Whether the guest has dropped it. It may still have to send data.
+    is_dropped: bool,
+    /// Woken when the connection is established and has sent its output. The socket's events aren't
+    /// enough, because a check of the other direction may consume them.
+    waiter: Option<Waker>,
+}
+
+enum State {
+    /// Has a session if the guest has already asked for TLS.
+    Dialing(Dial, Option<Box<ClientConnection>>),
+    Open(Stream),
+    Failed(Failure),
+    Closed,
+}
+
+impl TcpConnection {
+    /// Starts with a failure if there is no `dial`.
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        host: String,
+        port: u16,
+        dial: Result<Dial, (FailureKind, String)>,
+    ) -> Self {
+        let mut connection = Connection {
+            shared,
+            host,
+            port,
+            state: State::Closed,
+            tls_memory: None,
+            has_output_ended: false,
+            is_dropped: false,
+            waiter: None,
+        };
+        match dial {
+            Ok(dial) => connection.state = State::Dialing(dial, None),
+            Err((kind, problem)) => connection.fail(kind, &problem),
+        }
+
+        // Sends the request now, because it names the current call.
+        connection.advance();
+        Self(Arc::new(Mutex::new(connection)))
+    }
+
+    /// Whether the connection and its handshake are complete.
+    ///
+    /// # Errors
+    /// The connection has failed.
+    pub fn is_established(&self) -> Result<bool, Failure> {
+        let mut connection = self.0.lock();
+        connection.advance();
+        match &connection.state {
+            State::Dialing(..) => Ok(false),
+            State::Open(stream) => Ok(stream.is_established()),
+            State::Failed(failure) => Err(failure.clone()),
+            State::Closed => Ok(true),
+        }
+    }
+
+    /// Starts a handshake. The other functions report its failure.
+    pub fn start_tls(&self, options: &TlsOptions) {
+        self.0.lock().start_tls(options);
+    }
+
+    /// Returns the bytes that have arrived, or `None` at the end.
+    ///
+    /// # Errors
+    /// The connection has failed.
+    pub fn read(&self, max_length: usize) -> Result<Option<Vec<u8>>, Failure> {
+        let mut connection = self.0.lock();
+        connection.check(Direction::Read);
+        let bytes = match &mut connection.state {
+            State::Dialing(..) => Some(Vec::new()),
+            State::Open(stream) => stream.take_input(max_length),
+            State::Failed(failure) => return Err(failure.clone()),
+            State::Closed => None,
+        };
+        connection.shared.traffic.add_received(bytes.as_ref().map_or(0, Vec::len));
+        Ok(bytes)
+    }
+
+    /// Returns how many bytes it has accepted.
+    ///
+    /// # Errors
+    /// The connection has failed or is closed.
+    pub fn write(&self, bytes: &[u8]) -> Result<usize, Failure> {
+        self.0.lock().write(bytes)
+    }
+
+    /// Tells the server that nothing follows the accepted bytes.
+    pub fn end_output(&self) {
+        self.0.lock().end_output();
+    }
+
+    /// Whether reading or writing would transfer bytes, fail or report the end.
+    pub fn is_ready(&self, direction: Direction) -> bool {
+        self.0.lock().check(direction)
+    }
+
+    /// Waits until [`Self::is_ready`]. Cancel-safe.
+    pub async fn ready(&self, direction: Direction) {
+        poll_fn(|cx| {
+            let mut connection = self.0.lock();
+            let result = connection.poll_ready(cx, Some(direction));
+            if result.is_pending() && !connection.is_ready(None) {
+                connection.waiter = Some(cx.waker().clone());
+            }
+            result
+        })
+        .await;
+    }
+
+    /// Closes the connection for the guest, after the accepted bytes.
+    pub fn close(&self) {
+        let mut connection = self.0.lock();
+        connection.is_dropped = true;
+        connection.end_output();
+        if !connection.has_unsent_data() {
+            connection.state = State::Closed;
+        }
+    }
+
+    /// Closes the connection for the host, and drops its buffers.
+    pub(super) fn abort(&self) {
+        let mut connection = self.0.lock();
+        match &connection.state {
+            State::Failed(_) | State::Closed => {}
+            State::Open(stream) if stream.is_established() => connection.state = State::Closed,
+            _ => connection.fail(FailureKind::Reset, "was closed after an earlier call"),
+        }
+    }
+
+    /// Connects and sends while the guest does something else.
+    pub(super) fn poll_background(&self, cx: &mut Context<'_>) {
+        let _ = self.0.lock().poll_ready(cx, None);
+    }
+
+    pub(super) fn has_unsent_data(&self) -> bool {
+        self.0.lock().has_unsent_data()
+    }
+
+    /// Estimates the host's memory for the connection, in bytes. `None` if it has ended.
+    pub(super) fn memory(&self) -> Option<usize> {
+        let connection = self.0.lock();
+        match connection.state {
+            State::Failed(_) | State::Closed => None,
+            _ => Some(PLAIN_MEMORY + connection.tls_memory.unwrap_or(0)),
+        }
+    }
+}
+
+impl Connection {
+    fn start_tls(&mut self, options: &TlsOptions) {
+        if matches!(self.state, State::Failed(_)) {
+            return;
+        }
+        if self.tls_memory.is_some() {
+            return self.fail(FailureKind::Tls, "already has TLS");
+        }
+        let session = match self.shared.client.new_session(&self.host, options) {
+            Ok(session) => session,
+            Err(error) => return self.fail(FailureKind::Tls, &format!("can't start TLS: {error}")),
+        };
+
+        let texts = options.certificate_authorities.iter().chain(&options.identity);
+        self.tls_memory = Some(TLS_MEMORY + texts.map(String::len).sum::<usize>());
+        match &mut self.state {
+            State::Dialing(_, waiting) if !self.has_output_ended => *waiting = Some(session),
+            State::Open(stream) if !self.has_output_ended => stream.start_tls(session),
+            _ => self.fail(FailureKind::Reset, "is closed"),
+        }
+        self.advance();
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> Result<usize, Failure> {
+        self.advance();
+        let result = match &mut self.state {
+            State::Failed(failure) => return Err(failure.clone()),
+            State::Dialing(..) => Ok(0),
+            State::Open(stream) if !self.has_output_ended => stream.write(bytes),
+            _ => return Err(self.new_failure(FailureKind::Reset, "is closed")),
+        };
+
+        let accepted = result.map_err(|error| self.fail_with(&error))?;
+        self.shared.traffic.add_sent(accepted);
+        Ok(accepted)
+    }
+
+    fn end_output(&mut self) {
+        self.has_output_ended = true;
+        if let State::Open(stream) = &mut self.state {
+            stream.end_output();
+        }
+        self.advance();
+    }
+
+    fn has_unsent_data(&self) -> bool {
+        matches!(&self.state, State::Open(stream) if stream.has_unsent_data())
+    }
+
+    fn is_ready(&self, direction: Option<Direction>) -> bool {
+        match &self.state {
+            State::Dialing(..) => false,
+            State::Open(stream) => stream.is_ready(direction),
+            State::Failed(_) | State::Closed => true,
+        }
+    }
+
+    fn check(&mut self, direction: Direction) -> bool {
+        if self.is_dropped {
+            return true;
+        }
+
+        self.advance();
+        if direction == Direction::Read
+            && let State::Open(stream) = &mut self.state
+            && let Err(error) = stream.check_input()
+        {
+            self.fail_with(&error);
+        }
+        self.wake_waiter();
+        self.is_ready(Some(direction))
+    }
+
+    /// Connects and sends, as far as that needs no waiting.
+    fn advance(&mut self) {
+        let _ = self.poll_ready(&mut Context::from_waker(Waker::noop()), None);
+    }
+
+    fn poll_ready(&mut self, cx: &mut Context<'_>, direction: Option<Direction>) -> Poll<()> {
+        let result = self.poll_state(cx, direction);
+        self.wake_waiter();
+        result
+    }
+
+    fn wake_waiter(&mut self) {
+        if self.is_ready(None)
+            && let Some(waiter) = self.waiter.take()
+        {
+            waiter.wake();
+        }
+    }
+
+    fn poll_state(&mut self, cx: &mut Context<'_>, direction: Option<Direction>) -> Poll<()> {
+        if let State::Dialing(dial, session) = &mut self.state {
+            let socket = ready!(dial.as_mut().poll(cx));
+            let session = session.take();
+            self.finish_dial(socket, session);
+        }
+
+        if let State::Open(stream) = &mut self.state
+            && let Err(error) = ready!(stream.poll_ready(cx, direction))
+        {
+            self.fail_with(&error);
+        }
+        if self.is_dropped && !self.has_unsent_data() {
+            self.state = State::Closed;
+        }
+        Poll::Ready(())
+    }
+
+    fn finish_dial(
+        &mut self,
+        socket: Result<Socket, DialError>,
+        session: Option<Box<ClientConnection>>,
+    ) {
+        match socket.and_then(|socket| Stream::new(socket).map_err(|_| DialError::Unavailable)) {
+            Ok(mut stream) => {
+                if let Some(session) = session {
+                    stream.start_tls(session);
+                }
+                if self.has_output_ended {
+                    stream.end_output();
+                }
+                self.state = State::Open(stream);
+            }
+            Err(error) => {
+                let (kind, problem) = self.shared.client.explain(&error, &self.host, self.port);
+                self.fail(kind, &problem);
+            }
+        }
+    }
+
+    fn fail(&mut self, kind: FailureKind, problem: &str) {
+        let failure = self.new_failure(kind, problem);
+        if kind == FailureKind::Denied {
+            self.shared.log.log_refusal(&failure.message);
+            *self.shared.last_refusal.lock() = Some(failure.message.clone());
+        }
+        self.state = State::Failed(failure);
+    }
+
+    fn fail_with(&mut self, error: &io::Error) -> Failure {
+        // The text can list all names in the server's certificate.
+        let reason = escape(&error.to_string(), MAX_REASON_BYTES);
+        let failure = match error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>()) {
+            Some(rustls::Error::InvalidCertificate(_)) => {
+                let problem = format!("failed: {reason}; {CERTIFICATE_ADVICE}");
+                self.new_failure(FailureKind::Certificate, &problem)
+            }
+            Some(_) => self.new_failure(FailureKind::Tls, &format!("has a TLS error: {reason}")),
+            None => self.new_failure(FailureKind::Reset, &format!("broke: {reason}")),
+        };
+        self.state = State::Failed(failure.clone());
+        failure
+    }
+
+    fn new_failure(&self, kind: FailureKind, problem: &str) -> Failure {
+        let server = join_host_port(&self.host, self.port);
+        Failure { kind, message: format!("the connection to {server} {problem}") }
+    }
+}

@@ -1,0 +1,130 @@
+//! The connections of one instance. They outlast its calls, but only a call runs them.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use parking_lot::Mutex;
+use pumphouse_contract::ports::BoxFuture;
+use pumphouse_net::shorten_names;
+use pumphouse_protocol::network::{DialError, Refusal, TcpRule};
+
+use super::client::TcpClient;
+use super::connection::{Dial, Shared, TcpConnection};
+use super::types::FailureKind;
+use crate::dialer::Socket;
+use crate::log::RequestLog;
+use crate::traffic::Traffic;
+
+const NO_NETWORK: &str = "isn't possible in `pumphouse test`, which has no network; use \
+    `pumphouse dev`, or `pumphouse invoke --config`";
+
+/// Asks the host for the sockets of one call.
+pub trait TcpDialer: Send + Sync {
+    /// The first poll sends the request. Dropping the future withdraws it.
+    fn dial(&self, host: String, port: u16) -> BoxFuture<'static, Result<Socket, DialError>>;
+}
+
+/// Opens an instance's connections, and counts their memory and traffic.
+pub struct TcpConnections {
+    shared: Arc<Shared>,
+    open: Mutex<Vec<TcpConnection>>,
+}
+
+impl TcpConnections {
+    /// Reports denied connections to `log`.
+    pub fn new(client: Arc<TcpClient>, log: Arc<dyn RequestLog>) -> Self {
+        let shared =
+            Shared { client, log, traffic: Traffic::default(), last_refusal: Mutex::default() };
+        Self { shared: Arc::new(shared), open: Mutex::default() }
+    }
+
+    /// Starts to connect. The connection reports all failures.
+    pub fn connect(&self, dialer: &dyn TcpDialer, host: &str, port: u16) -> TcpConnection {
+        let (_, host) = shorten_names("", host);
+        let dial = self.dial(dialer, &host, port);
+        let connection = TcpConnection::new(self.shared.clone(), host, port, dial);
+
+        let mut open = self.open.lock();
+        open.retain(|connection| connection.memory().is_some());
+        open.push(connection.clone());
+        connection
+    }
+
+    fn dial(
+        &self,
+        dialer: &dyn TcpDialer,
+        host: &str,
+        port: u16,
+    ) -> Result<Dial, (FailureKind, String)> {
+        let client = &self.shared.client;
+        if TcpRule::find(&client.rules, host, port).is_none() {
+            return Err(client.explain(&Refusal::NoRule.into(), host, port));
+        }
+        if !client.has_network {
+            return Err((FailureKind::Denied, NO_NETWORK.to_owned()));
+        }
+        let Ok(permit) = client.dials.clone().try_acquire_owned() else {
+            return Err(client.explain(&DialError::LimitReached, host, port));
+        };
+
+        let socket = dialer.dial(host.to_owned(), port);
+        Ok(Box::pin(async move {
+            let _permit = permit;
+            socket.await
+        }))
+    }
+
+    /// Lets the connections connect and send. Call it whenever the guest waits or yields.
+    pub fn poll(&self, cx: &mut Context<'_>) {
+        for connection in &*self.open.lock() {
+            connection.poll_background(cx);
+        }
+    }
+
+    /// Waits until the kernel has all bytes that the connections have accepted.
+    pub async fn flush(&self) {
+        poll_fn(|cx| {
+            self.poll(cx);
+            let is_sending = self.open.lock().iter().any(TcpConnection::has_unsent_data);
+            if is_sending { Poll::Pending } else { Poll::Ready(()) }
+        })
+        .await;
+    }
+
+    /// Closes all connections, and drops their unread input.
+    pub fn close_all(&self) {
+        self.open.lock().drain(..).for_each(|connection| connection.abort());
+    }
+
+    /// Forgets the traffic and the refusals of the last call.
+    pub fn begin_call(&self) {
+        self.shared.traffic.reset();
+        *self.shared.last_refusal.lock() = None;
+    }
+
+    /// Estimates how many bytes the host holds for the connections.
+    pub fn memory(&self) -> u64 {
+        self.open.lock().iter().filter_map(TcpConnection::memory).sum::<usize>() as u64
+    }
+
+    /// The bytes that the guest has written in this call.
+    pub fn bytes_sent(&self) -> u64 {
+        self.shared.traffic.sent()
+    }
+
+    /// The bytes that the guest has read in this call.
+    pub fn bytes_received(&self) -> u64 {
+        self.shared.traffic.received()
+    }
+
+    /// Explains this call's last denied connection. Many clients replace the error with their own.
+    pub fn last_refusal(&self) -> Option<String> {
+        self.shared.last_refusal.lock().clone()
+    }
+
+    /// The host's certificate authorities, as DER. Empty without a grant.
+    pub fn certificate_authorities(&self) -> Vec<Vec<u8>> {
+        self.shared.client.roots.der.iter().map(|der| der.to_vec()).collect()
+    }
+}

@@ -1,0 +1,146 @@
+//! `pumphouse:tcp` with a guest: reuse, closing and `max_connections`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+use futures_util::future::join_all;
+use pumphouse_contract::ports::Version as _;
+use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler, TcpRule};
+use tokio::net::TcpListener;
+
+use crate::common::{self, call, eventually, fault, guest, within_a_minute};
+
+#[derive(Default)]
+struct EchoServer {
+    address: String,
+    accepted: AtomicUsize,
+    closed: AtomicUsize,
+}
+
+impl EchoServer {
+    async fn start() -> Arc<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let server = Arc::new(Self { address, ..Self::default() });
+
+        let shared = server.clone();
+        tokio::spawn(async move {
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let server = shared.clone();
+                server.accepted.fetch_add(1, SeqCst);
+                tokio::spawn(async move {
+                    let (mut input, mut output) = stream.split();
+                    let _ = tokio::io::copy(&mut input, &mut output).await;
+                    server.closed.fetch_add(1, SeqCst);
+                });
+            }
+        });
+        server
+    }
+
+    /// Each handler has its own tenant, so that other tests don't replace its worker.
+    fn spec(&self, tenant: &str, max_connections: usize) -> HandlerSpec {
+        let rule = TcpRule::parse(&self.address).unwrap();
+        let mut spec = HandlerSpec::new(format!("{tenant}/tcp"), guest("tcp"));
+        spec.grants.tcp = vec![TcpRule { private: true, max_connections, ..rule }];
+        HandlerSpec {
+            limits: common::no_deadline(),
+            instances: Some(InstancePolicy::Reused),
+            ..spec
+        }
+    }
+
+    fn ping(&self, connections: usize) -> String {
+        format!("open {} {connections};send ping;expect ping", self.address)
+    }
+
+    async fn wait_until_open(&self, count: usize) {
+        eventually("the number of connections", || self.open() == count).await;
+    }
+
+    fn open(&self) -> usize {
+        self.accepted.load(SeqCst) - self.closed.load(SeqCst)
+    }
+}
+
+async fn load(spec: HandlerSpec) -> Arc<LoadedHandler> {
+    common::shared().load(spec).await.unwrap()
+}
+
+async fn expect_ack(handler: &LoadedHandler, body: &str) {
+    assert_eq!(within_a_minute(call(handler, body)).await.result, Ok(Outcome::Ack));
+}
+
+#[tokio::test]
+async fn a_connection_is_reused_and_its_bytes_count_for_each_call() {
+    let server = EchoServer::start().await;
+    let handler = load(server.spec("reuse", 64)).await;
+    for _ in 0..3 {
+        let report = call(&handler, &server.ping(1)).await;
+        assert_eq!((report.result, report.usage.bytes_out), (Ok(Outcome::Ack), 4));
+    }
+    assert_eq!(server.accepted.load(SeqCst), 1);
+}
+
+#[tokio::test]
+async fn the_next_message_can_not_read_the_reply_of_a_call_that_did_not_acknowledge() {
+    let server = EchoServer::start().await;
+    let handler = load(server.spec("unread", 64)).await;
+    for end in ["reject", "error"] {
+        let report = call(&handler, &format!("{};send ab;expect a;{end}", server.ping(1))).await;
+        assert_ne!(report.result, Ok(Outcome::Ack));
+        server.wait_until_open(0).await;
+        assert_eq!(fault(&handler, "expect b").await.kind, FaultKind::Error);
+    }
+    expect_ack(&handler, &server.ping(1)).await;
+}
+
+#[tokio::test]
+async fn connections_end_with_a_trap_a_cancellation_and_the_grant() {
+    let server = EchoServer::start().await;
+    let handler = load(server.spec("ends", 1)).await;
+    fault(&handler, &format!("{};panic", server.ping(1))).await;
+    server.wait_until_open(0).await;
+
+    let waiting = format!("{};read-forever", server.ping(1));
+    tokio::select! {
+        report = call(&handler, &waiting) => panic!("it ended: {report:?}"),
+        () = server.wait_until_open(1) => {}
+    }
+    server.wait_until_open(0).await;
+
+    expect_ack(&handler, &server.ping(1)).await;
+    handler.set_grants(Default::default());
+    server.wait_until_open(0).await;
+    let detail = fault(&handler, &server.ping(1)).await.detail;
+    assert!(detail.contains("add `grants.tcp = [{ host = "), "{detail}");
+}
+
+#[tokio::test]
+async fn a_cold_burst_shares_few_connections() {
+    for needed in [1, 3] {
+        let server = EchoServer::start().await;
+        let handler = load(server.spec(&format!("burst-{needed}"), 8)).await;
+        let body = server.ping(needed);
+        join_all((0..400).map(|_| expect_ack(&handler, &body))).await;
+        assert!(server.accepted.load(SeqCst) <= 8, "{:?} for {needed}", server.accepted);
+    }
+}
+
+#[tokio::test]
+async fn two_versions_take_the_only_connection_from_each_other() {
+    let server = EchoServer::start().await;
+    let handler = load(server.spec("versions", 1)).await;
+    let old = handler.current().unwrap();
+    common::deploy(&handler, &guest("tcp")).await;
+    let call_old = async |body: &str| old.call(common::invocation("m-1", body)).await.result;
+
+    let leaves_input = format!("{};send ab;expect a", server.ping(1));
+    assert_eq!(call_old(&leaves_input).await, Ok(Outcome::Ack));
+    expect_ack(&handler, &server.ping(1)).await;
+    server.wait_until_open(1).await;
+
+    assert!(call_old("expect b").await.is_err());
+    assert_eq!(call_old(&server.ping(1)).await, Ok(Outcome::Ack));
+}
