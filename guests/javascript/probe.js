@@ -13,6 +13,8 @@ import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
 import { readNotes, sendBadHeaders, sendOnly } from "./probe/requests.js";
 import { checkSharing } from "./probe/sharing.js";
+import { socketCases } from "./probe/socket-cases.js";
+import { useSockets } from "./probe/sockets.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
 export { handler } from "./probe/lambda.js";
@@ -33,6 +35,8 @@ const cases = {
   modules: compare(useModules),
   crypto: compare(useCrypto),
   http: compare(useHttp),
+  sockets: compare(useSockets),
+  ...socketCases,
   unsupported: async () => reject(await useUnsupported()),
   libraries: () => reject(JSON.stringify(libraries)),
   sharing: () => (checkSharing(), ack()),

@@ -5,23 +5,16 @@ import path from "node:path";
 import { UNSUPPORTED } from "../node/unsupported.js";
 import { readManifest } from "./install.js";
 
-const DATABASE = "needs sockets; use the database's HTTP API, such as the RDS Data API";
 const SOCKETS = "needs sockets; use a service with an HTTP API";
 
 const PACKAGES = {
   bcrypt: "is a native addon; use bcryptjs",
   sharp: "is a native addon; use jimp",
   pg: 'is replaced by the runtime, which lacks its inner files; import only "pg"',
-  postgres: 'needs sockets; use pg, or `sql` from "pumphouse"',
-  mysql: DATABASE,
-  mysql2: DATABASE,
-  mongodb: DATABASE,
-  mongoose: DATABASE,
-  ioredis: SOCKETS,
-  redis: SOCKETS,
+  postgres: 'would write outside the transaction of the call; use pg, or `sql` from "pumphouse"',
   amqplib: SOCKETS,
   kafkajs: SOCKETS,
-  undici: "needs sockets; use the global fetch()",
+  undici: "needs WebAssembly; use the global fetch()",
 };
 
 /**

@@ -6,6 +6,7 @@ import path from "node:path";
 import { build } from "esbuild";
 
 import { directRequests, roleAddress } from "./aws-sdk.js";
+import { databaseClients } from "./databases.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { SDK, isMissingDevDependency, lockFiles } from "./install.js";
@@ -145,7 +146,7 @@ async function bundleLibraries(project, work, libraries) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files), directRequests, roleAddress, umdImports],
+    plugins: [serviceModels(files), directRequests, roleAddress, databaseClients, umdImports],
   });
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;

@@ -5,18 +5,24 @@ import { Hasher, hashName } from "../runtime/crypto/hash.js";
 import { KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "../runtime/crypto/keys.js";
 import * as operations from "../runtime/crypto/operations.js";
 import { TAG_BYTES } from "../runtime/crypto/operations.js";
+import * as passwords from "../runtime/crypto/passwords.js";
 import { fillRandom, random } from "../runtime/random.js";
 import { concat, toBytes } from "../runtime/text.js";
 import { asBuffer } from "./buffer.js";
 import Stream from "./stream.js";
-import { refuse } from "./unsupported.js";
+import { refuse, unsupportedError } from "./unsupported.js";
 
 export { getRandomValues, randomUUID } from "../runtime/random.js";
 export { subtle } from "../runtime/crypto/subtle.js";
 export { KeyObject, createPrivateKey, createPublicKey, createSecretKey };
 
 export const webcrypto = globalThis.crypto;
-export const constants = { RSA_PKCS1_PADDING: 1, RSA_PKCS1_PSS_PADDING: 6, RSA_PSS_SALTLEN_DIGEST: -1 };
+export const constants = {
+  RSA_PKCS1_PADDING: 1,
+  RSA_PKCS1_OAEP_PADDING: 4,
+  RSA_PKCS1_PSS_PADDING: 6,
+  RSA_PSS_SALTLEN_DIGEST: -1,
+};
 export const getHashes = () => ["md5", "sha1", "sha256", "sha384", "sha512"];
 export const getFips = () => 0;
 
@@ -102,6 +108,20 @@ export function randomInt(...values) {
 export function timingSafeEqual(a, b) {
   if (a.byteLength !== b.byteLength) throw new RangeError("Input buffers must have the same byte length");
   return operations.areEqual(toBytes(a), toBytes(b));
+}
+
+export const pbkdf2Sync = (password, salt, iterations, length, algorithm) =>
+  asBuffer(passwords.pbkdf2(hashName(algorithm), bytesOf(password), bytesOf(salt), iterations, length));
+
+export const pbkdf2 = (password, salt, iterations, length, algorithm, done) =>
+  process.nextTick(done, null, pbkdf2Sync(password, salt, iterations, length, algorithm));
+
+export function publicEncrypt(key, data) {
+  const { padding = constants.RSA_PKCS1_OAEP_PADDING, oaepHash = "sha1", oaepLabel = "" } = key;
+  const publicKey = createPublicKey(key);
+  if (padding !== constants.RSA_PKCS1_OAEP_PADDING || publicKey.asymmetricKeyType !== "rsa")
+    throw unsupportedError("this key or padding", "use RSA with RSA_PKCS1_OAEP_PADDING");
+  return asBuffer(passwords.encryptOaep(publicKey, hashName(oaepHash), bytesOf(oaepLabel), bytesOf(data)));
 }
 
 function signingOptions(algorithm, key) {
@@ -214,4 +234,4 @@ export {
   unsupported as diffieHellman,
   unsupported as hkdf,
 };
-export { unsupported as pbkdf2, unsupported as pbkdf2Sync, unsupported as scrypt, unsupported as scryptSync };
+export { unsupported as scrypt, unsupported as scryptSync };

@@ -4,7 +4,7 @@
 // In this folder, a name such as "buffer" or "events" means the package for browsers in ../package.json.
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../runtime/pumphouse.js";
 import { Buffer } from "./buffer.js";
-import { UNSUPPORTED, refuse, refuseOthers, unsupportedError } from "./unsupported.js";
+import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
 
 const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
 const load = (name) => requireBuiltin(name);
@@ -39,7 +39,8 @@ const MODULES = {
   constants: () => load("fs").constants,
   crypto: () => require("./crypto.js"),
   diagnostics_channel: () => require("./diagnostics_channel.js"),
-  dns: () => refuseOthers("dns", { promises: refuseOthers("dns"), ADDRCONFIG: 32, ALL: 16, V4MAPPED: 8 }),
+  dns: () => require("./dns.js").default,
+  "dns/promises": () => load("dns").promises,
   events: () => require("./events.js").default,
   fs: () => require("./fs.js").default,
   "fs/promises": () => load("fs").promises,
@@ -68,7 +69,7 @@ const MODULES = {
     promises: load("timers/promises"),
   }),
   "timers/promises": () => require("./timers.js"),
-  tls: () => refuseOthers("tls", { TLSSocket }),
+  tls: () => refuseOthers("tls", require("./tls.js")),
   tty: () => refuseOthers("tty", { isatty: () => false }),
   url: () => require("./url.js"),
   util: () => require("./util.js").default,
@@ -80,16 +81,7 @@ const MODULES = {
 };
 
 /** Modules that libraries can import, but of which nothing works. */
-const EMPTY_MODULES = "cluster dgram dns/promises domain http2 inspector punycode readline/promises repl vm".split(" ");
-
-/**
- * The package `got` creates one while it loads, to find a class in `_handle`. If that threw, `got` couldn't be
- * imported.
- */
-function TLSSocket() {
-  this._handle = { _parentWrap: { constructor: refuse("tls.TLSSocket") } };
-  this.write = this.connect = this.on = refuse("tls.TLSSocket");
-}
+const EMPTY_MODULES = "cluster dgram domain http2 inspector punycode readline/promises repl vm".split(" ");
 
 /** As in Node, a program that can't start is a result, and not an exception. Callers take their fallback from that. */
 function spawnSync() {

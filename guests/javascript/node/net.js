@@ -1,4 +1,16 @@
-// The part of node:net that needs no sockets.
+// node:net, for clients.
+import { Socket, readArguments } from "./socket.js";
+
+export { Socket, Socket as Stream, connect as createConnection };
+
+export function connect(...values) {
+  const [options, callback] = readArguments(values);
+  const socket = new Socket(options).connect(options, callback);
+  return options.timeout ? socket.setTimeout(options.timeout) : socket;
+}
+
+/** The host chooses among a name's addresses. */
+export const getDefaultAutoSelectFamily = () => true;
 
 /** Four numbers from 0 to 255, with dots between them. */
 export const isIPv4 = (text) => /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/.test(text);

@@ -1,7 +1,7 @@
 // Replacements for the parts of Node that can't work in the sandbox. They throw when they are used, and not when they
-// are imported. Otherwise a library couldn't load just because one of its optional features needs sockets.
+// are imported. Otherwise a library couldn't load just because one of its optional features needs threads.
 
-const NO_SOCKETS = "handlers have no sockets, so use fetch()";
+const ONLY_CLIENTS = "handlers can only connect to the servers of `grants.tcp`";
 const NO_THREADS = "handlers have no threads or processes, so use a package that does the work in JavaScript";
 const NO_ENGINE = "handlers don't run on Node's engine, so remove the import";
 
@@ -10,10 +10,9 @@ export const UNSUPPORTED = {
   child_process: NO_THREADS,
   cluster: NO_THREADS,
   worker_threads: NO_THREADS,
-  dgram: NO_SOCKETS,
-  dns: NO_SOCKETS,
-  http2: NO_SOCKETS,
-  tls: NO_SOCKETS,
+  dgram: "handlers have no UDP, so use TCP or fetch()",
+  dns: "the host resolves names, so pass the name to the client",
+  http2: "use fetch()",
   inspector: NO_ENGINE,
   v8: NO_ENGINE,
   vm: NO_ENGINE,
@@ -31,7 +30,7 @@ export function refuse(what, advice) {
 
 /** Returns a module with the given members, whose other members throw when they are called. */
 export function refuseOthers(name, members = {}) {
-  const advice = name === "net" ? NO_SOCKETS : UNSUPPORTED[name];
+  const advice = name === "net" || name === "tls" ? ONLY_CLIENTS : UNSUPPORTED[name];
   // `await` and bundlers look at these to find out what an object is. With a `then`, the module would pass for a
   // promise.
   const isProbe = (key) => typeof key === "symbol" || ["then", "default", "__esModule"].includes(key);

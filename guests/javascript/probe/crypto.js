@@ -66,6 +66,12 @@ function encryptionInParts(encoding) {
   return [parts, opened, decipher.final("utf8")];
 }
 
+async function passwords() {
+  const key = await subtle.importKey("raw", data, "PBKDF2", false, ["deriveBits"]);
+  const bits = await subtle.deriveBits({ name: "PBKDF2", hash: "SHA-256", salt: changed, iterations: 3 }, key, 256);
+  return [hex(bits), hex(crypto.pbkdf2Sync("pässword", "salt", 5, 50, "sha1"))];
+}
+
 export async function useCrypto() {
   return JSON.stringify([
     await hashes(),
@@ -73,6 +79,7 @@ export async function useCrypto() {
     await signatures(keys.rsa, "pkcs1", { name: "RSA-PSS", hash: "SHA-256", saltLength: 32 }),
     await signatures(keys.ec, "sec1", { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" }),
     await encryption(),
+    await passwords(),
     ["hex", "base64", "base64url"].map(encryptionInParts),
   ]);
 }

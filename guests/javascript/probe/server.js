@@ -1,9 +1,14 @@
-// The server for http.js, in Node. It prints its two ports, and ends when its input does.
-import { createHash, createHmac } from "node:crypto";
+// The server for http.js and sockets.js, in Node. It prints its three ports, and ends when its input does.
+import { createHash, createHmac, createPrivateKey, privateDecrypt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
+import net from "node:net";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
+
+import keys from "./keys.json" with { type: "json" };
+
+const key = createPrivateKey({ key: Buffer.from(keys.rsa.der, "base64"), format: "der", type: "pkcs1" });
 
 const waiting = [];
 const notes = [];
@@ -24,6 +29,8 @@ async function answer(request, response) {
     case "/notes":
       if (method === "POST") notes.push(body.length);
       return response.end(notes.join(" "));
+    case "/decrypt":
+      return response.end(privateDecrypt(key, body));
     case "/reset":
       return response.destroy();
     case "/redirect":
@@ -58,6 +65,7 @@ async function answer(request, response) {
 }
 
 const servers = [0, 1].map(() => createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"));
+servers.push(net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(0, "127.0.0.1"));
 await Promise.all(servers.map((server) => once(server, "listening")));
 console.log(servers.map((server) => server.address().port).join(" "));
 process.stdin.on("end", () => process.exit()).resume();

@@ -1,6 +1,8 @@
 // Returns the names of the uses that should have thrown, and didn't.
 import { createCipheriv, createHash } from "node:crypto";
 import https from "node:https";
+import net from "node:net";
+import tls from "node:tls";
 import { brotliCompressSync } from "node:zlib";
 
 import sockets, { loadOptional } from "imports-sockets";
@@ -22,6 +24,10 @@ const uses = {
     request.flushHeaders();
     request.end("body");
   },
+  unixSocket: () => net.connect("/run/redis.sock"),
+  localAddress: () => net.connect({ port: 6379, localAddress: "10.0.0.1" }),
+  pfx: () => tls.connect({ port: 6379, pfx: "…" }),
+  pinning: () => new tls.TLSSocket().getPeerCertificate().fingerprint256,
   brotli: () => brotliCompressSync("a"),
   optional: loadOptional,
   ...sockets,

@@ -21,7 +21,7 @@ const MAX_SHORT_TIMER_ROUNDS = 20;
 /** Sorted by the time when they are due. */
 let timers = [];
 let lastTimerId = 0;
-/** Maps each pollable that we wait for to `{ callback, canBlock }`. See `watch`. */
+/** Maps each pollable that we wait for to `{ callback, canBlock, isSocket }`. See `watch`. */
 const watchers = new Map();
 /**
  * A pollable that becomes ready at `alarmDue`, to end a wait for a timer. It outlives its timer and its message. Most
@@ -41,12 +41,40 @@ let currentMessage = LOADING;
 
 export const isLoading = () => currentMessage === LOADING;
 
+/** The object of tcp/lifecycle.js. It is undefined until the handler opens a connection. */
+export let sockets;
+export const setSockets = (value) => void (sockets = value);
+
+/** Whether a timer with a delay has caused the code that is running. */
+let isAfterDelay = false;
+/** Whether the last step of the loop ran a callback of `setImmediate` without asking the host. */
+let hasSkippedPoll = false;
+let isBetweenMessages = false;
+
+/** Whether the running code is probably a client's housekeeping, such as a heartbeat, and not a message's work. */
+export const isBackground = () => isAfterDelay || isBetweenMessages || isLoading();
+
+/**
+ * With sockets, the work of a failed message may continue during a later one. We recognize it by its scope, in which
+ * this key has an old number. The number changes only after a failure, so that other messages need no new scope.
+ */
+const GENERATION = Symbol("generation");
+let generation = 0;
+let messageScope = new Map([[GENERATION, generation]]);
+
+export const expireMessageScope = () => void (messageScope = new Map([[GENERATION, ++generation]]));
+
+/** The current scope, for callbacks that serve all messages. */
+export const currentStores = () => new Map(scope.current).set(GENERATION, undefined);
+
 /**
  * Refuses publishing and SQL in a module's top-level code. That code runs during an instance's first message, so the
- * outcome of that unrelated message would commit or drop its effects.
+ * outcome of that unrelated message would commit or drop its effects. The same goes for the work of a failed message.
  */
 export function throwIfLoading(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
+  if (sockets && (isBetweenMessages || scope.current?.get(GENERATION) < generation))
+    throw new Error(`${caller} can't be called after its message has ended; is an \`await\` missing?`);
 }
 
 /** Like Node's `Timeout`. After `unref()`, a timer still fires, but doesn't count as unfinished work. */
@@ -140,6 +168,9 @@ export function startTimeout(callback, delay) {
  */
 export const watch = (pollable, callback, canBlock) => void watchers.set(pollable, { callback, canBlock });
 
+/** Like `watch`, but doesn't count as unfinished work, because an idle socket always waits for input. */
+export const watchSocket = (pollable, callback) => void watchers.set(pollable, { callback, isSocket: true });
+
 export function dropPollable(pollable) {
   watchers.delete(pollable);
   pollable[Symbol.dispose]();
@@ -147,18 +178,19 @@ export function dropPollable(pollable) {
 
 const belongsToMessage = (timer) => timer.isReferenced && timer.message === currentMessage;
 const isShort = (timer) => timer.delay <= 1 && !timer.repeats && belongsToMessage(timer);
-const outlivesMessage = (timer) => !timer.isTimeout && !belongsToMessage(timer);
+const outlivesMessage = (timer) => !timer.isTimeout && (sockets !== undefined || !belongsToMessage(timer));
 
 export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
 
-/** Whether a module waits for a timer that it started while it loaded. */
+/** Whether a module waits for a timer that it started while it loaded, or a client for one to reconnect. */
 export const hasModuleTimers = () =>
-  timers.some((timer) => timer.message === LOADING && timer.isReferenced && !timer.repeats);
+  timers.some((timer) => (timer.message === LOADING || sockets) && timer.isReferenced && !timer.repeats);
 
-const hasRequests = () => watchers.size > 0;
+const isRequest = (watcher) => !watcher.isSocket;
+const hasRequests = () => watchers.size > 0 && (!sockets || watchers.values().some(isRequest));
 
-/** Whether the message has nothing left to wait for. */
-export const isIdle = () => !hasRequests() && !hasTimers();
+/** Whether the message has nothing left to wait for. With an open socket, its timers may be endless heartbeats. */
+export const isIdle = () => !hasRequests() && (!hasTimers() || sockets?.hasOpen() === true);
 
 /**
  * Runs the loop until `isDone()`, and returns true. Returns false if nothing is left that could make it so. Throws
@@ -170,6 +202,7 @@ export function runUntil(isDone) {
     if (unhandled.size > 0) throw unhandled.values().next().value;
     if (isDone()) return true;
 
+    isAfterDelay = false;
     if (watchers.size === 0 && breakDeadlock()) continue;
     if (timers.length > 0) waitWithTimer(timers[0]);
     else if (watchers.size === 1) waitForOnlyWatcher();
@@ -183,9 +216,13 @@ export function runUntil(isDone) {
  * them fail with an explanation, and returns whether there were any.
  */
 const breakDeadlock = () =>
-  openResources.size > 0 && isIdle() && [...openResources].some((resource) => resource.failWaiting?.());
+  openResources.size > 0 &&
+  isIdle() &&
+  !(sockets && hasModuleTimers()) &&
+  [...openResources].some((resource) => resource.failWaiting?.());
 
 function waitForOnlyWatcher() {
+  hasSkippedPoll = false;
   const pollable = watchers.keys().next().value;
   const { callback, canBlock } = watchers.get(pollable);
   watchers.clear();
@@ -195,6 +232,11 @@ function waitForOnlyWatcher() {
 
 /** Waits until a pollable is ready, but no longer than until the timer is due, and runs the callbacks. */
 function waitWithTimer(timer) {
+  if (sockets) {
+    // Clients write each command in a `setImmediate`. Asking the host every second time is enough to get input.
+    hasSkippedPoll = timer.delay === 0 && !hasSkippedPoll;
+    if (hasSkippedPoll) return fire(timers.shift());
+  }
   if (alarmDue > timer.due) {
     const wait = Math.max(Math.ceil(timer.due - now()), 0);
     // With watchers, we ask the host even if the timer is due. Otherwise a busy interval would keep responses from
@@ -240,19 +282,44 @@ function poll(timerPollable) {
 
 function fire(timer) {
   if (timer.repeats) timer.refresh();
+  isAfterDelay = timer.delay > 0;
   scope.current = timer.scope;
   try {
     timer.callback(...timer.values);
   } catch (error) {
     // The current message must not fail because of a timer that it didn't start.
-    if (timer.message === currentMessage) throw error;
+    if (timer.message === currentMessage && !isBetweenMessages) throw error;
     console.error(error);
   }
 }
 
 export function startLoading() {
+  if (sockets) {
+    sockets.abandon();
+    endMessage();
+    scope.current = undefined;
+  }
   timers = [];
   currentMessage = LOADING;
+}
+
+/** Runs `check`, the timers that are due, and the callbacks that follow. Throws errors that nothing has caught. */
+export function runBetweenMessages(check) {
+  isBetweenMessages = true;
+  try {
+    // Input comes first. Otherwise a timeout would fire although its reply has long arrived.
+    check();
+    runMicrotasks();
+    if (timers.length > 0) fireDueTimers();
+    runUntil(() => true);
+  } finally {
+    isBetweenMessages = false;
+  }
+}
+
+function fireDueTimers() {
+  const start = now();
+  while (timers[0]?.due <= start) fire(timers.shift());
 }
 
 /**
@@ -261,11 +328,9 @@ export function startLoading() {
  */
 export function startMessage() {
   currentMessage = ++messageCount;
-  if (timers.length > 0) {
-    const start = now();
-    while (timers[0]?.due <= start) fire(timers.shift());
-  }
-  scope.current = undefined;
+  if (timers.length > 0 && !sockets) fireDueTimers();
+  isAfterDelay = false;
+  scope.current = messageScope;
 }
 
 /**
@@ -281,10 +346,11 @@ export function runShortTimers() {
 
 /** Completes the requests that nothing awaits, and those that follow from them. */
 export function finishRequests() {
-  runShortTimers();
-  while (hasRequests()) {
-    runUntil(() => !hasRequests());
+  for (;;) {
     runShortTimers();
+    sockets?.finish(true);
+    if (!hasRequests()) return;
+    runUntil(() => !hasRequests());
   }
 }
 
@@ -292,7 +358,7 @@ export function finishRequests() {
  * Ends the message's requests and timers, so that their callbacks don't run during another message.
  *
  * Timers with `unref()` stay, and so do those that modules started while they loaded. Caches expire their entries with
- * such timers, and would otherwise keep them forever.
+ * such timers, and would otherwise keep them forever. With sockets, all stay, because clients reconnect with them.
  */
 export function endMessage() {
   if (openResources.size > 0) for (const resource of openResources) resource.close();

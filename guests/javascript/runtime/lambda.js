@@ -4,7 +4,7 @@
 // ignore a sign of failure, we don't, because an ack removes the message.
 import host from "pumphouse:handler/lambda@1.0.0";
 
-import { finishRequests, hasModuleTimers, isIdle, runUntil } from "./event-loop.js";
+import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "./event-loop.js";
 import { Unacceptable, ack, defer } from "./pumphouse.js";
 import { randomUUID } from "./random.js";
 
@@ -40,8 +40,9 @@ export function callLambda(handler, wait) {
     // error, or if it was called and `callbackWaitsForEmptyEventLoop` is false.
     runUntil(() => {
       // The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers,
-      // so without the second check we would acknowledge the message before its work has run.
-      if (!answer) return isIdle() && !hasModuleTimers();
+      // so without the second check we would acknowledge the message before its work has run. And only an answer
+      // tells us that an open socket has no more work.
+      if (!answer) return isIdle() && !hasModuleTimers() && !sockets?.hasOpen();
       return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
     // Lambda ignores what a plain function returns, but it may be a report of failures.

@@ -14,6 +14,7 @@
 //   "pumphouse"     pumphouse.js, publish.js, sql/ (which also replaces the package pg)
 //   the snapshot    libraries.js, snapshot.js, env-file.js
 //   waiting         promise.js, event-loop.js
+//   sockets         tcp/
 //   errors and log  console.js, stack.js, advice.js
 //   globals         globals.js installs them, from http/, crypto/ and most other files here
 //   Node's modules  ../node/, where modules.js lists them
@@ -43,6 +44,7 @@ import {
   openResources,
   runShortTimers,
   runUntil,
+  sockets,
   startLoading,
   startMessage,
 } from "./event-loop.js";
@@ -83,27 +85,32 @@ export function checkLoad() {
 
 /** The host calls this for each message. It is synchronous: the event loop runs inside it. */
 function handle(fields) {
+  let isAcked = false;
   try {
+    if (sockets && callHandler && !sockets.startMessage()) callHandler = undefined;
     callHandler ??= load();
     startMessage();
     const outcome = callHandler(fields);
     runShortTimers();
+    sockets?.finish(outcome.tag === "ack");
     if (openResources.size > 0 && outcome.tag === "ack") {
       // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
       for (const resource of openResources) resource.checkAck?.();
     }
-    if (!hasWarnedAboutUnfinishedWork && (hasTimers() || countUnanswered() > 0)) {
+    if (!hasWarnedAboutUnfinishedWork && ((!sockets && hasTimers()) || countUnanswered() > 0)) {
       hasWarnedAboutUnfinishedWork = true;
       console.warn(
         "the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?",
       );
     }
+    isAcked = outcome.tag === "ack";
     return outcome;
   } catch (error) {
     if (error instanceof Unacceptable) return rejection("unacceptable", error);
     if (error instanceof DeliveryError) return rejection("delivery-error", error);
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
+    if (sockets && callHandler && !isAcked && !sockets.endWithoutAck()) callHandler = undefined;
     endMessage();
     flushOutput();
   }
@@ -119,6 +126,8 @@ function load() {
   // the build, when it was undefined, and this instance has a value for it.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
   startLoading();
+  // The collector doesn't know the memory limit, and would keep several old copies of the modules.
+  if (!isFirstTry) __cqjs.runGc();
 
   let name, handler;
   try {

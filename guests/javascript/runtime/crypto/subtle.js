@@ -1,12 +1,20 @@
-// crypto.subtle: hashes, HMAC, signatures with RSA and ECDSA, and AES-GCM.
+// crypto.subtle: hashes, HMAC, PBKDF2, signatures with RSA and ECDSA, and AES-GCM.
 import { fillRandom } from "../random.js";
 import { toBytes } from "../text.js";
 import { Hasher, hashName } from "./hash.js";
 import { createSecretKey, fromDer, fromJwk, fromPoint, numbersOf, publicBytes } from "./keys.js";
 import * as operations from "./operations.js";
+import { pbkdf2 } from "./passwords.js";
 
 /** The supported algorithms, with the kind of key that each needs. */
-const ALGORITHMS = { HMAC: "secret", "AES-GCM": "secret", "RSASSA-PKCS1-v1_5": "rsa", "RSA-PSS": "rsa", ECDSA: "ec" };
+const ALGORITHMS = {
+  HMAC: "secret",
+  PBKDF2: "secret",
+  "AES-GCM": "secret",
+  "RSASSA-PKCS1-v1_5": "rsa",
+  "RSA-PSS": "rsa",
+  ECDSA: "ec",
+};
 
 function unsupported(what) {
   throw new DOMException(
@@ -36,6 +44,7 @@ export class CryptoKey {
 
     this.#key = key;
     Object.assign(this, { type: key.type, extractable, usages: [...usages], algorithm: { name } });
+    if (name === "PBKDF2") return;
     if (name !== "AES-GCM" && name !== "ECDSA")
       this.algorithm.hash = { name: hashOf(algorithm.hash).replace("sha", "SHA-") };
     if (key.type === "secret") this.algorithm.length = key.symmetricKeySize * 8;
@@ -120,6 +129,12 @@ export const subtle = {
     return new CryptoKey(createSecretKey(fillRandom(new Uint8Array(bits / 8))), algorithm, extractable, usages);
   },
 
+  async deriveBits(algorithm, key, bits) {
+    if (findName(algorithm) !== "PBKDF2") unsupported(`deriveBits() with ${nameOf(algorithm)}`);
+    const password = numbersOf(checkedKey(key, algorithm, "deriveBits")).k;
+    return toBuffer(pbkdf2(hashOf(algorithm.hash), password, toBytes(algorithm.salt), algorithm.iterations, bits / 8));
+  },
+
   async sign(algorithm, key, data) {
     const inner = checkedKey(key, algorithm, "sign");
     return toBuffer(
@@ -134,5 +149,5 @@ export const subtle = {
   },
 };
 
-for (const name of ["deriveBits", "deriveKey", "wrapKey", "unwrapKey"])
+for (const name of ["deriveKey", "wrapKey", "unwrapKey"])
   subtle[name] = async () => unsupported(`${name}()`);

@@ -11,6 +11,7 @@ use pumphouse_contract::ports::{Handler as _, Invocation};
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
+    TcpRule,
 };
 use serde_json::{Value, json};
 
@@ -39,9 +40,13 @@ impl Server {
         Self { _process: process, ports }
     }
 
-    fn variables(&self) -> [(String, String); 2] {
+    fn variables(&self) -> [(String, String); 3] {
         let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
-        [("SERVER_URL".into(), url(0)), ("OTHER_URL".into(), url(1))]
+        [
+            ("SERVER_URL".into(), url(0)),
+            ("OTHER_URL".into(), url(1)),
+            ("ECHO_PORT".into(), self.ports[2].to_string()),
+        ]
     }
 
     async fn probe(&self, webhook_key: &str) -> Probe {
@@ -53,10 +58,12 @@ impl Server {
             ..HttpRule::new(HttpHost::parse("127.0.0.1").unwrap())
         };
         let rules = self.ports.iter().map(rule).collect();
+        let echo = TcpRule::parse(&format!("127.0.0.1:{}", self.ports[2])).unwrap();
         let grants = Grants {
             config: Some(self.variables().into()),
             secrets: [("WEBHOOK_KEY".into(), SecretText::new(webhook_key))].into(),
             http: Some(HttpGrant { rules }),
+            tcp: vec![TcpRule { private: true, ..echo }],
             ..Grants::default()
         };
         Probe::load("javascript", grants, InstancePolicy::Reused).await
@@ -101,6 +108,63 @@ async fn hashes_signatures_and_encryption_behave_as_in_node() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn fetch_and_the_http_client_behave_as_in_node() {
     assert_same_as_node("http").await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn sockets_behave_as_in_node() {
+    assert_same_as_node("sockets").await;
+}
+
+/// Runs cases of `probe/socket-cases.js` with their bodies, in one instance. `expect` takes the
+/// number of connections since the modules loaded, and the text that those have received.
+async fn run_socket_cases(cases: &[(&str, &str)]) {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    for (case, body) in cases {
+        let report = probe.call(&format!("socket-{case}"), body).await;
+        assert!(report.result.is_ok(), "{case} in {cases:?}: {report:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_socket_stays_open_until_a_call_fails() {
+    run_socket_cases(&[
+        ("write", "a"),
+        ("write", "b"),
+        ("expect", "1 ab"),
+        ("defer", ""),
+        ("write", "c"),
+        ("expect", "2 abc"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_silent_server_does_not_prevent_an_ack() {
+    run_socket_cases(&[("write", ""), ("write", ""), ("expect", "1 ")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn the_work_of_a_failed_message_cannot_publish_later() {
+    run_socket_cases(&[("write", "a"), ("leave-work", ""), ("await-work", "")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn modules_load_again_if_a_client_cannot_continue() {
+    run_socket_cases(&[("write", "a"), ("interrupt", ""), ("expect", "0 ")]).await;
+    run_socket_cases(&[("write", "a"), ("throw-on-close", ""), ("expect", "0 ")]).await;
+    run_socket_cases(&[("write", "a"), ("defer", ""), ("defer", ""), ("expect", "0 ")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_socket_without_a_grant_names_its_server() {
+    run_socket_cases(&[("denied", "")]).await;
 }
 
 #[tokio::test]

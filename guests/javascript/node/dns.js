@@ -1,0 +1,44 @@
+// node:dns, for libraries that look up a name before they connect. The handler's own code can't import it.
+//
+// Grants name hosts, so the name must reach `connect`, and only the host resolves it. Queries therefore fail with
+// ENOTIMP, which makes nodemailer fall back to `lookup`. And `lookup` returns the name in place of an address.
+import { isIP } from "./net.js";
+import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
+
+const CODES = ["NODATA", "NOTFOUND", "NOTIMP", "SERVFAIL", "CONNREFUSED", "REFUSED", "TIMEOUT"];
+const QUERIES = ["resolve", "resolve4", "resolve6", "resolveCname", "resolveMx", "resolveSrv", "resolveTxt"];
+
+function queryError(name) {
+  const advice = String(name).startsWith("_mongodb.")
+    ? "instead of mongodb+srv://, list the servers in a mongodb:// URL"
+    : UNSUPPORTED.dns;
+  return Object.assign(unsupportedError(`a DNS query for ${name}`, advice), { code: "ENOTIMP", hostname: name });
+}
+
+function find(name, options) {
+  const found = { address: name, family: isIP(name) || 4 };
+  if (!options?.all) return found;
+  // With an empty list, nodemailer connects to the name. With an entry, it would warn that no network interface fits.
+  return isIP(name) ? [found] : [];
+}
+
+function lookup(name, options, callback = options) {
+  const found = find(name, options);
+  if (Array.isArray(found)) process.nextTick(callback, null, found);
+  else process.nextTick(callback, null, found.address, found.family);
+}
+
+function createModule(query, members) {
+  const queries = Object.fromEntries(QUERIES.map((name) => [name, query]));
+  const codes = Object.fromEntries(CODES.map((name) => [name, `E${name}`]));
+  class Resolver {}
+  Object.assign(Resolver.prototype, queries);
+  return refuseOthers("dns", { ...queries, ...codes, ...members, Resolver, ADDRCONFIG: 32, ALL: 16, V4MAPPED: 8 });
+}
+
+const promises = createModule((name) => Promise.reject(queryError(name)), {
+  lookup: async (name, options) => find(name, options),
+});
+lookup[Symbol.for("nodejs.util.promisify.custom")] = promises.lookup;
+
+export default createModule((name, ...rest) => process.nextTick(rest.at(-1), queryError(name)), { lookup, promises });

@@ -1,0 +1,199 @@
+// One of the host's TCP connections. ../../node/net.js makes a stream of it, and lifecycle.js carries it from one
+// message to the next.
+import host from "pumphouse:tcp/connections@1.0.0";
+
+import { currentStores, dropPollable, isBackground, watchSocket } from "../event-loop.js";
+import { scope } from "../promise.js";
+import { throwIfBuilding } from "../snapshot.js";
+import { noteClosed, noteLost, noteOpened, warnOnce } from "./lifecycle.js";
+
+/** The most that the host reads or writes in one call. */
+const MAX_BYTES = 64 * 1024;
+
+/** Node's codes for the host's failures. Clients decide by the code whether they try again. */
+const CODES = {
+  denied: "EACCES",
+  dns: "ENOTFOUND",
+  refused: "ECONNREFUSED",
+  unreachable: "EHOSTUNREACH",
+  timeout: "ETIMEDOUT",
+  limit: "EMFILE",
+  reset: "ECONNRESET",
+  certificate: "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+  tls: "EPROTO",
+};
+
+export class Connection {
+  /** Has `onConnect`, `onData`, `onEnd`, `onError` and `hasUnreadInput`. `onData` returns false to pause. */
+  listener;
+  /** Counts handshakes and reads, as a measure of progress. */
+  eventCount = 0;
+  /** Also during a handshake of TLS. */
+  isConnecting = true;
+  /** Whether a message has connected or written, and the server has sent nothing since. */
+  expectsInput = !isBackground();
+  hasWritten = false;
+  /** Whether lifecycle.js has stopped waiting for this connection's replies. */
+  isSilent = false;
+  isReferenced = true;
+
+  /** Undefined after `close`. */
+  #handle;
+  #pollables = {};
+  #scope = currentStores();
+  /** `{ bytes, done }` of the write that the host hasn't fully accepted. */
+  #output;
+  #isPaused = false;
+  #hasInputEnded = false;
+  #hasOutputEnded = false;
+  #certificateAdvice;
+
+  constructor(name, port) {
+    throwIfBuilding();
+    Object.assign(this, { name, port, server: `${name}:${port}` });
+    this.#handle = host.connect(name.toWellFormed(), port);
+    noteOpened(this);
+    this.#watch("write", this.#onWritable);
+  }
+
+  get hasOutput() {
+    return this.#output !== undefined;
+  }
+
+  /** Calls `onConnect` after the handshake. `advice` is added to an error about the server's certificate. */
+  startTls(options, advice) {
+    this.#certificateAdvice = advice;
+    this.#isPaused = false;
+    this.isConnecting = true;
+    this.#handle.startTls(options);
+    this.#watch("write", this.#onWritable);
+  }
+
+  /** The next write must wait for `done`. If the connection closes first, `done` gets an error. */
+  write(bytes, done) {
+    if (!isBackground() && !this.#hasInputEnded) this.expectsInput = true;
+    this.hasWritten = true;
+    this.#output = { bytes, done };
+    if (!this.isConnecting) this.#send();
+  }
+
+  end() {
+    if (this.#hasOutputEnded) return;
+    this.#hasOutputEnded = true;
+    this.expectsInput = false;
+    if (!this.isConnecting) this.#handle?.endOutput();
+  }
+
+  resume() {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#watch("read", this.#receive);
+  }
+
+  /** Reports the next event without waiting, and returns whether another one may follow. */
+  check() {
+    if (!this.isConnecting) return this.#receive();
+    this.#onWritable();
+    return !this.isConnecting;
+  }
+
+  close(error) {
+    if (!this.#handle) return;
+    Object.values(this.#pollables).forEach(dropPollable);
+    this.#handle[Symbol.dispose]();
+    this.#handle = undefined;
+    noteClosed(this);
+
+    const output = this.#output;
+    this.#output = undefined;
+    output?.done(error ?? Object.assign(new Error("write ECANCELED"), { code: "ECANCELED" }));
+  }
+
+  /** Closes the connection without a callback, because the modules that used it are gone. */
+  abandon() {
+    this.#output = undefined;
+    this.close();
+  }
+
+  #watch(direction, callback) {
+    if (this.#handle) watchSocket((this.#pollables[direction] ??= this.#handle.subscribe(direction)), callback);
+  }
+
+  #onWritable = () => {
+    if (!this.#handle) return;
+    scope.current = this.#scope;
+    if (!this.isConnecting) return this.#send();
+
+    try {
+      if (!this.#handle.isEstablished()) return this.#watch("write", this.#onWritable);
+    } catch (error) {
+      return this.#fail(error, "connect");
+    }
+    this.isConnecting = false;
+    this.eventCount++;
+    this.#watch("read", this.#receive);
+    if (this.#hasOutputEnded) this.#handle.endOutput();
+    // The listener may refuse the server, so it comes before the output.
+    this.listener.onConnect();
+    if (!this.isConnecting) this.#send();
+  };
+
+  #send() {
+    const output = this.#output;
+    if (!output) return;
+    try {
+      for (;;) {
+        const { bytes } = output;
+        const count = this.#handle.write(bytes.length > MAX_BYTES ? bytes.subarray(0, MAX_BYTES) : bytes);
+        if (count === bytes.length) break;
+        if (count === 0) return this.#watch("write", this.#onWritable);
+        output.bytes = bytes.subarray(count);
+      }
+    } catch (error) {
+      return this.#fail(error, "write");
+    }
+    this.#output = undefined;
+    output.done();
+  }
+
+  /** Reads once, so that a flood can't delay timers. Returns whether it got bytes. */
+  #receive = () => {
+    if (!this.#handle || this.isConnecting || this.#isPaused || this.#hasInputEnded) return false;
+    scope.current = this.#scope;
+
+    let bytes;
+    try {
+      bytes = this.#handle.read(MAX_BYTES);
+    } catch (error) {
+      this.#fail(error, "read");
+      return false;
+    }
+
+    if (!bytes) {
+      this.#hasInputEnded = true;
+      this.expectsInput = false;
+      if (!this.#hasOutputEnded) noteLost(this);
+      this.listener.onEnd();
+      return false;
+    }
+
+    this.#watch("read", this.#receive);
+    if (bytes.length === 0) return false;
+    this.expectsInput = false;
+    this.eventCount++;
+    this.#isPaused = !this.listener.onData(bytes) && !this.isConnecting;
+    return true;
+  };
+
+  #fail(error, syscall) {
+    if (!error.payload) throw error;
+    const { kind, message } = error.payload;
+    const text = kind === "certificate" ? `${message}; ${this.#certificateAdvice}` : message;
+    // Retrying can't fix these. But clients retry until the call's deadline, and the cause would appear nowhere.
+    if (kind === "denied" || kind === "certificate") warnOnce(text);
+
+    if (!this.#hasOutputEnded) noteLost(this);
+    const fields = { code: CODES[kind], syscall, address: this.name, port: this.port };
+    this.listener.onError(Object.assign(new Error(`${syscall} ${fields.code}: ${text}`), fields));
+  }
+}
