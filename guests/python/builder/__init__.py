@@ -2,7 +2,7 @@
 
     vendored.py   finds *copies*: packages that were installed into the project's own folder
     sources.py    finds the handler's function, and what its code imports; syntax.py parses that code
-    refusals.py   refuses imports of clients that need a socket
+    refusals.py   refuses imports of clients that don't work in a handler
     tools.py      installs componentize-py and uv
     libraries.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
                   compiled.py and cargo.py compile native modules, and pyjwt.py lets PyJWT use the host's signatures

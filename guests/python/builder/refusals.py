@@ -1,4 +1,4 @@
-"""Refuses the handler's own imports of clients that need a socket.
+"""Refuses the handler's own imports of clients that don't work in a handler.
 
 They import without an error, and fail only when they connect. A function that catches every exception would then
 acknowledge each message without doing its work.
@@ -10,9 +10,8 @@ from .sources import Import
 #: For each top-level module, what to do instead.
 ALTERNATIVES = {
     **dict.fromkeys(["asyncpg", "pg8000"], "use psycopg or psycopg2"),
-    **dict.fromkeys(["aiomysql", "mysql", "pymysql"], "use PostgreSQL, or an HTTP API such as the RDS Data API"),
-    **dict.fromkeys(["kafka", "motor", "pika", "pymongo", "redis"], "use a service with an HTTP API"),
-    "smtplib": "use your mail provider's HTTP API",
+    "aiomysql": "use PyMySQL",
+    **dict.fromkeys(["kafka", "pika"], "use a service with an HTTP API"),
 }
 
 
@@ -22,7 +21,7 @@ def check(imports: list[Import]):
     for it in imports:
         if alternative := ALTERNATIVES.get(it.package):
             lines = errors if it.is_early and not it.is_optional else warnings
-            lines.setdefault(it.package, f"{it.place}: {it.package} needs sockets, which a handler lacks; {alternative}")
+            lines.setdefault(it.package, f"{it.place}: {it.package} isn't supported in a handler; {alternative}")
 
     for package, line in warnings.items():
         if package not in errors:

@@ -35,13 +35,16 @@ class Check(unittest.TestCase):
     def test_a_library_can_replace_the_file(self):
         self.assertEqual(self.check("import six"), "")
 
-    def test_each_client_that_needs_a_socket_is_an_error(self):
-        with self.assertRaisesRegex(BuildError, "app.py:1: mysql needs sockets.*Data API\nerror: app.py:3: redis needs"):
-            self.check("from mysql.connector import connection\nimport mysql\nimport redis")
+    def test_each_unsupported_client_is_an_error(self):
+        with self.assertRaisesRegex(BuildError, "app.py:1: pg8000 isn't supported.*psycopg2\nerror: app.py:3: aiomysql"):
+            self.check("from pg8000.native import Connection\nimport pg8000\nimport aiomysql")
 
     def test_a_client_that_may_never_be_needed_is_a_warning(self):
-        warnings = self.check("try: import redis\nexcept ImportError: pass\ndef send(): import smtplib")
-        self.assertRegex(warnings, "warning: app.py:1: redis needs sockets.*\nwarning: app.py:3: smtplib needs")
+        warnings = self.check("try: import asyncpg\nexcept ImportError: pass\ndef send(): import aiomysql")
+        self.assertRegex(warnings, "warning: app.py:1: asyncpg isn't supported.*\nwarning: app.py:3: aiomysql")
+
+    def test_clients_that_only_need_a_socket_are_accepted(self):
+        self.assertEqual(self.check("import mysql.connector, pymongo, pymysql, redis, smtplib"), "")
 
     def test_only_a_handler_that_imports_sql_gets_it(self):
         for line, is_needed in [

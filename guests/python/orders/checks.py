@@ -276,7 +276,6 @@ def bodies_larger_than_the_memory():
 
 
 def network_errors():
-    import smtplib
     import ssl
     from urllib.error import URLError
     from urllib.request import urlopen
@@ -295,8 +294,36 @@ def network_errors():
         ssl.create_default_context(cafile="ca.pem")
     with raises(ssl.SSLError, "client certificate"):
         ssl.create_default_context().load_cert_chain("key.pem")
-    with raises(OSError, "only HTTP"):
-        smtplib.SMTP("example.com")
+    with raises(URLError, "can't choose certificate authorities"):
+        urlopen("https://example.com", context=ssl.create_default_context(cadata="an authority"))
+
+    context = ssl.create_default_context()
+    context.load_cert_chain("checks.py")
+    with raises(URLError, "client certificate"):
+        urlopen("https://example.com", context=context)
+
+
+def socket_errors():
+    import smtplib
+    import socket
+
+    # The grant for HTTP doesn't count.
+    host, port = os.environ["SERVER"].split(":")
+    for connect in (
+        smtplib.SMTP,
+        smtplib.SMTP_SSL,
+        lambda *address: socket.socket().connect_ex(address),
+        lambda *address: asyncio.run(asyncio.open_connection(*address)),
+    ):
+        with raises(PermissionError, "grants.tcp"):
+            connect(host, int(port))
+
+    with raises(OSError, "UDP"):
+        socket.socket(type=socket.SOCK_DGRAM).connect((host, 53))
+    with raises(OSError, "can't listen"):
+        asyncio.run(asyncio.start_server(print, port=80))
+    with raises(OverflowError):
+        socket.create_connection((host, 65536))
 
 
 def handles_are_returned():

@@ -17,13 +17,15 @@ The map:
                   recorder.py, clock.py    record what each library uses while the build imports it
                   imports.py               decides from that whether an instance may use the snapshot's copy
                   sharing.py               keeps instances from writing to it, so that they share its memory
-    HTTP          sockets.py, tls.py       look like `socket` and `ssl` to a library such as requests
-                  connection.py            parses the HTTP/1.1 that the library writes to such a socket
+    sockets       sockets.py, tls.py       look like `socket`, `select` and `ssl` to a library
+                  tcp.py                   connects such a socket through the host
+    HTTP          connection.py            parses the HTTP/1.1 that an HTTP client writes to such a socket
                   exchange.py, handles.py  pass each request to the host
     one thread    threads.py               makes executors work
                   event_loop.py            makes asyncio work
     libraries     patches.py, env_file.py  changes without which a library would fail
                   postgresql.py            the same for psycopg and SQLAlchemy
+                  mysql.py, mongodb.py     the same for MySQL's clients and pymongo
                   old_pydantic.py          the same for pydantic 1
                   unusable.py              lets a library load although it imports something that can't work
                   agents.py                lets monitoring agents send without a thread

@@ -12,7 +12,7 @@ from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
 
-from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, aws_lambda, errors, exchange, host, snapshot
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, aws_lambda, errors, event_loop, exchange, host, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
@@ -33,9 +33,11 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             # If the import fails, the next message tries it again.
             if self.function is None:
                 self.function = load(self.entry["module"], self.entry["function"])
+            event_loop.read_transports()
             outcome = pumphouse._host.call(self.function, from_wit(message))
             # A request whose response the handler never read may not have been sent yet, and would be lost.
             exchange.send_unread()
+            event_loop.flush_transports()
             return to_wit(outcome)
         except BaseException as error:
             description = errors.describe(error)

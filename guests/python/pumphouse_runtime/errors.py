@@ -19,7 +19,7 @@ OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
-#: They need a socket.
+#: They can't use the handler's database.
 POSTGRESQL_DRIVERS = {"asyncpg", "pg8000"}
 
 
@@ -100,6 +100,8 @@ def advice(error: BaseException, frames) -> str:
         return "; no setting or secret has this name"
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):
         return "; it has " + ", ".join(name for name in dir(error.obj) if not name.startswith("_"))
+    if isinstance(error, AttributeError) and error.name in ("AF_UNIX", "open_unix_connection"):
+        return "; a handler has no Unix sockets; connect to a server in `grants.tcp`"
     if isinstance(error, FileNotFoundError) and not str(error.filename).startswith("/tmp/"):
         return f"; {NOT_BUNDLED}"
     if isinstance(error, OSError) and error.strerror == "Read-only file system":

@@ -351,6 +351,11 @@ class Exchange:
 
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
     """Waits until some of the exchanges can continue, and returns them. Returns none if the time is over first."""
+    start_unread()
+    return poll_exchanges(exchanges, seconds)
+
+
+def start_unread():
     # A handler may write several requests before it reads a response. If we still held the others back, they would run
     # one after another. We copy `_open`, because the garbage collector may close a `Connection` while we iterate.
     for other in [other for other in _open.copy() if other._is_unread and not other._is_started]:
@@ -358,7 +363,6 @@ def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
             other.flush()
         except OSError as error:
             _unseen_errors.append(error)
-    return poll_exchanges(exchanges, seconds)
 
 
 def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:

@@ -5,8 +5,8 @@ When `imports.Finder` has imported a module in `BY_MODULE`, it passes the module
 
 import asyncio
 
-from . import old_pydantic, postgresql
-from .connection import Connection
+from . import mongodb, mysql, old_pydantic, postgresql
+from .connection import Connection, unsupported
 from .env_file import patch_dotenv
 from .sockets import Socket
 
@@ -33,7 +33,7 @@ def patch_urllib(request):
 def patch_httpcore(httpcore):
     """Makes httpx.AsyncClient use connections that wait in our event loop.
 
-    Its default connections need asyncio's sockets, which a handler doesn't have.
+    Its default connections use asyncio's sockets, which would need `grants.tcp`.
     """
     # Turns the exceptions of a block into httpcore's own classes.
     convert = httpcore._exceptions.map_exceptions
@@ -84,10 +84,22 @@ def patch_httpcore(httpcore):
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
 
 
+def patch_aiohttp(connector):
+    """Otherwise its error would ask for `grants.tcp`, which can't limit methods."""
+
+    async def refuse(*_args, **_kwargs):
+        raise unsupported("aiohttp can't use `grants.http`; for asynchronous HTTP, use httpx.AsyncClient")
+
+    connector.TCPConnector._create_connection = refuse
+
+
 BY_MODULE = {
+    "aiohttp.connector": patch_aiohttp,
     "dotenv.main": patch_dotenv,
     "httpcore": patch_httpcore,
     "urllib.request": patch_urllib,
+    **mongodb.BY_MODULE,
+    **mysql.BY_MODULE,
     **old_pydantic.BY_MODULE,
     **postgresql.BY_MODULE,
 }

@@ -51,6 +51,7 @@ checks! {
     fetch_does_not_copy_a_response_of_known_length: "large_fetch",
     bodies_are_streams: "bodies_larger_than_the_memory",
     network_errors_can_be_caught_and_say_what_to_do: "network_errors",
+    sockets_need_a_grant_and_only_connect: "socket_errors",
     requests_and_timers_leak_no_handles: "handles_are_returned",
     fetch_has_large_bodies_gzip_and_a_timeout: "our_fetch",
 }
