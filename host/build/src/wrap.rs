@@ -20,6 +20,7 @@ const WORLD: &str = "
     world wrapped {
         include pumphouse:handler/handler@1.0.0;
         import pumphouse:requests/client@1.0.0;
+        import pumphouse:tcp/connections@1.0.0;
         import wasi:http/outgoing-handler@0.2.12;
     }";
 

@@ -86,7 +86,7 @@ func start() {
 }
 
 // Go's garbage collector asks for the time. That would trap while the host writes a message into the component, so
-// automatic collection is off and each call and each HTTP request collects first if the heap has doubled.
+// automatic collection is off and each call, HTTP request and read collects first if the heap has doubled.
 
 const minHeap = 4 << 20
 
@@ -96,9 +96,9 @@ var (
 )
 
 // release frees what the host has written, which must have been copied, and collects garbage if it is time. It has a
-// second name for net/http, which `pumphouse build` connects to the host.
+// second name for the standard library, which `pumphouse build` connects to the host.
 //
-//go:linkname release net/http/internal/wasi.release
+//go:linkname release internal/host.Release
 func release() {
 	start() // another package may send a request before this one is initialized
 	kept = nil
@@ -217,11 +217,26 @@ type abiResult struct {
 // answer is the memory that the host reads the answer from after the call.
 var answer abiResult
 
+// The package net sets these two when it first connects.
+
+//go:linkname onCallStart internal/host.OnCallStart
+var onCallStart func()
+
+//go:linkname onCallEnd internal/host.OnCallEnd
+var onCallEnd func(hasFailed bool, description string)
+
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
 	message := (*abiMessage)(from).message()
 	release()
+	if onCallStart != nil {
+		onCallStart()
+	}
 	outcome := decide(call(message))
+	if onCallEnd != nil {
+		onCallEnd(outcome.kind == failed, outcome.description)
+	}
+
 	answer = abiResult{}
 	payload := unsafe.Pointer(&answer.payload)
 	switch outcome.kind {

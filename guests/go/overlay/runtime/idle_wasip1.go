@@ -2,8 +2,8 @@ package runtime
 
 import _ "unsafe" // for go:linkname
 
-// The scheduler can't wait for the events of WASI 0.2, so a goroutine of net/http does. That stops the only thread,
-// and must happen only when the scheduler would sleep anyway.
+// The scheduler can't wait for the events of WASI 0.2, so a goroutine of internal/host does. That stops the only
+// thread, and must happen only when the scheduler would sleep anyway.
 
 var idle struct {
 	waiter    *g
@@ -12,7 +12,7 @@ var idle struct {
 
 // waitUntilIdle returns when no other goroutine can run. It returns the nanoseconds until the next timer, or -1.
 //
-//go:linkname waitUntilIdle net/http/internal/wasi.waitUntilIdle
+//go:linkname waitUntilIdle internal/host.waitUntilIdle
 func waitUntilIdle() int64 {
 	idle.waiter = getg()
 	gopark(nil, nil, waitReasonIOWait, traceBlockNet, 1)

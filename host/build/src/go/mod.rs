@@ -1,8 +1,9 @@
 //! Builds projects in Go.
 //!
 //! Go's target for WASI has no network. So the build overlays a few files of the standard library,
-//! which make `net/http` call the host (ADR 41). A Lambda function also gets a runtime, and a file
-//! that starts it (ADR 73). Neither Go's installation nor the project is changed.
+//! which make `net/http` and `net` call the host (ADRs 41 and 103). A Lambda function also gets a
+//! runtime, and a file that starts it (ADR 73). Neither Go's installation nor the project is
+//! changed.
 
 mod packages;
 mod split;
@@ -15,7 +16,7 @@ use std::{fs, io};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
-use self::packages::{Package, find_main, list, own_sources};
+use self::packages::{BROKER_ADVICE, Package, find_main, list, own_sources};
 use self::split::split_large_functions;
 use crate::bundle::Built;
 use crate::guests::{GO_LAMBDA, GO_OVERLAY, GO_SDK};
@@ -23,9 +24,12 @@ use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
 
-/// The file with the scheduler's empty hook, which `runtime/idle_wasip1.go` replaces.
-const HOOK_FILE: &str = "runtime/lock_wasip1.go";
-const HOOK: &str = "func beforeIdle(";
+/// Files of the standard library that the overlay needs changed, with a text and its replacement.
+const PATCHES: [(&str, &str, &str); 3] = [
+    ("runtime/lock_wasip1.go", "func beforeIdle(", "func _("),
+    ("net/tcpsock.go", "ipEmptyString(a.IP)", "hostOfIP(a.IP)"),
+    ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),
+];
 
 /// Our packages in the standard library. Go initializes packages in the order of their paths.
 const LAMBDA_PACKAGE: &str = "0pumphouse/lambda";
@@ -41,11 +45,15 @@ const TRIGGER_PLACEHOLDER: &str = "TRIGGER";
 const AWS_LAMBDA_PACKAGE: &str = "github.com/aws/aws-lambda-go/lambda";
 
 /// The build tags that a program gets if it imports a package.
-const TAGS: [(&str, &str); 2] = [
+const TAGS: [(&str, &str); 4] = [
     // `net/rpc` makes the linker keep every method of every type.
     (AWS_LAMBDA_PACKAGE, "lambda.norpc"),
     // Before 1.9.4, it compiles only for systems that it knows. This one has no terminal either.
     ("github.com/sirupsen/logrus", "nacl"),
+    // Version 1.10 also compiles only for systems that it knows.
+    ("github.com/lib/pq", "nacl"),
+    // It loads the `TimeZone` of its connection string.
+    ("gorm.io/driver/postgres", "timetzdata"),
 ];
 
 pub(crate) fn build(project: &Project) -> Result<Built> {
@@ -69,11 +77,15 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     tool::run(&mut build).map_err(|error| explain(&main, &root, &flags).unwrap_or(error))?;
 
     let module = split_large_functions(&fs::read(module)?).context("can't read Go's output")?;
-    let component = wrap_module(&module).context(
-        "the program isn't a handler; it must call `pumphouse.Handle` or `lambda.Start`, \
-         or --entry must name one that does",
-    )?;
+    let component = wrap_module(&module).with_context(not_a_handler)?;
     Built::with_assets(component, project)
+}
+
+fn not_a_handler() -> String {
+    format!(
+        "the program isn't a handler; it must call `pumphouse.Handle` or `lambda.Start`, \
+         or --entry must name one that does; {BROKER_ADVICE}"
+    )
 }
 
 fn go(folder: &Path, root: &Path) -> Command {
@@ -131,13 +143,15 @@ fn create_root(project: &Project, root: &Path) -> Result<()> {
     let real = tool::run(Command::new("go").args(["env", "GOROOT"]).current_dir(&project.folder))?;
     symlink(real.trim(), root)?;
 
-    let with_hook = fs::read_to_string(root.join("src").join(HOOK_FILE)).unwrap_or_default();
-    ensure!(with_hook.contains(HOOK), "this version of Go isn't supported; use Go 1.26");
-    let without_hook = with_hook.replace(HOOK, "func _(");
+    for (file, old, new) in PATCHES {
+        let path = Path::new("src").join(file);
+        let text = fs::read_to_string(root.join(&path)).unwrap_or_default();
+        ensure!(text.contains(old), "this version of Go isn't supported; use Go 1.26");
+        replace_file(root, &path, &text.replace(old, new))
+            .with_context(|| format!("can't write {file} into {}", root.display()))?;
+    }
 
-    let hook = [(HOOK_FILE, without_hook.as_str())];
-    let folders =
-        [("", GO_OVERLAY), ("", &hook), (LAMBDA_PACKAGE, GO_LAMBDA), (SDK_PACKAGE, GO_SDK)];
+    let folders = [("", GO_OVERLAY), (LAMBDA_PACKAGE, GO_LAMBDA), (SDK_PACKAGE, GO_SDK)];
     for (folder, files) in folders {
         for (path, text) in files {
             replace_file(root, &Path::new("src").join(folder).join(path), text)

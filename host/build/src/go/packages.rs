@@ -16,6 +16,12 @@ const FIELDS: &str = "-json=ImportPath,Name,Dir,Module,GoFiles,CgoFiles,Imports,
 /// The most packages that an error names as the causes of one import's failure.
 const MAX_CAUSES: usize = 3;
 
+pub(super) const BROKER_ADVICE: &str = "instead of a client for Kafka, AMQP or SQS, receive \
+                                        through a subscription, and send with `pumphouse.Publish`";
+
+/// Parts of the paths of brokers' clients.
+const BROKER_CLIENTS: [&str; 3] = ["kafka", "sarama", "amqp"];
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct Package {
@@ -124,7 +130,10 @@ pub(super) fn explain(compiled: &[Package], with_cgo: &[Package]) -> Option<anyh
         }
     }
 
-    let problems = problems.join(", ");
+    let mut problems = problems.join(", ");
+    if BROKER_CLIENTS.iter().any(|client| problems.contains(client)) {
+        problems = format!("{problems}; {BROKER_ADVICE}");
+    }
     (!problems.is_empty()).then(|| {
         anyhow!("these packages don't compile for WASI; update, replace or remove them: {problems}")
     })
@@ -178,10 +187,10 @@ mod tests {
         ]));
 
         let error = explain(&compiled, &with_cgo).unwrap().to_string();
-        assert!(
-            error.ends_with(": agent (needs agent/unix), kafka (uses cgo), terminal"),
-            "{error}"
-        );
+        let names = "agent (needs agent/unix), kafka (uses cgo), terminal";
+        assert!(error.ends_with(&format!(": {names}; {BROKER_ADVICE}")), "{error}");
+        let error = explain(&compiled[3..], &with_cgo).unwrap().to_string();
+        assert!(error.ends_with(": terminal"), "{error}");
         assert!(explain(&compiled[4..], &with_cgo).is_none());
     }
 }

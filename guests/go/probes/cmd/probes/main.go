@@ -1,5 +1,5 @@
-// An ordinary Lambda function for tests, which also exercises net/http. It isn't part of `orders`, because net/http
-// makes a component much larger.
+// An ordinary Lambda function for tests, which also exercises net and net/http. It isn't part of `orders`, because
+// net/http makes a component much larger.
 //
 // The message's ID names a probe. Most probes return their result as an error.
 package main
@@ -56,6 +56,9 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 		return nil, errors.New(tables())
 	case "succeed":
 		return events.SQSEventResponse{}, nil
+	case "keep":
+		keepSockets()
+		return nil, nil
 	case "retry":
 		failure := events.SQSBatchItemFailure{ItemIdentifier: record.MessageId}
 		return events.SQSEventResponse{BatchItemFailures: []events.SQSBatchItemFailure{failure}}, nil
@@ -68,6 +71,10 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 		prices[record.Body] = 1
 	case "fatal":
 		log.Fatal("the table is gone")
+	}
+
+	if probe, found := socketProbes[record.MessageId]; found {
+		return nil, errors.New(probe())
 	}
 	return nil, errors.New(httpProbes[record.MessageId]())
 }

@@ -1,4 +1,4 @@
-//! Go's `net/http` and its Lambda functions, with the probes in `guests/go/probes`.
+//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/probes`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use axum::routing::{any, get, post};
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Fault, Message, Outcome, Reason, Rejection};
+use pumphouse_contract::{Fault, FaultKind, Message, Outcome, Reason, Rejection};
 use pumphouse_sandbox::{
-    Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler,
+    Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler, TcpRule,
 };
 use tokio::sync::Barrier;
 use wasmparser::{Parser, Payload};
@@ -66,6 +66,25 @@ probes! {
     a_function_gets_its_context_and_deadline: "context" =>
         "probes-go 32 arn:pumphouse:lambda:::function:probes-go 36 true";
     a_response_that_fails_halfway_is_an_error: "stream" => "the stream failed";
+    a_socket_reads_and_writes_concurrently: "tcp-duplex" => "40 EOF";
+    deadlines_and_closing_interrupt_a_socket: "tcp-interrupt" => "true hello true true";
+    a_resolved_name_still_matches_its_grant: "tcp-names" => "[localhost] hello <nil> localhost:";
+    other_kinds_of_sockets_fail_with_advice: "tcp-unsupported" => "4 explained";
+    a_denied_socket_names_the_grant: "tcp-denied" => "grants.tcp";
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn sockets_stay_open_until_a_call_fails_and_then_their_clients_notice() {
+    let handler = load().await;
+    assert_eq!(call(&handler, "keep", b"").await.unwrap(), Outcome::Ack);
+    assert_eq!(error(&handler, "tcp-reuse").await, "hello <nil>");
+    assert_eq!(error(&handler, "tcp-closed").await, "EOF 0 true");
+
+    // A client that doesn't reconnect ends its instance.
+    let fault = call(&handler, "tcp-reuse", b"").await.unwrap_err();
+    assert_eq!(fault.kind, FaultKind::Exit, "{}", fault.detail);
+    assert!(fault.detail.contains("closed between two messages"), "{}", fault.detail);
 }
 
 #[tokio::test]
@@ -160,8 +179,10 @@ async fn spec(name: &str) -> HandlerSpec {
     let server = start_server().await;
     let methods = vec!["GET".into(), "POST".into()];
     let rules = vec![HttpRule { methods, private: true, ..HttpRule::parse(&server).unwrap() }];
+    let echo = start_echo_server().await;
     let grants = Grants {
-        config: Some([("SERVER".into(), server)].into()),
+        tcp: vec![TcpRule { private: true, ..TcpRule::parse(&echo).unwrap() }],
+        config: Some([("SERVER".into(), server), ("ECHO".into(), echo)].into()),
         http: Some(HttpGrant { rules }),
         ..Grants::default()
     };
@@ -172,6 +193,19 @@ async fn spec(name: &str) -> HandlerSpec {
         grants,
         ..languages::spec(name, &built("probes-go.wasm"))
     }
+}
+
+/// Returns the server's name and port.
+async fn start_echo_server() -> String {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let (mut input, mut output) = stream.into_split();
+            tokio::spawn(async move { tokio::io::copy(&mut input, &mut output).await });
+        }
+    });
+    format!("localhost:{port}")
 }
 
 /// Returns the server's URL.

@@ -21,7 +21,7 @@ const MISSING_VARIABLE: &str =
 const MISSING_VARIABLE_OF_UPLOAD: &str =
     "run `pumphouse settings set NAME VALUE` or `pumphouse secrets set NAME`";
 const NO_SOCKETS_IN_GO: &str =
-    "handlers have no sockets, but net/http works if you build with `pumphouse build`";
+    "Go's packages net and net/http work only if you build with `pumphouse build`";
 
 /// Errors of standard libraries, as they are spelled on WASI.
 const KNOWN_ERRORS: [(&str, &str); 9] = [

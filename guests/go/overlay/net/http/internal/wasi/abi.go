@@ -2,14 +2,17 @@
 package wasi
 
 import (
+	"internal/host"
 	"structs"
 	"unsafe"
 )
 
 // This file has the canonical ABI of the functions in wit/ that the package calls.
 
-// handle refers to one of the host's resources. A resource must be dropped before the one that it came from.
-type handle uint32
+type (
+	handle = host.Handle
+	list   = host.List
+)
 
 // none is never the handle of a resource.
 const none handle = 0
@@ -25,19 +28,8 @@ func (r *result) uint16(at int) uint16 { return *(*uint16)(unsafe.Add(unsafe.Poi
 func (r *result) handle(at int) handle { return *(*handle)(unsafe.Add(unsafe.Pointer(r), at)) }
 func (r *result) list(at int) list     { return *(*list)(unsafe.Add(unsafe.Pointer(r), at)) }
 
-// list is a list or a string. Its address has 32 bits, and the garbage collector doesn't see it.
-type list struct{ address, len uint32 }
-
 func listOf(text string) list {
-	return list{uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), uint32(len(text))}
-}
-
-// items returns the host's data without copying it. Call it before the next release; the slice then keeps the data.
-func items[T any](l list) []T {
-	if l.len == 0 {
-		return nil
-	}
-	return unsafe.Slice((*T)(unsafe.Pointer(uintptr(l.address))), l.len)
+	return list{Address: uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), Len: uint32(len(text))}
 }
 
 // child calls a function that returns a part of a resource. It would only fail the second time.
@@ -46,11 +38,6 @@ func child(get func(handle, *result), parent handle) handle {
 	get(parent, &to)
 	return to.handle(4)
 }
-
-// release frees the host's earlier results, and collects garbage if it is time. The package pumphouse defines it.
-//
-//go:linkname release
-func release()
 
 // These are cases of the variant `body`.
 const (
@@ -159,12 +146,3 @@ func subscribeToOutput(stream handle) handle
 
 //go:wasmimport wasi:io/streams@0.2.12 [resource-drop]output-stream
 func dropOutput(stream handle)
-
-//go:wasmimport wasi:clocks/monotonic-clock@0.2.12 subscribe-duration
-func subscribeToClock(nanoseconds uint64) handle
-
-//go:wasmimport wasi:io/poll@0.2.12 poll
-func poll(pollables *handle, count uint32, to *result)
-
-//go:wasmimport wasi:io/poll@0.2.12 [resource-drop]pollable
-func dropPollable(pollable handle)

@@ -3,6 +3,7 @@ package wasi
 import (
 	"context"
 	"errors"
+	"internal/host"
 	"io"
 	"runtime"
 	"sync"
@@ -50,7 +51,7 @@ func (b *Body) Read(buffer []byte) (int, error) {
 
 	var answer result
 	for b.err == nil && len(buffer) > 0 {
-		release()
+		host.Release()
 		if b.ctx.Err() != nil {
 			b.end(context.Cause(b.ctx))
 			break
@@ -69,9 +70,9 @@ func (b *Body) Read(buffer []byte) (int, error) {
 		read(b.stream, uint64(min(len(buffer), maxReadBytes)), &answer)
 		if answer.tag(0) != 0 {
 			b.end(streamErrorAt(&answer, 4))
-		} else if bytes := items[byte](answer.list(4)); len(bytes) > 0 {
+		} else if bytes := host.Items[byte](answer.list(4)); len(bytes) > 0 {
 			return copy(buffer, bytes), nil
-		} else if err := wait(b.ctx, subscribeToInput(b.stream)); err != nil {
+		} else if err := host.Wait(b.ctx, subscribeToInput(b.stream)); err != nil {
 			b.end(err)
 		}
 	}

@@ -1,6 +1,7 @@
 package wasi
 
 import (
+	"internal/host"
 	"io"
 	"strings"
 	"syscall"
@@ -32,7 +33,7 @@ func errorAt(from *result, at int) error {
 		err.detail = "`grants.http` doesn't allow the request; the warning `grant missing` says what to add"
 	case "DNS-error", "internal-error":
 		if hasText := from.tag(at+8) != 0; hasText {
-			err.detail = string(items[byte](from.list(at + 12)))
+			err.detail = string(host.Items[byte](from.list(at + 12)))
 		}
 	}
 	return err

@@ -3,6 +3,7 @@ package wasi
 import (
 	"context"
 	"errors"
+	"internal/host"
 	"io"
 	"runtime"
 	"unicode/utf8"
@@ -70,7 +71,7 @@ func sendStreamed(ctx context.Context, cancel context.CancelCauseFunc, request *
 		go upload(ctx, cancel, request, body)
 	}
 
-	if err := wait(ctx, subscribeToFuture(future)); err != nil {
+	if err := host.Wait(ctx, subscribeToFuture(future)); err != nil {
 		return nil, err
 	}
 	return receive(ctx, cancel, future)
@@ -78,7 +79,7 @@ func sendStreamed(ctx context.Context, cancel context.CancelCauseFunc, request *
 
 // start hands the request to the host. The body's handle is valid only if the request has one.
 func start(ctx context.Context, request *Request) (future, body handle, err error) {
-	release()
+	host.Release()
 	if ctx.Err() != nil {
 		return 0, 0, context.Cause(ctx)
 	}
@@ -152,8 +153,8 @@ func receive(ctx context.Context, cancel context.CancelCauseFunc, future handle)
 	response := &Response{Status: int(responseStatus(incoming))}
 	var entries result
 	fieldsEntries(fields, &entries)
-	for _, entry := range items[[2]list](entries.list(0)) {
-		header := Header{string(items[byte](entry[0])), string(items[byte](entry[1]))}
+	for _, entry := range host.Items[[2]list](entries.list(0)) {
+		header := Header{string(host.Items[byte](entry[0])), string(host.Items[byte](entry[1]))}
 		response.Headers = append(response.Headers, header)
 	}
 

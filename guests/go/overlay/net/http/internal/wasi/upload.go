@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"internal/host"
 	"io"
 )
 
@@ -55,7 +56,7 @@ type writer struct {
 func (w *writer) Write(bytes []byte) (written int, err error) {
 	var answer result
 	for written < len(bytes) {
-		release()
+		host.Release()
 		if w.ctx.Err() != nil {
 			return written, context.Cause(w.ctx)
 		}
@@ -67,7 +68,7 @@ func (w *writer) Write(bytes []byte) (written int, err error) {
 		}
 		count := min(answer.words[1], uint64(len(bytes)-written))
 		if count == 0 {
-			if err := wait(w.ctx, subscribeToOutput(w.stream)); err != nil {
+			if err := host.Wait(w.ctx, subscribeToOutput(w.stream)); err != nil {
 				return written, err
 			}
 			continue

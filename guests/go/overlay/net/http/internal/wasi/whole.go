@@ -3,6 +3,7 @@ package wasi
 import (
 	"bytes"
 	"context"
+	"internal/host"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -35,8 +36,8 @@ func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Req
 	}
 	request.OnSent()
 
-	if err := waitWithoutDropping(ctx, pollable); err != nil {
-		dropPollable(pollable)
+	if err := host.WaitWithoutDropping(ctx, pollable); err != nil {
+		host.DropPollable(pollable)
 		return nil, err
 	}
 
@@ -46,7 +47,7 @@ func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Req
 		return nil, errorAt(&answer, 8)
 	}
 
-	headers, buffered := items[byte](answer.list(12)), items[byte](answer.list(20))
+	headers, buffered := host.Items[byte](answer.list(12)), host.Items[byte](answer.list(20))
 	body := &Body{ctx: ctx, cancel: cancel, buffered: buffered}
 	if hasRest := answer.tag(28) != 0; hasRest {
 		body.open(answer.handle(32))
@@ -72,7 +73,7 @@ func readAndStart(ctx context.Context, cancel context.CancelCauseFunc, request *
 		select {
 		case started <- pollable:
 		case <-ctx.Done():
-			dropPollable(pollable)
+			host.DropPollable(pollable)
 		}
 	}()
 
@@ -85,7 +86,7 @@ func readAndStart(ctx context.Context, cancel context.CancelCauseFunc, request *
 }
 
 func startWhole(ctx context.Context, request *Request) (pollable handle, err error) {
-	release()
+	host.Release()
 	scheme := "http://"
 	if request.IsHTTPS {
 		scheme = "https://"

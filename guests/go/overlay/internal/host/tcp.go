@@ -1,0 +1,167 @@
+package host
+
+import (
+	"io"
+	"structs"
+	"syscall"
+	"unsafe"
+)
+
+// This file has the canonical ABI of wit/tcp/tcp.wit.
+
+// MaxTransferBytes is the most that one read or write transfers.
+const MaxTransferBytes = 64 << 10
+
+// FailureKind is a case of `failure-kind`. Those of TLS don't occur, because Go has its own.
+type FailureKind uint8
+
+const (
+	Denied FailureKind = iota
+	DNS
+	Refused
+	Unreachable
+	TimedOut
+	Limit
+	Reset
+)
+
+// Failure is the reason why a connection failed. It is a net.Error.
+type Failure struct {
+	Kind    FailureKind
+	Message string
+}
+
+func (f *Failure) Error() string   { return f.Message }
+func (f *Failure) Timeout() bool   { return f.Kind == TimedOut }
+func (f *Failure) Temporary() bool { return f.Kind == TimedOut || f.Kind == Limit }
+
+// Unwrap returns the error of a real socket, because libraries decide by it whether to retry.
+func (f *Failure) Unwrap() error {
+	switch f.Kind {
+	case Denied:
+		return syscall.EACCES
+	case Refused:
+		return syscall.ECONNREFUSED
+	case Unreachable:
+		return syscall.EHOSTUNREACH
+	case TimedOut:
+		return syscall.ETIMEDOUT
+	case Limit:
+		return syscall.EMFILE
+	case Reset:
+		return syscall.ECONNRESET
+	}
+	return nil
+}
+
+// result is a `result<T, failure>`, for a bool, a u32 or an optional list.
+type result struct {
+	_      structs.HostLayout
+	failed uint8
+	// The host writes only the lowest byte for a bool, an option's tag and a failure's kind.
+	value uint32
+	list  List
+}
+
+func (r *result) failure() error {
+	return &Failure{FailureKind(r.value), string(Items[byte](r.list))}
+}
+
+// Connection is a `connection`. Its methods don't block, and must not run concurrently.
+type Connection struct {
+	handle Handle
+	// Readable and Writable are pollables.
+	Readable, Writable Handle
+	result             result
+}
+
+// Connect starts to connect. The name must be UTF-8.
+func Connect(name string, port uint16) *Connection {
+	const directionRead, directionWrite = 0, 1
+
+	Release()
+	handle := connect(name, uint32(port))
+	return &Connection{
+		handle:   handle,
+		Readable: subscribe(handle, directionRead),
+		Writable: subscribe(handle, directionWrite),
+	}
+}
+
+func (c *Connection) IsEstablished() (bool, error) {
+	isEstablished(c.handle, &c.result)
+	if c.result.failed != 0 {
+		return false, c.result.failure()
+	}
+	return uint8(c.result.value) != 0, nil
+}
+
+// Read returns the bytes that have arrived, which may be none, or io.EOF.
+func (c *Connection) Read() ([]byte, error) {
+	read(c.handle, MaxTransferBytes, &c.result)
+	if c.result.failed != 0 {
+		return nil, c.result.failure()
+	}
+	if uint8(c.result.value) == 0 {
+		return nil, io.EOF
+	}
+	return Items[byte](c.result.list), nil
+}
+
+// Write returns how many bytes the host has accepted.
+func (c *Connection) Write(bytes []byte) (int, error) {
+	write(c.handle, unsafe.SliceData(bytes), uint32(min(len(bytes), MaxTransferBytes)), &c.result)
+	if c.result.failed != 0 {
+		return 0, c.result.failure()
+	}
+	return int(c.result.value), nil
+}
+
+func (c *Connection) EndOutput() { endOutput(c.handle) }
+
+// Drop closes the connection, and wakes the goroutines that wait for it.
+func (c *Connection) Drop() {
+	Wake(c.Readable)
+	Wake(c.Writable)
+	dropPollable(c.Readable)
+	dropPollable(c.Writable)
+	dropConnection(c.handle)
+}
+
+// CertificateAuthorities returns the host's, in DER.
+func CertificateAuthorities() [][]byte {
+	Release()
+	var all List
+	getCertificateAuthorities(&all)
+
+	lists := Items[List](all)
+	certificates := make([][]byte, len(lists))
+	for at, list := range lists {
+		certificates[at] = Items[byte](list)
+	}
+	return certificates
+}
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 connect
+func connect(name string, port uint32) Handle
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 get-certificate-authorities
+func getCertificateAuthorities(to *List)
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [method]connection.is-established
+func isEstablished(connection Handle, to *result)
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [method]connection.read
+func read(connection Handle, maxBytes uint32, to *result)
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [method]connection.write
+func write(connection Handle, bytes *byte, count uint32, to *result)
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [method]connection.end-output
+func endOutput(connection Handle)
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [method]connection.subscribe
+func subscribe(connection Handle, direction uint32) Handle
+
+//go:wasmimport pumphouse:tcp/connections@1.0.0 [resource-drop]connection
+func dropConnection(connection Handle)

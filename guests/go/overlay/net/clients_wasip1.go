@@ -1,0 +1,52 @@
+package net
+
+import (
+	"internal/stringslite"
+	"runtime"
+	"time"
+)
+
+// knownClient is a library whose connections need special treatment.
+type knownClient struct {
+	// prefix is the start of its packages' paths.
+	prefix string
+	// advice precedes the host's message about a missing grant.
+	advice string
+	// pingsAfter is how long a connection must be idle before its pool checks it. Earlier, the caller gets the error.
+	pingsAfter time.Duration
+}
+
+// The host shortens a handler's error, so advice must leave room for the line to add.
+const (
+	postgresAdvice = "for the call's transaction, use `grants.database` and the driver \"pumphouse\" of pumphouse/sqldriver " +
+		"(GORM's DriverName); your driver needs `grants.tcp`, where commits survive a failed call and repeat with a retry: "
+	brokerAdvice = "instead of a broker's client, receive through a subscription, and send with pumphouse.Publish: "
+)
+
+var knownClients = [...]knownClient{
+	{prefix: "github.com/jackc/", advice: postgresAdvice, pingsAfter: 1010 * time.Millisecond},
+	{prefix: "github.com/lib/pq.", advice: postgresAdvice},
+	{prefix: "github.com/IBM/sarama", advice: brokerAdvice},
+	{prefix: "github.com/Shopify/sarama", advice: brokerAdvice},
+	{prefix: "github.com/segmentio/kafka-go", advice: brokerAdvice},
+	{prefix: "github.com/twmb/franz-go", advice: brokerAdvice},
+	{prefix: "github.com/rabbitmq/amqp091-go", advice: brokerAdvice},
+	{prefix: "github.com/streadway/amqp", advice: brokerAdvice},
+}
+
+// findClient looks at the stack of the goroutine that dials. A port wouldn't tell the library, or even the protocol.
+func findClient() knownClient {
+	var callers [32]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for {
+		frame, hasMore := frames.Next()
+		for _, client := range knownClients {
+			if stringslite.HasPrefix(frame.Function, client.prefix) {
+				return client
+			}
+		}
+		if !hasMore {
+			return knownClient{}
+		}
+	}
+}

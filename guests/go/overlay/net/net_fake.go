@@ -1,0 +1,246 @@
+// This file replaces Go's simulated network with the host's connections. See docs/adr/0103-go-sockets.md.
+
+package net
+
+import (
+	"context"
+	"errors"
+	"internal/host"
+	"io"
+	"os"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Nothing preempts a goroutine, so one whose server is always ready would keep timers from firing.
+const operationsPerYield = 16
+
+// fakeNetFD is a TCP connection. The rest of the package expects this name.
+type fakeNetFD struct {
+	unsupportedOperations
+	client        knownClient
+	input, output direction
+
+	// mutex guards the fields below. It isn't held while waiting.
+	mutex sync.Mutex
+	// connection is nil once it is dropped. Then readErr and writeErr are set.
+	connection *host.Connection
+	// buffered is returned before readErr.
+	buffered          []byte
+	readErr, writeErr error
+}
+
+type direction struct {
+	// mutex is held for a whole Read or Write, so that concurrent writes aren't interleaved.
+	mutex      sync.Mutex
+	deadline   pipeDeadline
+	pollable   host.Handle
+	operations uint
+}
+
+func (d *direction) checkDeadline() error {
+	d.operations++
+	if d.operations%operationsPerYield == 0 {
+		runtime.Gosched()
+	}
+
+	if isClosedChan(d.deadline.wait()) {
+		return os.ErrDeadlineExceeded
+	}
+	return nil
+}
+
+func socket(ctx context.Context, network string, family, sotype, _ int, _ bool, local, remote sockaddr,
+	control func(context.Context, string, string, syscall.RawConn) error,
+) (*netFD, error) {
+	server, isTCP := remote.(*TCPAddr)
+	switch {
+	case remote == nil:
+		return nil, errors.New("handlers can't listen; they get their messages from a subscription")
+	case !isTCP:
+		return nil, errors.New("handlers have no UDP or Unix sockets; use TCP, with `grants.tcp`")
+	case control != nil || (local != nil && !local.isWildcard()):
+		return nil, errors.New("the host makes the connections; remove the Dialer's Control and LocalAddr")
+	case server.Port < 0 || server.Port > 0xffff:
+		return nil, &AddrError{Err: "invalid port", Addr: server.String()}
+	}
+
+	connected, err := connectThroughHost(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	fd := &netFD{family: family, sotype: sotype, net: network, isConnected: true, fakeNetFD: connected}
+	fd.pfd.Sysfd = -1 // SyscallConn must not reach the standard input
+	fd.setAddr(&TCPAddr{IP: IPv4zero}, server)
+	return fd, nil
+}
+
+func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error) {
+	name := hostOfIP(server.IP)
+	if name == "" {
+		name = "localhost"
+	}
+
+	connection := host.Connect(name, uint16(server.Port))
+	fd := &fakeNetFD{
+		client:     findClient(),
+		input:      direction{deadline: makePipeDeadline(), pollable: connection.Readable},
+		output:     direction{deadline: makePipeDeadline(), pollable: connection.Writable},
+		connection: connection,
+	}
+	err := fd.retry(connection.Writable, ctx.Done(), connection.IsEstablished)
+	if err == nil {
+		registerConnection(fd)
+		return fd, nil
+	}
+
+	fd.Close()
+	failure, isFailure := err.(*host.Failure)
+	switch {
+	case !isFailure:
+		return nil, mapErr(ctx.Err())
+	case failure.Kind == host.DNS:
+		return nil, &DNSError{Err: failure.Message, Name: name}
+	case failure.Kind == host.Denied:
+		failure.Message = fd.client.advice + failure.Message
+	}
+	return nil, failure
+}
+
+// retry calls attempt, with the mutex held, until it is done or fails.
+//
+// It tries once more after the deadline. That may have passed between two messages, long after the server answered.
+func (fd *fakeNetFD) retry(pollable host.Handle, expired <-chan struct{}, attempt func() (isDone bool, err error)) error {
+	fd.mutex.Lock()
+	defer fd.mutex.Unlock()
+
+	for {
+		if isDone, err := attempt(); isDone || err != nil {
+			return err
+		}
+		if isClosedChan(expired) {
+			return os.ErrDeadlineExceeded
+		}
+
+		ready := host.Watch(pollable)
+		fd.mutex.Unlock()
+		select {
+		case <-ready:
+		case <-expired:
+		}
+		fd.mutex.Lock()
+
+		// After a drop, the handle may belong to another connection.
+		if fd.connection != nil {
+			host.Wake(pollable)
+		}
+	}
+}
+
+func (fd *fakeNetFD) Read(buffer []byte) (count int, err error) {
+	fd.input.mutex.Lock()
+	defer fd.input.mutex.Unlock()
+	if err := fd.input.checkDeadline(); err != nil || len(buffer) == 0 {
+		return 0, err
+	}
+
+	host.Release()
+	err = fd.retry(fd.input.pollable, fd.input.deadline.wait(), func() (bool, error) {
+		if len(fd.buffered) == 0 && fd.readErr == nil {
+			fd.buffered, fd.readErr = fd.connection.Read()
+		}
+		if len(fd.buffered) == 0 {
+			return false, fd.readErr
+		}
+
+		count = copy(buffer, fd.buffered)
+		fd.buffered = fd.buffered[count:]
+		return true, nil
+	})
+	return count, err
+}
+
+func (fd *fakeNetFD) Write(bytes []byte) (count int, err error) {
+	fd.output.mutex.Lock()
+	defer fd.output.mutex.Unlock()
+	if err := fd.output.checkDeadline(); err != nil {
+		return 0, err
+	}
+
+	host.Release()
+	err = fd.retry(fd.output.pollable, fd.output.deadline.wait(), func() (bool, error) {
+		if fd.writeErr != nil || len(bytes) == 0 {
+			return true, fd.writeErr
+		}
+
+		accepted, err := fd.connection.Write(bytes[count:])
+		count += accepted
+		return count == len(bytes), err
+	})
+	return count, err
+}
+
+func (fd *fakeNetFD) Close() error {
+	fd.SetDeadline(noDeadline)
+
+	fd.mutex.Lock()
+	defer fd.mutex.Unlock()
+	if fd.readErr == ErrClosed {
+		return ErrClosed
+	}
+	fd.buffered, fd.readErr, fd.writeErr = nil, ErrClosed, ErrClosed
+	fd.drop()
+	return nil
+}
+
+func (fd *fakeNetFD) drop() {
+	if fd.connection != nil {
+		fd.connection.Drop()
+		fd.connection = nil
+		unregisterConnection(fd)
+	}
+}
+
+func (fd *fakeNetFD) closeRead() error {
+	fd.mutex.Lock()
+	defer fd.mutex.Unlock()
+	if fd.connection == nil {
+		return fd.writeErr
+	}
+
+	fd.readErr = io.EOF
+	host.Wake(fd.input.pollable)
+	unregisterConnection(fd) // the next call would take this end for the server's
+	return nil
+}
+
+func (fd *fakeNetFD) closeWrite() error {
+	fd.mutex.Lock()
+	defer fd.mutex.Unlock()
+	if fd.connection == nil {
+		return fd.writeErr
+	}
+
+	fd.connection.EndOutput()
+	fd.writeErr = syscall.EPIPE
+	host.Wake(fd.output.pollable)
+	return nil
+}
+
+func (fd *fakeNetFD) SetDeadline(deadline time.Time) error {
+	fd.input.deadline.set(deadline)
+	fd.output.deadline.set(deadline)
+	return nil
+}
+
+func (fd *fakeNetFD) SetReadDeadline(deadline time.Time) error {
+	fd.input.deadline.set(deadline)
+	return nil
+}
+
+func (fd *fakeNetFD) SetWriteDeadline(deadline time.Time) error {
+	fd.output.deadline.set(deadline)
+	return nil
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+)
+
+var (
+	echoServer = os.Getenv("ECHO")
+	// The probe "keep" opens these two for the next message. A goroutine reads the second.
+	idleConn, watchedConn net.Conn
+	watcherErr            error
+)
+
+var socketProbes = map[string]func() string{
+	"tcp-duplex":      duplex,
+	"tcp-interrupt":   interrupt,
+	"tcp-names":       names,
+	"tcp-unsupported": unsupported,
+	"tcp-denied":      deniedSocket,
+	"tcp-reuse":       func() string { return echo(idleConn) + " " + fmt.Sprint(watcherErr) },
+	"tcp-closed":      closedSocket,
+}
+
+func dialEcho() *net.TCPConn { return must(net.Dial("tcp", echoServer)).(*net.TCPConn) }
+
+func echo(conn net.Conn) string {
+	if _, err := io.WriteString(conn, "hello"); err != nil {
+		return err.Error()
+	}
+	return string(must(io.ReadAll(io.LimitReader(conn, 5))))
+}
+
+func keepSockets() {
+	idleConn, watchedConn, watcherErr = dialEcho(), dialEcho(), nil
+	go func() { _, watcherErr = watchedConn.Read(make([]byte, 1)) }()
+	echo(idleConn)
+}
+
+func closedSocket() string {
+	seen := watcherErr
+	count, err := io.WriteString(idleConn, "hello")
+	return fmt.Sprint(seen, count, errors.Is(err, syscall.ECONNRESET))
+}
+
+// duplex transfers more than the instance's memory.
+func duplex() string {
+	conn := dialEcho()
+	defer conn.Close()
+	sent, received := make([]byte, 1<<20), make([]byte, 1<<20)
+	rand.Read(sent)
+	go func() {
+		for range 40 {
+			conn.Write(sent)
+		}
+		conn.CloseWrite()
+	}()
+
+	for count := 0; ; count++ {
+		if _, err := io.ReadFull(conn, received); err != nil || !bytes.Equal(sent, received) {
+			return fmt.Sprint(count, err)
+		}
+	}
+}
+
+func interrupt() string {
+	conn := dialEcho()
+	time.AfterFunc(5*time.Millisecond, func() { conn.SetDeadline(time.Now().Add(5 * time.Millisecond)) })
+	_, expired := conn.Read(make([]byte, 1))
+	conn.SetDeadline(time.Time{})
+	answer := echo(conn)
+
+	time.AfterFunc(5*time.Millisecond, func() { conn.Close() })
+	_, closed := conn.Read(make([]byte, 1))
+
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	_, canceled := new(net.Dialer).DialContext(ctx, "tcp", echoServer)
+	return fmt.Sprintln(os.IsTimeout(expired), answer, errors.Is(closed, net.ErrClosed), errors.Is(canceled, context.Canceled))
+}
+
+func names() string {
+	name, port, _ := net.SplitHostPort(echoServer)
+	conn := must(net.Dial("tcp", net.JoinHostPort(must(net.LookupIP(name))[0].String(), port))).(*net.TCPConn)
+	defer conn.Close()
+	return fmt.Sprintln(must(net.LookupHost(name)), echo(conn), conn.SetKeepAlive(true), conn.RemoteAddr())
+}
+
+func unsupported() string {
+	_, listening := net.Listen("tcp", ":8080")
+	_, udp := net.Dial("udp", echoServer)
+	_, unix := net.Dial("unix", "/tmp/socket")
+	_, records := net.LookupTXT("example.com")
+	return fmt.Sprint(strings.Count(fmt.Sprint(listening, udp, unix, records), ": handlers "), " explained")
+}
+
+func deniedSocket() string {
+	_, err := net.Dial("tcp", "example.com:6379")
+	return fmt.Sprint(err)
+}
