@@ -20,6 +20,9 @@ fn the_bindings_of_the_sdk_are_current() {
         ..Opts::default()
     };
     check("rust/src/wit/bindings.rs", &generate(&["../wit"], "handler", options));
+
+    let paths = ["../wit/wasi/io.wit", "../wit/tcp/tcp.wit", "bindings/tcp.wit"];
+    check("rust/src/tcp/bindings.rs", &generate(&paths, "tcp", Opts::default()));
 }
 
 #[test]

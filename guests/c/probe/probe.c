@@ -47,8 +47,33 @@ static ph_outcome publish(ph_text body) {
     return error != NULL ? ph_fail("%s", error) : ph_ack();
 }
 
+/* Counts a customer's orders in Redis, with TLS, on a connection that it keeps. */
+static ph_outcome count_order(ph_text order, uint16_t port) {
+    static ph_socket redis;
+    ph_json value;
+    char customer[32];
+    assert(ph_json_member(order, "customer", &value) && ph_json_text(&value, customer, sizeof customer));
+
+    const char *error = NULL;
+    if (!ph_tcp_is_reusable(&redis)) {
+        error = ph_tcp_connect(&redis, "localhost", port);
+        if (error == NULL) error = ph_tcp_start_tls(&redis);
+    }
+    if (error == NULL) error = ph_tcp_write(&redis, ph_text_of(ph_format("INCR orders:%s\r\n", customer)));
+
+    char reply[100] = {0};
+    for (size_t at = 0, len; error == NULL && strchr(reply, '\n') == NULL; at += len) {
+        error = ph_tcp_read(&redis, reply + at, sizeof reply - 1 - at, &len);
+        if (error == NULL && len == 0) error = "the reply is incomplete";
+    }
+    if (error != NULL) return ph_fail("%s", error);
+    return reply[0] == ':' ? ph_ack() : ph_fail("%s", reply);
+}
+
 ph_outcome handle(const ph_message *message) {
     ph_text id = message->id, body = {(const char *)message->body, message->body_len};
+    const char *redis_port = getenv("REDIS_TLS_PORT");
+    if (redis_port != NULL) return count_order(body, (uint16_t)atoi(redis_port));
     if (ph_is(body, "sql")) return probe_sql();
     if (ph_is(id, "fail")) return ph_fail("%.*s", (int)body.len, body.data); /* place: fail */
     if (ph_is(id, "crash")) assert(ph_is(body, "currency"));                 /* place: crash */

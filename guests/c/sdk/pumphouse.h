@@ -181,6 +181,30 @@ PH_CHECK ph_result ph_query_params(const char *statement, size_t count, const ch
 /* Answers the statements of `ph_query` in tests. */
 extern ph_result (*ph_query_for_test)(const char *statement, size_t count, const char *const *parameters);
 
+/* A connection to a server in `grants.tcp`. Initialize it with zeros. In tests, it is an ordinary socket, without TLS.
+ *
+ * With `reuse_instances = true`, a static one stays open between messages. The host closes it after a call that doesn't
+ * return `ph_ack()`, or if other calls need the connection. So check `ph_tcp_is_reusable` first. */
+typedef struct {
+    uint32_t timeout_ms; /* limits each wait; with 0, only the call's deadline does */
+    bool is_open;        /* private */
+    int id;              /* private */
+} ph_socket;
+
+/* Replaces the socket's connection. Like the next three functions, it returns NULL, or closes the socket and returns
+ * an error. */
+PH_CHECK const char *ph_tcp_connect(ph_socket *socket, const char *host, uint16_t port);
+/* Verifies the server, and encrypts the connection from here on. Discards unread input. */
+PH_CHECK const char *ph_tcp_start_tls(ph_socket *socket);
+/* Sends all bytes. That happens immediately, and again if the message is retried. */
+PH_CHECK const char *ph_tcp_write(ph_socket *socket, ph_text bytes);
+/* Waits for input, and reads up to `size` bytes. `len` becomes 0 if the server has closed the connection. */
+PH_CHECK const char *ph_tcp_read(ph_socket *socket, void *buffer, size_t size, size_t *len);
+/* Whether the connection is still open, and has no unread input. Doesn't wait. */
+bool ph_tcp_is_reusable(const ph_socket *socket);
+/* Does nothing if the socket is already closed. */
+void ph_tcp_close(ph_socket *socket);
+
 /* For the macros above. */
 #define PH_LIST(...) ((const char *[]){NULL, __VA_ARGS__})
 const char *ph_value_at(const char *file, int line, const ph_result *result, size_t row, const char *column);

@@ -21,6 +21,12 @@ void *ph_allocate(size_t size) {
     return made->memory;
 }
 
+void ph_free_newest(void) {
+    block *next = blocks->next;
+    free(blocks);
+    blocks = next;
+}
+
 #ifdef __wasm__
 
 #include <wasi/api.h>
@@ -143,11 +149,7 @@ abi_result *ph_abi_handle(const abi_message *from) {
 EXPORT("cabi_post_" HANDLE)
 void ph_abi_post(abi_result *answer) {
     (void)answer;
-    while (blocks != NULL) {
-        block *next = blocks->next;
-        free(blocks);
-        blocks = next;
-    }
+    while (blocks != NULL) ph_free_newest();
 }
 
 IMPORT("wasi:logging/logging@0.1.0-draft", "log")

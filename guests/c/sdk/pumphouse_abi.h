@@ -1,4 +1,4 @@
-/* What pumphouse.c needs from the host. Handlers don't use this. */
+/* What the library needs from the host. Handlers don't use this. */
 #ifndef PUMPHOUSE_ABI_H
 #define PUMPHOUSE_ABI_H
 
@@ -6,6 +6,8 @@
 
 /* Allocates memory that is freed after the call. */
 void *ph_allocate(size_t size);
+/* Frees the newest such memory immediately. */
+void ph_free_newest(void);
 _Noreturn void ph_crash(const char *file, int line, const char *cause);
 void ph_host_log(ph_level level, const char *text);
 ph_response ph_host_fetch(ph_request request);

@@ -30,9 +30,9 @@
 //! # Permissions
 //!
 //! `println!` and [`log`] write to the host's log. [`setting`], [`secret`], [`fetch`],
-//! [`publish`] and [`sql`] need a grant in the handler's configuration; without it, their error
-//! names the line to add. A handler has no sockets. Its environment variables are its settings and
-//! secrets.
+//! [`publish`], [`sql`] and [`tcp`] need a grant in the handler's configuration; without it, their
+//! error names the line to add. `std::net` doesn't work. A handler's environment variables are its
+//! settings and secrets.
 
 pub mod config;
 pub mod http;
@@ -43,6 +43,7 @@ pub mod publisher;
 pub mod secrets;
 pub mod sql;
 pub mod subscription;
+pub mod tcp;
 #[cfg(target_family = "wasm")]
 #[doc(hidden)]
 pub mod wit;

@@ -1,5 +1,9 @@
 //! Checks the SDK's SQL against a real database. Panics at the first difference, and otherwise
 //! publishes "passed". Leaves the notes "kept" and "kept too".
+//!
+//! With the setting `REDIS_TLS_PORT`, it uses Redis instead.
+
+mod redis;
 
 use std::fmt::Debug;
 use std::net::IpAddr;
@@ -10,7 +14,11 @@ use serde_json::json;
 
 pumphouse_sdk::handler!(handle);
 
-fn handle(_message: Message) -> Result<Outcome, Failure> {
+fn handle(message: Message) -> Result<Outcome, Failure> {
+    if let Ok(port) = std::env::var("REDIS_TLS_PORT") {
+        return redis::count_order(&message, port.parse()?);
+    }
+
     numbers();
     other_types();
     arrays();
