@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::tools::{
     BROWSER, C, GO, JAVASCRIPT, KAFKA, MOTO, NAMESPACES, OPENAPI, PGMQ_TOOLS, POSTGRES, PROMTOOL,
-    PUBSUB, PYTHON, RABBITMQ, ROCKETMQ, SQS, Tool,
+    PUBSUB, PYTHON, RABBITMQ, REDIS_AND_SMTP, ROCKETMQ, SQS, Tool,
 };
 
 /// The tests that need only Rust and a C compiler.
@@ -28,11 +28,11 @@ pub(crate) const ALL: &[Group] = &[
     Group { name: "kafka", tools: &[&KAFKA, &POSTGRES] },
     Group { name: "pgmq", tools: &[&POSTGRES, &PGMQ_TOOLS] },
     Group { name: "postgres", tools: &[&POSTGRES] },
-    Group { name: "python", tools: &[&PYTHON, &MOTO, &POSTGRES] },
-    Group { name: "javascript", tools: &[&JAVASCRIPT, &MOTO, &POSTGRES] },
-    Group { name: "go", tools: &[&GO, &C, &POSTGRES] },
-    Group { name: "c", tools: &[&C, &POSTGRES] },
-    Group { name: "rust", tools: &[] },
+    Group { name: "python", tools: &[&PYTHON, &MOTO, &POSTGRES, &REDIS_AND_SMTP] },
+    Group { name: "javascript", tools: &[&JAVASCRIPT, &MOTO, &POSTGRES, &REDIS_AND_SMTP] },
+    Group { name: "go", tools: &[&GO, &C, &POSTGRES, &REDIS_AND_SMTP] },
+    Group { name: "c", tools: &[&C, &POSTGRES, &REDIS_AND_SMTP] },
+    Group { name: "rust", tools: &[&REDIS_AND_SMTP] },
     Group { name: "browser", tools: &[&BROWSER, &POSTGRES] },
     Group { name: "openapi", tools: &[&OPENAPI] },
     Group { name: "prometheus", tools: &[&PROMTOOL] },

@@ -46,7 +46,7 @@ pub(crate) fn write_with_authority(folder: &Path, names: &[&str]) -> Result<(), 
 
         let mut files = vec![("ca.pem".to_owned(), authority.pem())];
         for name in names {
-            let mut params = CertificateParams::new(["127.0.0.1".to_owned()])?;
+            let mut params = CertificateParams::new(["127.0.0.1", name].map(str::to_owned))?;
             params.distinguished_name.push(DnType::CommonName, *name);
             let key = KeyPair::generate()?;
             files.push((format!("{name}.pem"), params.signed_by(&key, &authority)?.pem()));

@@ -65,6 +65,22 @@ pub(crate) const MAVEN: Step = Step {
     ],
 };
 
+/// Installs the packages in `packages.txt` from conda-forge into `server`. Leaves `downloads`.
+pub(crate) const MICROMAMBA: Step = Step {
+    program: "micromamba",
+    package: "micromamba, the installer for conda-forge",
+    arguments: &[
+        "create",
+        "--yes",
+        "--quiet",
+        "--root-prefix=./downloads",
+        "--prefix=./server",
+        "--override-channels",
+        "--channel=conda-forge",
+        "--file=packages.txt",
+    ],
+};
+
 /// The Java class path of an installed server.
 pub(crate) fn class_path(folder: &Path) -> OsString {
     let mut path = folder.join("classes").into_os_string();

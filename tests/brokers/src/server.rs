@@ -1,10 +1,11 @@
-//! The common parts of the HTTP servers: a port, a folder, a process, and the wait for the first
+//! The common parts of simple servers: a port, a folder, a process, and the wait for the first
 //! answer.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use tempfile::TempDir;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::port::Port;
@@ -21,6 +22,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) enum Probe {
     ListQueues,
     Path(&'static str),
+    /// For servers that don't speak HTTP.
+    Connect,
 }
 
 #[derive(Debug)]
@@ -54,6 +57,16 @@ impl Server {
         format!("127.0.0.1:{}", self.port.number)
     }
 
+    pub(crate) fn port(&self) -> u16 {
+        self.port.number
+    }
+
+    /// Reads a file in the server's folder.
+    pub(crate) fn read_file(&self, name: &str) -> Result<String, Error> {
+        let path = self.launch.folder.join(name);
+        std::fs::read_to_string(&path).map_err(Error::path("reading", &path))
+    }
+
     pub(crate) fn kill(&mut self) {
         self.process = None;
     }
@@ -82,17 +95,18 @@ impl Server {
     }
 
     async fn is_ready(&self) -> bool {
-        matches!(timeout(PROBE_TIMEOUT, self.probe()).await, Ok(Ok(200)))
+        matches!(timeout(PROBE_TIMEOUT, self.probe()).await, Ok(Ok(true)))
     }
 
-    async fn probe(&self) -> Result<u16, Error> {
+    async fn probe(&self) -> Result<bool, Error> {
         let endpoint = self.endpoint();
         match self.probe {
             Probe::ListQueues => {
                 let nothing = serde_json::json!({});
-                Ok(raw::sqs(&endpoint, "ListQueues", &nothing).await?.status)
+                Ok(raw::sqs(&endpoint, "ListQueues", &nothing).await?.status == 200)
             }
-            Probe::Path(path) => raw::status(&endpoint, path).await,
+            Probe::Path(path) => Ok(raw::status(&endpoint, path).await? == 200),
+            Probe::Connect => Ok(TcpStream::connect(self.host()).await.is_ok()),
         }
     }
 

@@ -9,6 +9,7 @@ mod postgres;
 mod pubsub;
 mod rabbitmq;
 mod rocketmq;
+mod services;
 
 pub use elasticmq::ElasticMq;
 pub use fauxqs::Fauxqs;
@@ -20,6 +21,7 @@ pub use postgres::pgbouncer::PgBouncer;
 pub use pubsub::PubsubEmulator;
 pub use rabbitmq::{RabbitMq, RabbitMqCluster};
 pub use rocketmq::{JavaClient, JavaMessage, Received, RocketMq, Sent, Setup, TopicKind};
+pub use services::{Redis, Service};
 
 use crate::backend::ServerKind;
 
@@ -35,4 +37,8 @@ pub const SERVERS: &[ServerKind] = &[
     postgres::pgbouncer::KIND,
     pgmq_client::KIND,
     moto::KIND,
+    services::REDIS_KIND,
+    services::MYSQL_KIND,
+    services::MONGODB_KIND,
+    services::SMTP_KIND,
 ];

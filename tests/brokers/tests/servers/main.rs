@@ -16,6 +16,7 @@ async fn the_error_for_a_missing_program_names_its_package() {
         ("elasticmq", "java", "openjdk-17-jre-headless"),
         ("pubsub", "java", "openjdk-17-jre-headless"),
         ("rabbitmq", "micromamba", "conda-forge"),
+        ("redis", "micromamba", "conda-forge"),
         ("rocketmq", "javac", "openjdk-17-jdk-headless"),
     ] {
         let output = Command::new(PROGRAM)

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 pub use self::cluster::RabbitMqCluster;
 use crate::backend::{RunningServer, ServerKind};
 use crate::certificate::write_with_authority;
-use crate::install::{Recipe, Step, install_once};
+use crate::install::{MICROMAMBA, Recipe, Step, install_once};
 use crate::port::Port;
 use crate::process::{Process, ServerCommand, log_tail};
 use crate::{Error, cache};
@@ -36,20 +36,7 @@ const RECIPE: Recipe = Recipe {
         ("control.erl", include_str!("../../../rabbitmq/control.erl")),
     ],
     steps: &[
-        Step {
-            program: "micromamba",
-            package: "micromamba, the installer for conda-forge",
-            arguments: &[
-                "create",
-                "--yes",
-                "--quiet",
-                "--root-prefix=./downloads",
-                "--prefix=./server",
-                "--override-channels",
-                "--channel=conda-forge",
-                "--file=packages.txt",
-            ],
-        },
+        MICROMAMBA,
         Step { program: "python3", package: "python3-venv", arguments: &["-m", "venv", "venv"] },
         Step { program: "sh", package: "a shell", arguments: &["install.sh"] },
     ],
