@@ -4,6 +4,8 @@ use crate::common::parse_valid;
 use crate::keys::{ANY_NAME, KEYS, assignment};
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/configuration.md");
+/// The reference explains this once.
+const SECRET: &str = r#"`{ env = "NAME" }` or `{ file = "PATH" }`"#;
 
 pub(crate) struct Row {
     pub(crate) path: String,
@@ -59,7 +61,7 @@ fn the_reference_has_one_row_for_each_key() {
             rows.iter().filter(|row| row.path == path).map(|row| row.allowed).collect();
         assert_eq!(
             allowed,
-            [&key.allowed],
+            [key.allowed.replace(SECRET, "secret")],
             "docs/reference/configuration.md needs one row for `{path}`, with the right column \"value\""
         );
     }

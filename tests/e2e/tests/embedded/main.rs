@@ -16,6 +16,7 @@ mod commands;
 mod common;
 mod components;
 mod configuration;
+mod consumers;
 mod dead_letters;
 mod deploy;
 mod dev;
@@ -70,6 +71,7 @@ fn main() -> std::process::ExitCode {
         &[
             new_project::TESTS,
             pages::TESTS,
+            consumers::TESTS,
             leaks::TESTS,
             #[cfg(feature = "cloud")]
             sql_compiled::TESTS,
