@@ -9,7 +9,7 @@ use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
-use crate::{COMMON, own_commits, sql_js};
+use crate::{COMMON, own_commits, sockets, sql_js};
 
 /// For downloading, building or compiling on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -18,10 +18,22 @@ const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 pub(crate) fn do_jobs(language: &Language, project: &str) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");
-    let host_keys = format!("http.ca_file = {:?}", moto.ca_file());
     let postgres = runtime.block_on(Postgres::start()).expect("PostgreSQL");
-    let mut env = TestEnv::with_host(&host_keys, &configuration(&moto));
-    env.set_var("DATABASE_URL", &runtime.block_on(create_database(&postgres)));
+    let database_url = runtime.block_on(create_database(&postgres));
+    let uses_sockets = project.starts_with("sockets-");
+    let servers = uses_sockets.then(|| runtime.block_on(sockets::Servers::start()));
+
+    let mut authorities = fs::read_to_string(moto.ca_file()).expect("a certificate");
+    let mut grants = String::new();
+    if let Some(servers) = &servers {
+        authorities += &servers.certificate_authorities();
+        grants = servers.grants(&postgres, &database_url);
+    }
+
+    let configuration = configuration(&moto, &grants);
+    let mut env = TestEnv::with_host("http.ca_file = 'ca.pem'", &configuration);
+    fs::write(env.path("ca.pem"), authorities).expect("a file");
+    env.set_var("DATABASE_URL", &database_url);
     let _ = build(&env, &language.path(project)).ok();
 
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
@@ -37,21 +49,22 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
         assert!(published.iter().any(matches), "{fields:?} isn't in {published:#?}");
     }
 
+    if let Some(servers) = &servers {
+        servers.expect_mail();
+    }
     if (language.folder, project) == ("javascript", COMMON) {
         sql_js::only_complete_calls_count(&env, &host);
     }
     assert_eq!(host.stop(), 0);
 
     if !sns_names.is_empty() {
-        env.configure(
-            &configuration(&moto).replace("component =", "lambda_trigger = 'sns'\ncomponent ="),
-        );
+        env.configure(&configuration.replace("component =", "lambda_trigger = 'sns'\ncomponent ="));
         assert_eq!(start_and_run(&env, &sns_names).stop(), 0);
     }
 
     // Comes last, because it leaves dead letters.
     if project == COMMON {
-        own_commits::stay_only_with_manual_transactions(&env, &configuration(&moto));
+        own_commits::stay_only_with_manual_transactions(&env, &configuration);
     }
 }
 
@@ -120,7 +133,7 @@ fn build(env: &TestEnv, folder: &Path) -> Output {
     run_within(TIMEOUT, &mut build, "")
 }
 
-fn configuration(moto: &Moto) -> String {
+fn configuration(moto: &Moto, more_grants: &str) -> String {
     let httpbin = ("HTTPBIN_URL", moto.tls_endpoint() + "/httpbin");
     let variables = moto.variables().into_iter().chain([httpbin]);
     let variables = variables.map(|(name, value)| format!("grants.settings.{name} = {value:?}\n"));
@@ -134,7 +147,7 @@ limits = {{ memory = "128MiB", deadline = "2m" }}
 grants.http = [{}]
 grants.database.url = {{ env = "DATABASE_URL" }}
 grants.publish.published = {{ embedded.queue = "published" }}
-{}
+{}{more_grants}
 [subscriptions.jobs]
 source = {{ embedded.queue = "jobs" }}
 handler = "acme/jobs"

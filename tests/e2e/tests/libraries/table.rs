@@ -15,6 +15,7 @@ a sample of public SQS consumers imported most.
 
 A library counts as working if it did the job below in a running host. Requests went to
 [moto](https://github.com/getmoto/moto), which checked their signatures, or to httpbin.
+Clients with sockets used real servers.
 `cargo xtask libraries` runs all jobs and writes this page.
 ";
 
