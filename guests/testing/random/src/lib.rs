@@ -1,14 +1,15 @@
 //! The handler of the random test in `tests/e2e/tests/random`.
 //!
-//! Each call writes a row and publishes an event, if its settings say so. Only then does it fail as
-//! its message says, so that the host has something to undo. It logs `began` first, and `succeeded`
-//! before it acknowledges.
+//! Each call writes a row, publishes an event and uses a socket, if its settings say so. Only then
+//! does it fail as its message says, so that the host has something to undo. It logs `began` first,
+//! and `succeeded` before it acknowledges.
 #![cfg(target_family = "wasm")]
 
 #[rustfmt::skip]
 #[path = "../../requests/src/bindings.rs"]
 mod bindings;
 mod protocol;
+mod socket;
 
 use std::env;
 use std::hint::black_box;
@@ -51,6 +52,11 @@ fn handle(message: Message) -> Result<Outcome> {
     }
     if env::var("PUBLISHES").is_ok() {
         publish("events", OutgoingMessage::new(text.clone()))?;
+    }
+    if let Ok(port) = env::var("ECHO_PORT") {
+        let acknowledges =
+            matches!(call.failure, None | Some(Failure::Commit | Failure::Connection));
+        socket::echo(port.parse()?, &text, !acknowledges)?;
     }
     // A few calls outgrow their reservation, so their worker asks the supervisor for memory.
     let extra_bytes = if body.number % 100 >= 97 { 8 << 20 } else { 0 };

@@ -5,6 +5,7 @@ use rand::rngs::StdRng;
 
 use crate::brokers::{Broker, Queue};
 use crate::common::one_of;
+use crate::echo;
 use crate::features::{DedupKey, RetryLimit, SHORT_TTL};
 use crate::plan::Plan;
 use crate::sender::KEY_HEADER;
@@ -94,7 +95,7 @@ impl File<'_> {
         }
         // Shortens the histories. Large components wouldn't fit.
         if !self.plan.is_large() && !self.plan.has("kill-during-deploy") {
-            self.add("storage = '2MiB'");
+            self.add("storage = '2200KiB'");
         }
 
         if self.revision.has_temporary_tenant {
@@ -118,8 +119,14 @@ impl File<'_> {
             self.add_limit("limits.concurrency", &[MAX_CONCURRENCY, 4, 2]);
         }
 
+        let has_socket = self.plan.features.has_socket && handler == self.plan.features.handlers[0];
         let reuses = self.plan.is_large() || self.random.random_bool(0.5);
-        self.add(format!("reuse_instances = {reuses}"));
+        self.add(format!("reuse_instances = {}", reuses || has_socket));
+        if has_socket {
+            let port = *echo::PORT;
+            self.add(format!("grants.settings.ECHO_PORT = '{port}'"));
+            self.add(format!("grants.tcp = [{{ host = '127.0.0.1:{port}', private = true }}]"));
+        }
         if self.plan.features.has_sns_trigger {
             self.add("lambda_trigger = 'sns'\ngrants.settings.HAS_SNS_TRIGGER = 'yes'");
         }

@@ -40,6 +40,10 @@ pub(crate) struct History {
     pub(crate) successes: Vec<Call>,
     /// The calls that have seen their own commit succeed.
     pub(crate) own_commits: Vec<Call>,
+    /// How many calls got their reply on the connection of an earlier call.
+    pub(crate) reused_sockets: usize,
+    /// The calls that read a reply that wasn't theirs.
+    pub(crate) foreign_replies: Vec<Call>,
     /// The calls whose transactions are committed.
     pub(crate) rows: Vec<Call>,
     pub(crate) events: Vec<Event>,
@@ -175,6 +179,8 @@ impl Evidence {
                 match context.as_str() {
                     "began" => history.calls.push(call),
                     "committed" => history.own_commits.push(call),
+                    "reused-socket" => history.reused_sockets += 1,
+                    "foreign-reply" => history.foreign_replies.push(call),
                     _ => history.successes.push(call),
                 }
             }

@@ -40,6 +40,8 @@ pub(crate) struct Features {
     pub(crate) publishes: bool,
     /// Whether the first handler deletes its message, like a function for Lambda.
     pub(crate) deletes: bool,
+    /// Whether the first handler keeps a connection to the echo server.
+    pub(crate) has_socket: bool,
     /// Whether the handlers read their messages from Lambda's event for SNS.
     pub(crate) has_sns_trigger: bool,
     /// Whether the tenants deploy their handlers. Otherwise, these are files.
@@ -116,6 +118,7 @@ impl Features {
                 && random.random_bool(0.5),
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
+            has_socket: false,
             has_sns_trigger: false,
             takes_uploads: (hosts == 1 || shares_store) && random.random_bool(0.5),
             retry_limit,
@@ -191,6 +194,7 @@ impl Features {
             (self.has_manual_transactions, "manual-transactions"),
             (self.publishes, "publishes"),
             (self.deletes, "deletes"),
+            (self.has_socket, "socket"),
             (self.has_sns_trigger, "sns-trigger"),
             (self.takes_uploads, "uploads"),
             (self.rejects_faults, "rejects-faults"),

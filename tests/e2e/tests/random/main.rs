@@ -14,6 +14,7 @@ mod checker;
 mod common;
 mod config;
 mod databases;
+mod echo;
 mod evidence;
 mod features;
 mod journal;
@@ -48,8 +49,8 @@ const FIXED_RUNS: [&str; 13] = [
     "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
     "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts,alarm,rehearse",
     "kafka,isolation,hosts=3,no-classic,no-three-servers,ordered,publishes,kill,long-freeze,redrive",
-    "embedded,no-isolation,database,publishes,reuse-keys,rename,rotate-role,test-messages",
-    "embedded,isolation,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
+    "embedded,no-isolation,socket,database,publishes,reuse-keys,rename,rotate-role,test-messages",
+    "embedded,isolation,socket,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
     "embedded,isolation,database,no-manual-transactions,publishes,kill-worker,freeze-worker,long-freeze-worker",
     "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
 ];

@@ -55,8 +55,9 @@ impl Plan {
         if restarts_hosts {
             rounds.insert(0, vec![&RESTART_HOSTS]);
         }
+        let has_socket = random.random_bool(0.5);
 
-        let features = Features { has_sns_trigger, has_existing_queues, ..features };
+        let features = Features { has_socket, has_sns_trigger, has_existing_queues, ..features };
         Self { seed, messages, rounds, features }
     }
 

@@ -14,6 +14,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
             nothing_is_lost(checker, history);
         }
         failed_calls_publish_nothing(checker, history);
+        replies_stay_with_their_calls(checker, history);
         if checker.features.has_manual_transactions {
             only_own_commits_stay(checker, history);
         } else {
@@ -46,6 +47,15 @@ fn nothing_is_lost<'a>(checker: &mut Checker<'a>, history: &'a History) {
     let can_be_redriven = checker.applied(history).iter().any(|call| is_dead_letter(call.number));
     if needs_event && history.events.is_empty() && !can_be_redriven {
         checker.fail_call("a message is gone, but its event is missing", applied);
+    }
+}
+
+fn replies_stay_with_their_calls(checker: &mut Checker<'_>, history: &History) {
+    if history.reused_sockets > 0 {
+        checker.figures.add("calls on a reused socket", history.reused_sockets);
+    }
+    for call in &history.foreign_replies {
+        checker.fail_call("a call has read another call's reply from its socket", call);
     }
 }
 
