@@ -58,7 +58,7 @@ impl Contestant {
         entrant: Entrant,
         tenants: usize,
     ) -> Result<Self> {
-        servers.use_broker(setup, entrant.load.broker)?;
+        servers.prepare(setup, entrant.load)?;
         let queues = (0..tenants).map(|_| servers.create_queue()).collect::<Result<Vec<_>>>()?;
         let Entrant { runner, handler, load } = entrant;
 
@@ -264,7 +264,7 @@ http.ca_file = {certificate:?}
 component = {component:?}
 grants.settings = {{ {config} }}
 grants.secrets = {{ {secrets} }}
-grants.http = [{{ host = {service:?}, methods = ["GET", "POST", "PUT"], private = true }}]
+{grant}
 
 [subscriptions.{queue}]
 source = {source}
@@ -273,7 +273,7 @@ handler = "tenant{tenant}/orders{index}"
 max_deliveries = 10
 "#,
             source = load.broker.source(queue),
-            service = servers.service_endpoint(),
+            grant = load.service.grant(servers.service_endpoint()),
         )?;
     }
     Ok(text)

@@ -37,7 +37,7 @@ pub(crate) fn measure(
     servers: &mut Servers,
     changes: &mut Vec<Change>,
 ) -> Result<Cells> {
-    servers.use_broker(setup, LOAD.broker)?;
+    servers.prepare(setup, LOAD)?;
     let (mut now, mut baseline) = (Vec::new(), Vec::new());
     for number in 1..=setup.rounds {
         for (&runner, rounds) in setup.hosts().iter().zip([&mut now, &mut baseline]) {

@@ -36,7 +36,7 @@ impl Table {
                 "10,000 → 1,000,000 messages | host's CPU | broker's CPU | both | host's peak memory"
             }
             Self::Details => {
-                "| messages/s | CPU, ms | broker's CPU, ms | packets to broker | MiB | concurrent requests | TLS connections"
+                "| messages/s | CPU, ms | broker's CPU, ms | packets to broker | MiB | concurrent requests | connections"
             }
             Self::BaselineThroughput => {
                 "now ÷ baseline | messages/s | CPU | broker's CPU | packets to broker | memory"

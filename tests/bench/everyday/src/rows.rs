@@ -35,10 +35,12 @@ const JS_GET: Handler = Handler { variant: "get", client: "GET", ..JS_FETCH };
 const JS_TWO: Handler = Handler { variant: "two", client: "two requests", ..JS_FETCH };
 const JS_UNDICI: Handler = Handler::new("js-undici", Language::JavaScript, "`undici.request`");
 const JS_S3: Handler = Handler::new("js-s3", Language::JavaScript, "AWS SDK");
+pub(crate) const JS_REDIS: Handler = Handler::new("js-redis", Language::JavaScript, "ioredis");
 pub(crate) const PYTHON_FETCH: Handler =
     Handler::new("python-fetch", Language::Python, "our `fetch`");
 const PYTHON_REQUESTS: Handler = Handler::new("python-requests", Language::Python, "`requests`");
 const PYTHON_S3: Handler = Handler::new("python-s3", Language::Python, "boto3");
+const PYTHON_REDIS: Handler = Handler::new("python-redis", Language::Python, "redis-py");
 /// Our library for Rust can't set a timeout for a request.
 const RUST_FETCH: Handler = Handler::new("rust-fetch", Language::Rust, "no timeout");
 pub(crate) const RUST_EMPTY: Handler = Handler::new("rust-empty", Language::Rust, "empty");
@@ -113,10 +115,33 @@ impl Broker {
     }
 }
 
+/// Where the handlers send their sums.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Service {
+    Https,
+    Redis,
+}
+
+impl Service {
+    /// The line that lets a handler reach it.
+    pub(crate) fn grant(self, endpoint: &str) -> String {
+        match self {
+            Self::Https => format!(
+                "grants.http = [{{ host = {endpoint:?}, methods = ['GET', 'POST', 'PUT'], private = true }}]"
+            ),
+            Self::Redis => {
+                let host = endpoint.trim_start_matches("redis://");
+                format!("grants.tcp = [{{ host = {host:?}, private = true }}]")
+            }
+        }
+    }
+}
+
 /// Where the messages come from, how slow the service is, and how many messages may be in flight.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Load {
     pub(crate) broker: Broker,
+    pub(crate) service: Service,
     pub(crate) delay_millis: u32,
     pub(crate) concurrency: u32,
 }
@@ -124,8 +149,10 @@ pub(crate) struct Load {
 /// With this concurrency, a host's configuration sets no limits.
 pub(crate) const DEFAULT_CONCURRENCY: u32 = 16;
 
-pub(crate) const FAST: Load = Load { broker: Broker::Sqs, delay_millis: 20, concurrency: 50 };
+pub(crate) const FAST: Load =
+    Load { broker: Broker::Sqs, service: Service::Https, delay_millis: 20, concurrency: 50 };
 const SLOW: Load = Load { delay_millis: 500, concurrency: 400, ..FAST };
+const REDIS: Load = Load { service: Service::Redis, delay_millis: 0, ..FAST };
 const PGMQ: Load = Load { broker: Broker::Pgmq, ..FAST };
 const RABBITMQ: Load = Load { broker: Broker::Rabbitmq, ..FAST };
 const KAFKA: Load = Load { broker: Broker::Kafka, ..FAST };
@@ -330,6 +357,16 @@ pub(crate) static ROWS: &[Row] = &[
         name: "python-sdk",
         label: "Python, boto3",
         test: versus(PYTHON_S3, PYTHON_S3, FAST, Target::None),
+    },
+    Row {
+        name: "js-redis",
+        label: "JavaScript, two Redis commands",
+        test: versus(JS_REDIS, JS_REDIS, REDIS, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "python-redis",
+        label: "Python, two Redis commands",
+        test: versus(PYTHON_REDIS, PYTHON_REDIS, REDIS, Target::Ratio(1.0)),
     },
     Row {
         name: "js-pgmq",

@@ -1,4 +1,4 @@
-//! Controls a broker and the HTTPS service, which are the scripts in the folder `servers`.
+//! Controls a broker and a service, which are the scripts in the folder `servers`.
 
 use std::any::Any;
 use std::ffi::OsStr;
@@ -7,12 +7,12 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{ChildStdin, ChildStdout, Command, Stdio};
 
 use anyhow::{Context, Result};
-use pumphouse_test_brokers::{Kafka, Postgres, RabbitMq};
+use pumphouse_test_brokers::{Kafka, Postgres, RabbitMq, Redis};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::process::Process;
-use crate::rows::{Broker, Load};
+use crate::rows::{Broker, JS_REDIS, Load, Service};
 use crate::setup::{Setup, sources};
 
 const MAX_BATCH: u32 = 1_000;
@@ -36,6 +36,8 @@ pub(crate) struct Servers {
     kind: Broker,
     broker: Server,
     service: Server,
+    /// Runs while it is the service.
+    redis: Option<Redis>,
     queues: usize,
     /// The orders that were sent since the last reset.
     sent: u32,
@@ -43,20 +45,37 @@ pub(crate) struct Servers {
 
 impl Servers {
     pub(crate) fn start(setup: &Setup) -> Result<Self> {
-        let files = [&setup.certificate.certificate, &setup.certificate.key].map(OsStr::new);
         Ok(Self {
             kind: Broker::Sqs,
             broker: start_broker(setup, Broker::Sqs)?,
-            service: Server::start(setup, "service", &files)?,
+            service: start_https_service(setup)?,
+            redis: None,
             queues: 0,
             sent: 0,
         })
     }
 
-    /// Replaces the broker, unless it is of this kind. The old one's queues are lost.
-    pub(crate) fn use_broker(&mut self, setup: &Setup, kind: Broker) -> Result<()> {
-        if kind != self.kind {
-            (self.kind, self.broker) = (kind, start_broker(setup, kind)?);
+    /// Replaces the broker or the service, if the load needs another. An old broker's queues are
+    /// lost.
+    pub(crate) fn prepare(&mut self, setup: &Setup, load: Load) -> Result<()> {
+        if load.broker != self.kind {
+            (self.kind, self.broker) = (load.broker, start_broker(setup, load.broker)?);
+        }
+
+        match load.service {
+            Service::Https if self.redis.is_some() => {
+                self.service = start_https_service(setup)?;
+                self.redis = None;
+            }
+            Service::Redis if self.redis.is_none() => {
+                let redis = Runtime::new()?.block_on(Redis::start())?;
+                let url = format!("redis://127.0.0.1:{}", redis.service.port());
+                // The script uses the handler's client.
+                let client = setup.node_project(JS_REDIS)?;
+                self.service = Server::start(setup, "redis", &[client.as_os_str(), url.as_ref()])?;
+                self.redis = Some(redis);
+            }
+            Service::Https | Service::Redis => {}
         }
         Ok(())
     }
@@ -149,6 +168,11 @@ impl Servers {
     pub(crate) fn service_error(&self, problem: &str) -> anyhow::Error {
         self.service.process.error(problem)
     }
+}
+
+fn start_https_service(setup: &Setup) -> Result<Server> {
+    let files = [&setup.certificate.certificate, &setup.certificate.key].map(OsStr::new);
+    Server::start(setup, "service", &files)
 }
 
 fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {

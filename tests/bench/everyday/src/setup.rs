@@ -156,7 +156,9 @@ impl Setup {
             let mut venv = Command::new("python3");
             self.run_once("venv", venv.args(["-m", "venv", "venv"]).current_dir(&folder))?;
             let mut pip = Command::new(&python);
-            pip.args(["-m", "pip", "install", "-r", "requirements.txt"]).current_dir(&folder);
+            // The file's relative paths don't work in its copy.
+            let requirements = sources().join("workers/python/requirements.txt");
+            pip.args(["-m", "pip", "install", "-r"]).arg(requirements);
             self.run_once("pip", &mut pip)?;
 
             command = Command::new(python);
@@ -169,7 +171,7 @@ impl Setup {
             command.arg(folder.join("worker.mjs"));
         } else {
             let folder = self.node_worker(load.broker)?;
-            self.install_packages(&format!("npm-{}", handler.folder), &self.project(handler))?;
+            self.node_project(handler)?;
 
             command = Command::new(&self.node);
             command.arg(folder.join("worker.mjs"));
@@ -183,6 +185,13 @@ impl Setup {
     pub(crate) fn node_worker(&self, broker: Broker) -> Result<PathBuf> {
         let folder = self.folder.join("workers").join(broker.node_worker());
         self.install_packages(&format!("npm-worker-{}", broker.key()), &folder)?;
+        Ok(folder)
+    }
+
+    /// Installs the handler's packages for Node, and returns its folder.
+    pub(crate) fn node_project(&self, handler: Handler) -> Result<PathBuf> {
+        let folder = self.project(handler);
+        self.install_packages(&format!("npm-{}", handler.folder), &folder)?;
         Ok(folder)
     }
 
