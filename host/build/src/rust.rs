@@ -13,13 +13,14 @@ use crate::tool;
 
 const TARGET: &str = "wasm32-wasip2";
 
-const USE_HTTP: &str = "for HTTP, use `pumphouse_sdk::fetch` or the crate `wstd`";
+const USE_SDK: &str =
+    "for HTTP, use `pumphouse_sdk::fetch` or the crate `wstd`; for TCP, `pumphouse_sdk::tcp`";
 
 /// Crates that often fail to build, with the reason and an alternative.
 const KNOWN_CRATES: [(&str, &str, &str); 5] = [
-    ("reqwest", "needs sockets", USE_HTTP),
-    ("mio", "needs sockets, for example for tokio's feature `net`", USE_HTTP),
-    ("socket2", "needs sockets", USE_HTTP),
+    ("reqwest", "needs native sockets", USE_SDK),
+    ("mio", "needs native sockets, for example for tokio's feature `net`", USE_SDK),
+    ("socket2", "needs native sockets", USE_SDK),
     ("openssl-sys", "needs OpenSSL", "the host does TLS, and crates such as `sha2` do the rest"),
     ("tokio", "has no threads here", "enable only `sync`, `macros`, `io-util`, `rt` and `time`"),
 ];
@@ -122,6 +123,9 @@ mod tests {
     #[test]
     fn a_failed_build_names_a_crate_that_needs_sockets() {
         let error = error_with_dependency("socket2", "use std::os::unix::net;");
-        assert!(error.ends_with(&format!(":\n  socket2 needs sockets; {USE_HTTP}")), "{error}");
+        assert!(
+            error.ends_with(&format!(":\n  socket2 needs native sockets; {USE_SDK}")),
+            "{error}"
+        );
     }
 }
