@@ -9,10 +9,13 @@ export class BuildError extends Error {
 /** Returns the import that an error of esbuild is about, if it wasn't found. */
 export const unresolvedName = ({ text }) => /^Could not resolve "(.*)"$/.exec(text)?.[1];
 
+/** Returns the folder of a computed import, such as `require("./build/" + name)`, if the error is about one. */
+export const missingFolder = ({ text }) => /^Could not resolve (?:require|import)\("([^*]*)\//.exec(text)?.[1];
+
 export const describe = ({ text, location }) => text + (location ? ` (${location.file}:${location.line})` : "");
 
 /** esbuild doesn't say what to do about a missing package. */
-function advise(error) {
+export function advise(error) {
   const isPackage = /^(@[^/]+\/)?\w/.test(unresolvedName(error) ?? "");
   return describe(error) + (isPackage ? "; add its package to package.json" : "");
 }

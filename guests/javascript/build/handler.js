@@ -3,11 +3,12 @@ import fs from "node:fs";
 import { SourceMap, isBuiltin } from "node:module";
 import path from "node:path";
 
-import { build, transform } from "esbuild";
+import { transform } from "esbuild";
 
 import { describe, explainFailure } from "./errors.js";
 import { installProvided, providedModules, readTsconfig } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
+import { buildWithComputedImports, readSource } from "./optional.js";
 import { writePlaces } from "./places.js";
 import { refuseModule, refusePackage } from "./refusals.js";
 import { failing, failingImports, isGuarded } from "./unusable.js";
@@ -28,15 +29,15 @@ export const likeNode = (project, work) => ({
   logLevel: "silent",
 });
 
-/** Writes the bundle. Returns the files of the libraries that the code imports, relative to the project. */
+/** Writes the bundle. Returns a map from each library's file, relative to the project, to the code's imports of it. */
 export async function bundleHandler(project, work, entry) {
-  let imports = { libraries: new Set(), missing: new Set() };
+  let imports = { libraries: new Map(), missing: new Set() };
   let bundled = await bundle(project, work, entry, imports);
   if (imports.missing.size > 0) {
     // Lambda has the AWS SDK built in, so projects import it without listing it. We install those packages and bundle
     // again. This time `imports.missing` is undefined, so a package that is still missing is an error.
     installProvided(work, [...imports.missing]);
-    imports = { libraries: new Set() };
+    imports = { libraries: new Map() };
     bundled = await bundle(project, work, entry, imports);
   }
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
@@ -61,7 +62,7 @@ export async function bundleHandler(project, work, entry) {
   fs.mkdirSync(folder, { recursive: true });
   fs.writeFileSync(path.join(folder, "handler.js"), finishLowering(markDestructuring(code, map)));
   writePlaces(path.join(folder, "handler"), map);
-  return [...imports.libraries].sort();
+  return imports.libraries;
 }
 
 /**
@@ -93,7 +94,7 @@ function bundle(project, work, { file, name }, imports) {
     const name = ${JSON.stringify(name)};
     __export_handler(name, entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
 
-  return build({
+  return buildWithComputedImports({
     ...likeNode(project, work),
     stdin: { contents, resolveDir: project },
     outfile: "handler.js",
@@ -148,7 +149,7 @@ const externalImports = (project, { libraries, missing }) => ({
         if (refusal) return (await isGuarded({ path: name, importer, kind })) ? failing(refusal) : refuse(refusal);
 
         const library = `./${path.relative(project, found.path)}`;
-        libraries.add(library);
+        libraries.set(library, [...(libraries.get(library) ?? []), { path: name, importer, kind }]);
         return external(library, kind);
       },
     );
@@ -172,7 +173,7 @@ const filePaths = (project) => ({
   name: "paths",
   setup(builder) {
     builder.onLoad({ filter: /\.[cm]?[jt]s$/, namespace: "file" }, async ({ path: file }) => {
-      const text = fs.readFileSync(file, "utf8");
+      const text = readSource(file);
       if (!/__dirname|__filename|import\.meta/.test(text)) return undefined;
 
       const filename = path.join("/", path.relative(project, file));

@@ -3,17 +3,15 @@ import fs from "node:fs";
 import path from "node:path";
 
 import { UNSUPPORTED } from "../node/unsupported.js";
+import { BROKER_ADVICE, BROKER_CLIENTS } from "./brokers.js";
 import { readManifest } from "./install.js";
 
-const SOCKETS = "needs sockets; use a service with an HTTP API";
 
 const PACKAGES = {
   bcrypt: "is a native addon; use bcryptjs",
   sharp: "is a native addon; use jimp",
   pg: 'is replaced by the runtime, which lacks its inner files; import only "pg"',
   postgres: 'would write outside the transaction of the call; use pg, or `sql` from "pumphouse"',
-  amqplib: SOCKETS,
-  kafkajs: SOCKETS,
   undici: "needs WebAssembly; use the global fetch()",
 };
 
@@ -30,6 +28,7 @@ export function refuseModule(name) {
 /** Returns the error for a package that can't work, or false. `file` is the one that the import leads to. */
 export function refusePackage(file) {
   const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))/.exec(file);
+  if (BROKER_CLIENTS.includes(name)) return `${name} ${BROKER_ADVICE}`;
   if (Object.hasOwn(PACKAGES, name)) return `${name} ${PACKAGES[name]}`;
 
   const { gypfile, napi, binary } = readManifest(folder);

@@ -6,15 +6,17 @@ import path from "node:path";
 import { build } from "esbuild";
 
 import { directRequests, roleAddress } from "./aws-sdk.js";
+import { warnAboutBrokerClients } from "./brokers.js";
 import { databaseClients } from "./databases.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
-import { SDK, isMissingDevDependency, lockFiles } from "./install.js";
+import { SDK, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
+import { buildLibraries } from "./optional.js";
+import { patches } from "./patches.js";
 import { writePlaces } from "./places.js";
 import { share } from "./sharing.js";
 import { umdImports } from "./umd.js";
-import { failingImports } from "./unusable.js";
 
 /**
  * Options for esbuild that make the snapshot smaller. QuickJS keeps each function's source text in memory. That text
@@ -30,7 +32,8 @@ export const pumphouseLoad = checkLoad;
 // The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.
 __cqjs.runGc();`;
 
-export async function updateSnapshot(project, work, libraries) {
+export async function updateSnapshot(project, work, requests) {
+  const libraries = [...requests.keys()].sort();
   const [record, component] = [path.join(work, "snapshot.json"), path.join(work, "component.wasm")];
   const previous = fs.existsSync(record) && fs.existsSync(component) && JSON.parse(fs.readFileSync(record, "utf8"));
   if (previous && previous.fingerprint === fingerprint(project, libraries, previous.inputs)) return;
@@ -41,7 +44,8 @@ export async function updateSnapshot(project, work, libraries) {
   fs.mkdirSync(modules, { recursive: true });
   fs.writeFileSync(path.join(modules, "main.js"), MAIN);
   fs.writeFileSync(path.join(modules, "runtime.js"), await bundleRuntime());
-  const { code, inputs } = await bundleLibraries(project, work, libraries);
+  const { code, inputs } = await bundleLibraries(project, work, libraries, requests);
+  warnAboutBrokerClients(inputs);
   fs.writeFileSync(path.join(modules, "libraries.js"), code);
 
   const { componentize } = await import("componentize-qjs");
@@ -125,12 +129,12 @@ const ownModules = {
  * The bundle is a function that returns a loader for each library. Each call starts with nothing loaded, which lets
  * runtime/libraries.js discard libraries and load them again.
  */
-async function bundleLibraries(project, work, libraries) {
+async function bundleLibraries(project, work, libraries, requests) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
 
   const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
-  const { outputFiles, metafile } = await buildWithoutMissing(project, {
+  const options = {
     ...likeNode(project, work),
     ...LOWERING,
     ...COMPACT,
@@ -146,28 +150,13 @@ async function bundleLibraries(project, work, libraries) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files), directRequests, roleAddress, databaseClients, umdImports],
-  });
+    plugins: [serviceModels(files), directRequests, roleAddress, databaseClients, patches, umdImports],
+  };
+  const { outputFiles, metafile } = await buildLibraries(options, requests);
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
   writePlaces(path.join(files, "libraries"), output(".map"));
   return { code: finishLowering(output(".js")), inputs: Object.keys(metafile.inputs) };
-}
-
-/** If libraries name packages that aren't installed, this builds again, and lets those imports fail when they run. */
-async function buildWithoutMissing(project, options) {
-  const attempt = (missing) =>
-    build({ ...options, plugins: [...options.plugins, failingImports(missing)] }).catch(explainFailure);
-  try {
-    return await attempt();
-  } catch (error) {
-    // ../build.js installs a missing one of the `devDependencies`.
-    if (!error.unresolved?.length || error.unresolved.some((name) => isMissingDevDependency(project, name))) throw error;
-    const built = await attempt(new Set(error.unresolved));
-    const names = error.unresolved.join(", ");
-    console.error(`warning: libraries import ${names}, which the project lacks; some features will fail`);
-    return built;
-  }
 }
 
 /** Version 2 of the AWS SDK describes hundreds of services. As files, the unused ones need no memory. */

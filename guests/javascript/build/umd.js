@@ -3,7 +3,7 @@
 // Such a file passes `require` to a function that has all its code: `define(function (require) { … })`. esbuild doesn't
 // follow calls of a parameter, so the library would fail to load. Once the parameter has another name, those calls
 // reach the real `require`.
-import fs from "node:fs";
+import { readSource } from "./optional.js";
 
 const PASSES_REQUIRE = /\bfactory\(require[,)]/;
 
@@ -15,7 +15,7 @@ export const umdImports = {
   name: "imports of UMD",
   setup(builder) {
     builder.onLoad({ filter: /\.js$/, namespace: "file" }, ({ path: file }) => {
-      const code = fs.readFileSync(file, "utf8");
+      const code = readSource(file);
       return PASSES_REQUIRE.test(code) ? { contents: code.replace(PARAMETER, "$1_unused") } : undefined;
     });
   },

@@ -9,16 +9,24 @@ import fs from "node:fs";
 import { build } from "esbuild";
 
 import { UNSUPPORTED } from "../node/unsupported.js";
-import { unresolvedName } from "./errors.js";
+import { missingFolder, unresolvedName } from "./errors.js";
 import { refuseModule } from "./refusals.js";
 
 /** A result for `onResolve`. The module throws this message, as Node does for a missing one. */
 export const failing = (message) => ({ path: message, namespace: "failing" });
 
+/** Returns code that replaces a file, and fails with this message. It works for both kinds of modules. */
+export function failingModule(message) {
+  const name = JSON.stringify(`failing:${message}`);
+  return `export * from ${name}; export { default } from ${name};`;
+}
+
 /** A plugin that `failing` needs. It also lets guarded imports of unsupported modules and those of `missing` fail. */
 export const failingImports = (missing = new Set()) => ({
   name: "failing imports",
   setup(builder) {
+    builder.onResolve({ filter: /^failing:/ }, ({ path }) => failing(path.slice("failing:".length)));
+
     const unsupported = new RegExp(`^(node:)?(${Object.keys(UNSUPPORTED).join("|")})(/|$)`);
     builder.onResolve({ filter: unsupported }, async (request) =>
       (await isGuarded(request)) ? failing(refuseModule(request.path)) : undefined,
@@ -26,11 +34,12 @@ export const failingImports = (missing = new Set()) => ({
 
     // An import statement always runs, so it stays an error. Asking about every import would slow down other builds.
     if (missing.size > 0) {
-      builder.onResolve({ filter: /^[^./]/ }, async ({ path: name, kind, resolveDir, pluginData }) => {
+      builder.onResolve({ filter: /./ }, async ({ path: name, kind, resolveDir, pluginData }) => {
         if (!missing.has(name) || kind === "import-statement" || pluginData === "inner") return undefined;
         // Another library may have its own copy.
         const found = await builder.resolve(name, { kind, resolveDir, pluginData: "inner" });
-        return found.path ? undefined : failing(`Cannot find module '${name}'; add its package to package.json`);
+        const advice = /^[./]/.test(name) ? "" : "; add its package to package.json";
+        return found.path ? undefined : failing(`Cannot find module '${name}'${advice}`);
       });
     }
 
@@ -55,5 +64,6 @@ export async function isGuarded({ path: name, importer, kind }) {
   const options = { stdin, bundle: true, platform: "neutral", write: false, logLevel: "silent" };
   const { errors } = await build(options).catch((failure) => failure);
   // After another error, such as one of syntax, we know nothing.
-  return errors.map(unresolvedName).every((unresolved) => unresolved && unresolved !== name);
+  const names = errors.filter((error) => !missingFolder(error)).map(unresolvedName);
+  return names.every((unresolved) => unresolved && unresolved !== name);
 }

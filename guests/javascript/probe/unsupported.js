@@ -1,4 +1,5 @@
 // Returns the names of the uses that should have thrown, and didn't.
+import assert from "node:assert/strict";
 import { createCipheriv, createHash } from "node:crypto";
 import https from "node:https";
 import net from "node:net";
@@ -6,6 +7,7 @@ import tls from "node:tls";
 import { brotliCompressSync } from "node:zlib";
 
 import sockets, { loadOptional } from "imports-sockets";
+import { loadParts } from "optional-parts";
 
 const uses = {
   timeZone: () => new Date(0).toLocaleString("en-US", { timeZone: "Asia/Tokyo" }),
@@ -34,6 +36,7 @@ const uses = {
 };
 
 export function useUnsupported() {
+  assert.deepEqual(loadParts(), Array(4).fill("MODULE_NOT_FOUND"));
   const throws = (use) => Promise.try(use).then(() => false, (error) => /isn't supported|add its package/.test(error.message));
   return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then((names) => names.join(""));
 }

@@ -65,7 +65,12 @@ function toOutcome(value) {
   const isGenerator = typeof value?.next === "function" && (value[Symbol.iterator] || value[Symbol.asyncIterator]);
   if (isGenerator)
     throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
-  return hasFailed(value) ? defer() : ack();
+  if (!hasFailed(value)) return ack();
+
+  // The error that Middy has caught (see ../build/patches.js). After a deferral, all dead letters would look the same.
+  const cause = value[Symbol.for("pumphouse.cause")];
+  if (cause !== undefined) throw cause;
+  return defer();
 }
 
 function readEvent() {

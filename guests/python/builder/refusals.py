@@ -11,8 +11,14 @@ from .sources import Import
 ALTERNATIVES = {
     **dict.fromkeys(["asyncpg", "pg8000"], "use psycopg or psycopg2"),
     "aiomysql": "use PyMySQL",
-    **dict.fromkeys(["kafka", "pika"], "use a service with an HTTP API"),
 }
+
+#: These can't work even with a socket, because an idle instance reads nothing and answers no heartbeat.
+BROKER_CLIENTS = "aio_pika aiokafka aiormq amqp amqpstorm confluent_kafka kafka pika pykafka rocketmq".split()
+BROKER_ADVICE = (
+    "is a broker's client, but the host talks to brokers; receive with a subscription, and send with `publish` "
+    "(see docs/guides/consumers.md)"
+)
 
 
 def check(imports: list[Import]):
@@ -22,6 +28,9 @@ def check(imports: list[Import]):
         if alternative := ALTERNATIVES.get(it.package):
             lines = errors if it.is_early and not it.is_optional else warnings
             lines.setdefault(it.package, f"{it.place}: {it.package} isn't supported in a handler; {alternative}")
+        elif it.package in BROKER_CLIENTS:
+            lines = errors if it.is_early and not it.is_optional else warnings
+            lines.setdefault(it.package, f"{it.place}: {it.package} {BROKER_ADVICE}")
 
     for package, line in warnings.items():
         if package not in errors:

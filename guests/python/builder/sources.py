@@ -30,7 +30,7 @@ class Import:
     place: str
     #: Whether it runs when the handler is imported, and not only in a function.
     is_early: bool
-    #: Whether it is inside `try` or `if`.
+    #: Whether it is inside `try`, `if`, `match` or `with suppress(…)`.
     is_optional: bool
 
     @property
@@ -203,7 +203,7 @@ class Scanner:
             self.code.aws_services.update(service_names(node))
 
             is_early &= not isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))
-            is_optional |= isinstance(node, (ast.If, ast.Try))
+            is_optional |= is_guard(node)
             children = node.orelse if is_never_run(node) else ast.iter_child_nodes(node)
             nodes.extend((child, is_early, is_optional) for child in children)
 
@@ -230,6 +230,14 @@ def service_names(node: ast.AST) -> list[str]:
 
     arguments = node.args[:1] + [keyword.value for keyword in node.keywords if keyword.arg == "service_name"]
     return [it.value for it in arguments if isinstance(it, ast.Constant) and isinstance(it.value, str)]
+
+
+def is_guard(node: ast.AST) -> bool:
+    """Whether an import inside the node may be skipped, or may fail without harm."""
+    if isinstance(node, ast.With):
+        return any("suppress(" in ast.unparse(item) for item in node.items)
+    # Python 3.10 lacks `ast.TryStar`.
+    return type(node).__name__ in ("If", "Match", "Try", "TryStar")
 
 
 def is_never_run(node: ast.AST) -> bool:

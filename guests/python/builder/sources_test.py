@@ -32,6 +32,17 @@ class Check(unittest.TestCase):
     def test_an_optional_import_is_a_warning(self):
         self.assertIn("warning: app.py:1 needs ignored.py", self.check("try: import ignored\nexcept ImportError: pass"))
 
+    def test_suppress_and_match_make_an_import_optional(self):
+        for guard in ["with contextlib.suppress(ImportError):", "match mode:\n case 1:"]:
+            self.assertIn("needs ignored.py", self.check(f"{guard} import ignored"))
+        with self.assertRaises(BuildError):
+            self.check("with warnings.catch_warnings(): import ignored")
+
+    def test_a_client_of_a_broker_leads_to_the_guide(self):
+        for name in ["pika", "kafka", "confluent_kafka"]:
+            with self.assertRaisesRegex(BuildError, f"{name} is a broker.*subscription.*publish.*consumers.md"):
+                self.check(f"import {name}")
+
     def test_a_library_can_replace_the_file(self):
         self.assertEqual(self.check("import six"), "")
 

@@ -12,7 +12,7 @@ from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
 
-from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, aws_lambda, errors, event_loop, exchange, host, snapshot
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, agents, aws_lambda, errors, event_loop, exchange, host, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
@@ -93,8 +93,16 @@ def load(module: str, name: str):
     """
     if name != "handle":
         logging.root.setLevel(logging.WARNING)  # Lambda's default; host.py has set INFO
-    function = getattr(importlib.import_module(module), name)
-    return function if name == "handle" and not aws_lambda.needs_context(function) else aws_lambda.adapt(function)
+    try:
+        function = getattr(importlib.import_module(module), name)
+    except Exception:
+        agents.report_failed_import()
+        raise
+
+    if name != "handle" or aws_lambda.needs_context(function):
+        return aws_lambda.adapt(function)
+    agents.warn_without_lambda()
+    return function
 
 
 def from_wit(message: types.Message) -> pumphouse.Message:

@@ -12,6 +12,8 @@ from wit_world.imports import lambda_
 
 from pumphouse import Ack, Defer, Outcome, Reject
 
+from . import agents
+
 
 class LambdaContext:
     """The function's second argument, with the attributes that it has on Lambda."""
@@ -50,7 +52,7 @@ def adapt(function):
             event = lambda_.event()
         except Err as error:
             return Reject(error.value, "unacceptable")
-        return to_outcome(function(json.loads(event), LambdaContext(context)))
+        return to_outcome(agents.call_lambda(function, json.loads(event), LambdaContext(context)))
 
     return handle
 

@@ -1,18 +1,22 @@
 // Replaces the package pg, which needs sockets. Libraries that build on it, such as Kysely and Drizzle, run unchanged.
 //
-// The host has the connection, so all pools and clients use the handler's database, whatever their options say. A
+// The host has the connection, so all pools and clients use the handler's database, whatever address they have. A
 // statement goes through session.js to statement.js. parameters.js and types.js convert the values.
 import EventEmitter from "../../node/events.js";
 import { isLoading, throwIfLoading } from "../event-loop.js";
+import { defineMissing, warnMissing } from "./missing.js";
 import { toParameter } from "./parameters.js";
+import { splitScript } from "./script.js";
 import { currentSession } from "./session.js";
+import { readSettings } from "./settings.js";
 import { toResult } from "./statement.js";
-import { builtins, getTypeParser, setTypeParser } from "./types.js";
+import { TypeOverrides, arrayParser, builtins, getTypeParser, setParseInt8, setTypeParser } from "./types.js";
 
 export { DatabaseError } from "./statement.js";
+export { TypeOverrides };
 
-export const types = { builtins, getTypeParser, setTypeParser };
-export const defaults = {};
+export const types = { arrayParser, builtins, getTypeParser, setTypeParser };
+export const defaults = Object.defineProperty({}, "parseInt8", { set: setParseInt8 });
 
 export const escapeIdentifier = (name) => `"${name.replaceAll('"', '""')}"`;
 
@@ -28,84 +32,259 @@ function promiseOrCallback(promise, callback) {
   promise.then((value) => callback(null, value), callback);
 }
 
-export class Client extends EventEmitter {
-  #types;
+function copyOptions(options) {
+  const copy = typeof options === "string" ? { connectionString: options } : { ...options };
+  // Hides these from code that logs a pool.
+  for (const secret of ["password", "ssl"])
+    if (secret in copy) Object.defineProperty(copy, secret, { enumerable: false });
+  return copy;
+}
 
-  constructor(options) {
+const HOST_CONNECTS = "the host manages the connections";
+
+/** A statement that reports its result with the events "row", "end" and "error". */
+export class Query extends EventEmitter {
+  constructor(query, values, callback) {
     super();
-    this.#types = options?.types ?? types;
+    Object.assign(this, typeof query === "string" ? { text: query } : query);
+    if (typeof values === "function") this.callback = values;
+    else if (values) this.values = values;
+    if (callback) this.callback = callback;
+  }
+}
+
+function emitResults(query, error, results) {
+  if (error) return query.callback ? query.callback(error) : query.emit("error", error);
+
+  for (const result of [results].flat()) for (const row of result.rows) query.emit("row", row, result);
+  query.callback?.(null, results);
+  query.emit("end", results);
+}
+
+/** Undoes a client's `SET` statements. */
+let resetSettings;
+
+export class Client extends EventEmitter {
+  static Query = Query;
+
+  #types;
+  #initialSettings;
+  #settings;
+  /** The text of each statement that has a name. */
+  #named = new Map();
+  #connection;
+  #drainTimer;
+
+  static {
+    resetSettings = (client) => (client.#settings = new Map(client.#initialSettings));
+  }
+
+  constructor(ownOptions) {
+    super();
+    const options = { ...defaults, ...copyOptions(ownOptions) };
+    this.#types = new TypeOverrides(options.types ?? types);
+    this.#initialSettings = readSettings(options);
+    resetSettings(this);
+
+    if (options.idle_in_transaction_session_timeout)
+      warnMissing("idle_in_transaction_session_timeout", "set `limits.deadline`");
+    if (options.Promise && options.Promise !== Promise) warnMissing("the option Promise", "remove it");
+  }
+
+  /** Emits nothing. Sequelize listens here for the server's version, and then asks for it with a statement. */
+  get connection() {
+    return (this.#connection ??= new EventEmitter());
   }
 
   connect(callback) {
-    return promiseOrCallback(Promise.resolve(this), callback);
+    const connected = Promise.resolve(this);
+    connected.then(() => this.emit("connect"));
+    return promiseOrCallback(connected, callback);
   }
 
   query(query, values, callback) {
+    if (query == null) throw new TypeError("Client was passed a null or undefined query");
     if (typeof values === "function") return this.query(query, undefined, values);
-    if (typeof query?.submit === "function")
+    if (typeof query.submit === "function")
       throw new TypeError("cursors and streams aren't supported; use LIMIT, or DECLARE and FETCH");
-    return promiseOrCallback(this.#query(typeof query === "string" ? { text: query } : query, values), callback);
+    callback ??= query.callback;
+    if (callback && typeof callback !== "function") throw new TypeError("callback is not a function");
+
+    const results = this.#query(typeof query === "string" ? { text: query } : query, values);
+    if (!(query instanceof Query)) return promiseOrCallback(results, callback);
+
+    query.callback ??= callback;
+    promiseOrCallback(results, (error, value) => emitResults(query, error, value));
+    return query;
   }
 
   async #query(query, values) {
     throwIfLoading("query()");
-    values ??= query?.values ?? [];
-    if (typeof query?.text !== "string" || !Array.isArray(values))
+    const text = query.name ? this.#findNamed(query) : query.text;
+    values ??= query.values ?? [];
+    if (typeof text !== "string" || !Array.isArray(values))
       throw new TypeError("query() takes a statement and an array of values");
+    if (query.query_timeout) warnMissing("a single query's query_timeout", "set it for the client");
+    if (this.listenerCount("notice") > 0 || this.listenerCount("notification") > 0)
+      warnMissing("listening for notices or notifications", "return rows instead");
 
-    const result = await currentSession().query(this, query.text, Array.from(values, toParameter));
-    return toResult(result, query.types ?? this.#types, query.rowMode);
+    // As in pg, a prepared statement can't be a script.
+    const isPrepared = values.length > 0 || query.name || query.rows || query.queryMode === "extended";
+    const statements = isPrepared ? [text] : splitScript(text);
+    const convert = (result) => toResult(result, query.types ?? this.#types, query.rowMode);
+    try {
+      const results = await currentSession().query(this, this.#settings, statements, Array.from(values, toParameter));
+      return results.length > 1 ? results.map(convert) : convert(results[0] ?? {});
+    } finally {
+      if (this.listenerCount("drain") > 0) this.#scheduleDrain();
+    }
+  }
+
+  /** The query's callback comes first, and may start another query. */
+  #scheduleDrain() {
+    this.#drainTimer?.close();
+    this.#drainTimer = setImmediate(() => this.emit("drain"));
+  }
+
+  /** A statement with a name needs its text only once. */
+  #findNamed({ name, text }) {
+    if (text !== undefined) this.#named.set(name, text);
+    return this.#named.get(name);
   }
 
   end(callback) {
+    const ended = currentSession().disconnect(this);
     return promiseOrCallback(
-      currentSession()
-        .disconnect(this)
-        .then(() => {}),
+      ended.then(() => void this.emit("end")),
       callback,
     );
   }
-}
 
+  getTransactionStatus() {
+    return currentSession().statusOf(this);
+  }
+
+  getTypeParser(oid, format) {
+    return this.#types.getTypeParser(oid, format);
+  }
+
+  setTypeParser(oid, format, parse) {
+    this.#types.setTypeParser(oid, format, parse);
+  }
+}
+Object.assign(Client.prototype, { escapeIdentifier, escapeLiteral, ref() {}, unref() {} });
+defineMissing(Client.prototype, "client", ["host", "port", "user", "database", "processID"], HOST_CONNECTS);
+
+/** Clients have no connection, so a pool neither limits nor expires them. In each call, they behave like new ones. */
 export class Pool extends EventEmitter {
-  /** Runs the statements of `query`. */
-  #client;
-  #session;
+  /** The first runs the statements of `query`, so that it continues its transaction. */
+  #idle = [];
+  /** For each client, the `session` that it's prepared for, and the promise of its `hooks`. */
+  #preparations = new WeakMap();
+
+  totalCount = 0;
+  waitingCount = 0;
+  expiredCount = 0;
 
   constructor(options) {
     super();
-    this.options = typeof options === "object" ? { ...options } : {};
-    this.#client = this.#createClient();
+    this.options = copyOptions(options);
+  }
+
+  get idleCount() {
+    return this.#idle.length;
   }
 
   #createClient() {
-    const client = new Client(this.options);
-    return Object.assign(client, { release: () => void client.end() });
+    this.totalCount++;
+    if (this.totalCount > this.options.max) warnMissing("a pool's max", "all clients share the call's connection");
+    return new (this.options.Client ?? Client)(this.options);
+  }
+
+  #remove(client) {
+    this.#idle = this.#idle.filter((other) => other !== client);
+    this.totalCount--;
+    client.end(() => this.emit("remove", client));
   }
 
   /**
-   * Emits "connect" once in each call. Listeners prepare a connection, for example with `SET search_path`. That lasts
-   * only for one call, so emitting it once per pool would leave later calls unprepared.
+   * Runs the code that prepares a connection. Its effects, such as a temporary table, end with the call, so each call
+   * repeats it. Returns a promise if the caller must wait.
    */
-  #emitConnect(client) {
-    if (isLoading() || this.#session === currentSession()) return;
-    this.#session = currentSession();
-    this.emit("connect", client);
+  #prepare(client) {
+    if (isLoading()) return undefined;
+    const previous = this.#preparations.get(client);
+    if (previous?.session === currentSession()) return previous.hooks;
+
+    const preparation = { session: currentSession() };
+    this.#preparations.set(client, preparation);
+    if (previous) resetSettings(client);
+    if (this.options.onConnect || this.options.verify) preparation.hooks = this.#runHooks(client);
+    else this.emit("connect", client);
+    return preparation.hooks;
+  }
+
+  async #runHooks(client) {
+    const { onConnect, verify } = this.options;
+    try {
+      await onConnect?.(client);
+      this.emit("connect", client);
+      const error = verify && (await new Promise((resolve) => verify(client, resolve)));
+      if (error) throw error;
+    } catch (error) {
+      this.#remove(client);
+      throw error;
+    }
   }
 
   connect(callback) {
-    const client = this.#createClient();
-    this.#emitConnect(client);
-    return promiseOrCallback(Promise.resolve(client), callback && ((error) => callback(error, client, client.release)));
+    const done = callback && ((error, client) => callback(error ?? undefined, client, client?.release ?? (() => {})));
+    return promiseOrCallback(this.#acquire(), done);
+  }
+
+  async #acquire() {
+    const at = this.#idle.findLastIndex((client) => !currentSession().isBusy(client));
+    const client = at < 0 ? this.#createClient() : this.#idle.splice(at, 1)[0];
+    await this.#prepare(client);
+
+    let isReleased = false;
+    client.release = (error) => {
+      if (isReleased) throw new Error("Release called on client which has already been released to the pool.");
+      isReleased = true;
+      this.emit("release", error, client);
+      if (error) return this.#remove(client);
+      currentSession().disconnect(client);
+      this.#idle.push(client);
+    };
+    this.emit("acquire", client);
+    return client;
   }
 
   query(query, values, callback) {
-    this.#emitConnect(this.#client);
-    return this.#client.query(query, values, callback);
+    if (typeof values === "function") return this.query(query, undefined, values);
+    const client = (this.#idle[0] ??= this.#createClient());
+    const hooks = this.#prepare(client);
+    if (hooks || this.listenerCount("acquire") > 0 || this.listenerCount("release") > 0)
+      return promiseOrCallback(this.#queryWithEvents(client, hooks, query, values), callback);
+    return client.query(query, values, callback);
+  }
+
+  async #queryWithEvents(client, hooks, query, values) {
+    await hooks;
+    this.emit("acquire", client);
+    const [error, result] = await new Promise((resolve) => client.query(query, values, (...all) => resolve(all)));
+    this.emit("release", error ?? undefined, client);
+    if (error) throw error;
+    return result;
   }
 
   /** The pool stays usable, because the instance may get further messages. */
   end(callback) {
-    return this.#client.end(callback);
+    const ended = Promise.all(this.#idle.map((client) => currentSession().disconnect(client)));
+    for (const client of this.#idle) this.#remove(client);
+    return promiseOrCallback(
+      ended.then(() => {}),
+      callback,
+    );
   }
 }

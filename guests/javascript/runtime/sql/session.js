@@ -9,6 +9,7 @@
 // With manual transactions, all statements reach the server. The others wait then too, because the call has only one
 // connection.
 import { openResources } from "../event-loop.js";
+import { ActiveSettings } from "./settings.js";
 import { createError, execute, reportCommit, transactionStatus } from "./statement.js";
 
 const SAVEPOINT = "pumphouse_client";
@@ -36,23 +37,43 @@ class Session {
   #owner;
   /** Whether that transaction has changed rows. */
   #hasChanges = false;
+  /** Whether the last statement failed. */
+  #hasFailedStatement = false;
   /** The other clients' actions, oldest first. */
   #waiting = [];
   /** The error of a BEGIN inside a transaction, or of a failed rollback. After either, the call must not commit. */
   #failure;
+  #settings = new ActiveSettings();
 
   constructor() {
     openResources.add(this);
   }
 
-  query(client, text, parameters) {
-    return this.#schedule(client, () => this.#run(client, text, parameters));
+  /** Returns a result for each statement. `settings` are the client's. */
+  query(client, settings, statements, parameters) {
+    return this.#schedule(client, () => {
+      if (!this.#owner) this.#settings.restore(settings);
+      const results =
+        statements.length === 1 ? [this.#run(client, statements[0], parameters)] : this.#runScript(client, statements);
+      if (!this.#owner) this.#settings.save(settings);
+      return results;
+    });
+  }
+
+  /** Returns the letter of PostgreSQL's protocol: idle, in a transaction, or after an error in one. */
+  statusOf(client) {
+    if (this.#owner !== client) return "I";
+    return this.#hasFailedStatement ? "E" : "T";
+  }
+
+  /** Whether the client has a transaction, or waits for another one. */
+  isBusy(client) {
+    return this.#owner === client || this.#waiting.some((task) => task.client === client);
   }
 
   /** Rolls back the client's transaction, as closing a connection does. */
   disconnect(client) {
-    const isInvolved = this.#owner === client || this.#waiting.some((task) => task.client === client);
-    if (!isInvolved) return Promise.resolve();
+    if (!this.isBusy(client)) return Promise.resolve();
 
     return this.#schedule(client, () => {
       if (this.#owner && this.#hasChanges) console.warn("client closed without COMMIT; its changes are rolled back");
@@ -109,6 +130,30 @@ class Session {
     return at < 0 ? undefined : this.#waiting.splice(at, 1)[0];
   }
 
+  /** A script's statements succeed or fail together. With manual transactions, that needs an implicit one. */
+  #runScript(client, statements) {
+    const results = [];
+    let isImplicit = false;
+    try {
+      for (const text of statements) {
+        if (!BEGIN.test(text) && transactionStatus() === "idle") {
+          this.#run(client, "BEGIN");
+          isImplicit = true;
+        }
+        // A BEGIN takes over the implicit transaction.
+        const begin = isImplicit && BEGIN.exec(text);
+        if (begin?.[1]) this.#run(client, `SET TRANSACTION ${begin[1]}`);
+        results.push(begin ? { command: "BEGIN" } : this.#run(client, text));
+        if (begin || !this.#owner) isImplicit = false;
+      }
+    } catch (error) {
+      if (isImplicit) this.#run(client, "ROLLBACK");
+      throw error;
+    }
+    if (isImplicit) this.#run(client, "COMMIT");
+    return results;
+  }
+
   #run(client, text, parameters) {
     const begin = BEGIN.exec(text);
     if (begin && this.#owner) {
@@ -118,7 +163,10 @@ class Session {
 
     if (!this.#owner) this.#hasChanges = false;
     const isManual = transactionStatus() !== "per-call";
+    this.#hasFailedStatement = true;
     const result = isManual ? this.#send(client, text, parameters) : this.#imitate(client, text, parameters, begin);
+    this.#hasFailedStatement = false;
+    this.#settings.noteChange(text);
     this.#hasChanges ||= CHANGES.has(result.command);
 
     // The program takes its changes for committed after a COMMIT, and after a statement outside of a transaction.

@@ -1,12 +1,31 @@
 // Runs one statement in the host, and gives its result or error the form that the package pg has.
 import host from "pumphouse:handler/sql@1.0.0";
 
+import { defineMissing } from "./missing.js";
+
 /** The server reports a number of rows only for these. */
 const COUNTED = new Set(["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "FETCH", "MOVE", "COPY"]);
 
 export class DatabaseError extends Error {
   name = "DatabaseError";
+  severity = "ERROR";
 }
+defineMissing(
+  DatabaseError.prototype,
+  "error",
+  "schema table column dataType position where internalPosition internalQuery routine".split(" "),
+  "use code, constraint, detail or hint",
+);
+
+class Field {
+  constructor({ name, typeOid }) {
+    this.name = name;
+    // QuickJS passes an OID as a signed number.
+    this.dataTypeID = typeOid >>> 0;
+    this.format = "text";
+  }
+}
+defineMissing(Field.prototype, "field", "tableID columnID dataTypeSize dataTypeModifier".split(" "), "use pg_attribute");
 
 export function createError({ code, message, detail, hint, constraint }) {
   const fields = { code, detail: detail ?? undefined, hint: hint ?? undefined, constraint: constraint ?? undefined };
@@ -29,8 +48,7 @@ export function execute(text, parameters = []) {
 }
 
 export function toResult({ columns = [], rows = [], command, rowCount }, types, rowMode) {
-  // QuickJS passes an OID as a signed number.
-  const fields = columns.map(({ name, typeOid }) => ({ name, dataTypeID: typeOid >>> 0, format: "text" }));
+  const fields = columns.map((column) => new Field(column));
   const parsers = fields.map(({ dataTypeID }) => types.getTypeParser(dataTypeID, "text"));
   const keys = fields.map(({ name }, at) => (rowMode === "array" ? at : name));
   // Rows start as copies of this. Otherwise, assigning a column named `__proto__` would change the row's prototype.
@@ -44,5 +62,12 @@ export function toResult({ columns = [], rows = [], command, rowCount }, types, 
     }
     return row;
   }
-  return { command, rowCount: COUNTED.has(command) ? Number(rowCount) : null, rows: rows.map(toRow), fields };
+  return {
+    // pg has only the first word of `CREATE TABLE`.
+    command: command ? command.split(" ", 1)[0] : null,
+    rowCount: COUNTED.has(command) ? Number(rowCount) : null,
+    oid: command === "INSERT" ? 0 : null,
+    rows: rows.map(toRow),
+    fields,
+  };
 }

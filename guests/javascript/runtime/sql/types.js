@@ -5,7 +5,7 @@ const asText = (text) => text;
 
 /**
  * Each type's OID (PostgreSQL's number for it), the OID of its arrays, and its parser. INT8 and NUMERIC stay text,
- * because a number would lose digits. Unlike in pg, so do the items of an array of NUMERIC.
+ * because a number would lose digits.
  */
 const TYPES = {
   BOOL: [16, 1000, (text) => text === "t"],
@@ -13,6 +13,7 @@ const TYPES = {
   INT8: [20, 1016, asText],
   INT2: [21, 1005, Number],
   INT4: [23, 1007, Number],
+  REGPROC: [24, 1008, asText],
   TEXT: [25, 1009, asText],
   OID: [26, 1028, Number],
   JSON: [114, 199, (text) => JSON.parse(text)],
@@ -34,13 +35,31 @@ const TYPES = {
   NUMERIC: [1700, 1231, asText],
   UUID: [2950, 2951, asText],
   JSONB: [3802, 3807, (text) => JSON.parse(text)],
+  NUMRANGE: [3906, 3907, asText],
 };
 
-export const builtins = {};
+/** Starts with the types whose arrays stay text. */
+export const builtins = {
+  ...{ CHAR: 18, TID: 27, XID: 28, CID: 29, XML: 142, PATH: 602, POLYGON: 604, CIRCLE: 718, MACADDR8: 774 },
+  ...{ ACLITEM: 1033, BIT: 1560, VARBIT: 1562, REFCURSOR: 1790, TXID_SNAPSHOT: 2970, PG_LSN: 3220, TSVECTOR: 3614 },
+  ...{ TSQUERY: 3615, REGPROCEDURE: 2202, REGOPER: 2203, REGOPERATOR: 2204, REGCLASS: 2205, REGTYPE: 2206 },
+  ...{ REGCONFIG: 3734, REGDICTIONARY: 3769, REGNAMESPACE: 4089, REGROLE: 4096 },
+};
 const parsers = new Map();
 
 for (const [name, [oid, arrayOid, parse]] of Object.entries(TYPES)) {
   builtins[name] = oid;
+  parsers.set(oid, parse).set(arrayOid, (text) => parseArray(text, parse));
+}
+parsers.set(builtins.CIRCLE, parseCircle);
+// pg rounds the items of an array of NUMERIC, and code that was written for it expects numbers.
+parsers.set(TYPES.NUMERIC[1], (text) => parseArray(text, Number));
+
+export const arrayParser = { create: (text, parse = asText) => ({ parse: () => parseArray(text, parse) }) };
+
+export function setParseInt8(isNumber) {
+  const [oid, arrayOid] = TYPES.INT8;
+  const parse = isNumber ? Number : asText;
   parsers.set(oid, parse).set(arrayOid, (text) => parseArray(text, parse));
 }
 
@@ -49,6 +68,24 @@ export const getTypeParser = (oid) => parsers.get(Number(oid)) ?? asText;
 /** As in pg, `format` may be left out. */
 export function setTypeParser(oid, format, parse = format) {
   if (format !== "binary") parsers.set(Number(oid), parse);
+}
+
+/** A client's own parsers. Other types use those of `fallback`. */
+export class TypeOverrides {
+  #parsers = new Map();
+  #fallback;
+
+  constructor(fallback) {
+    this.#fallback = fallback ?? { getTypeParser };
+  }
+
+  getTypeParser(oid, format = "text") {
+    return this.#parsers.get(Number(oid)) ?? this.#fallback.getTypeParser(oid, format);
+  }
+
+  setTypeParser(oid, format, parse = format) {
+    if (format !== "binary") this.#parsers.set(Number(oid), parse);
+  }
 }
 
 /** Parses a text such as `{{1,NULL},{"a b",c}}`. It may start with bounds, as in `[0:1]={1,2}`. */
@@ -101,6 +138,11 @@ function parsePoint(text) {
   return { x, y };
 }
 
+function parseCircle(text) {
+  const [x, y, radius] = text.match(/[^<>(),]+/g).map(Number);
+  return { x, y, radius };
+}
+
 /** For example, `1 year 2 mons 3 days -04:05:06.7`. Each part is optional. */
 const INTERVAL = /^(?:(\S+) years? ?)?(?:(\S+) mons? ?)?(?:(\S+) days? ?)?(?:([+-]?)(\d+):(\d\d):(\d\d)(?:\.(\d+))?)?$/;
 
@@ -118,6 +160,15 @@ class Interval {
 
   #set(units, factor) {
     for (const [unit, count] of Object.entries(units)) if (Number(count)) this[unit] = count * factor;
+  }
+
+  toISOString() {
+    const { years = 0, months = 0, days = 0, hours = 0, minutes = 0, seconds = 0, milliseconds = 0 } = this;
+    return `P${years}Y${months}M${days}DT${hours}H${minutes}M${Number((seconds + milliseconds / 1000).toFixed(6))}S`;
+  }
+
+  toISO() {
+    return this.toISOString();
   }
 
   toPostgres() {

@@ -73,6 +73,12 @@ fn a_new_javascript_project_builds_and_runs() {
     let printed = rebuild("export { handler } from 'fast';");
     assert!(printed.starts_with("error: fast is a native addon; "), "{printed}");
 
+    // Only an optional import may lead to a library that can't be bundled.
+    fs::create_dir_all(env.path("orders/node_modules/incomplete")).unwrap();
+    fs::write(env.path("orders/node_modules/incomplete/index.js"), "import 'absent';").unwrap();
+    let printed = rebuild("import 'incomplete'; export const handler = () => {};");
+    assert!(printed.contains("error: Could not resolve \"absent\""), "{printed}");
+
     // Shared code outside of the project finds the project's packages.
     fs::write(env.path("shared.js"), "import 'fast';\nimport 'absent';").unwrap();
     let printed = rebuild("import '../shared.js'; export const handler = () => {};");

@@ -31,6 +31,8 @@ pub(crate) struct Library {
     pub(crate) repeats_for_sns: bool,
     /// Some fields of a message that the job must publish, as `pumphouse peek` shows them.
     pub(crate) publishes: Option<Map<String, Value>>,
+    /// A part of the last dead letter's error, if each call of the job must fail.
+    pub(crate) fails: Option<String>,
     /// A part of the build's error.
     pub(crate) refused: Option<String>,
     /// As `requirements.txt`, `npm install` or `go.mod` name it.

@@ -11,6 +11,7 @@
     reason = "a test fails by panicking"
 )]
 
+mod failures;
 mod list;
 mod own_commits;
 mod project;

@@ -9,7 +9,7 @@ use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
-use crate::{COMMON, own_commits, sockets, sql_js};
+use crate::{COMMON, failures, own_commits, sockets, sql_js};
 
 /// For downloading, building or compiling on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -38,11 +38,14 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
 
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
     let calls = |library: &Library| vec![json!(library.name); library.calls.unwrap_or(1)];
-    let names: Vec<_> = libraries.clone().flat_map(calls).collect();
+    let names: Vec<_> = libraries.clone().filter(|it| it.fails.is_none()).flat_map(calls).collect();
     let sns_names: Vec<_> =
         libraries.clone().filter(|it| it.repeats_for_sns).flat_map(calls).collect();
     let host = start_and_run(&env, &names);
 
+    for library in libraries.clone() {
+        failures::check(&env, &host, library);
+    }
     for fields in libraries.filter_map(|library| library.publishes.as_ref()) {
         let published = env.peek("published");
         let matches = |message: &Value| fields.iter().all(|(name, value)| message[name] == *value);

@@ -50,6 +50,8 @@ export const callJobs = {
   async manual() {
     const insert = (client, name) => client.query("INSERT INTO attempts VALUES ($1)", [name]);
     await assert.rejects(insert(pool, "failed"), { code: "23505" });
+    const script = "INSERT INTO attempts VALUES ('partial'); INSERT INTO attempts VALUES ('failed')";
+    await assert.rejects(pool.query(script), { code: "23505" });
 
     const client = await pool.connect();
     await client.query("/* only the server recognizes this */ BEGIN ISOLATION LEVEL SERIALIZABLE");

@@ -32,7 +32,9 @@ async function convertValues() {
     ["int4", -7],
     ["int4", undefined, null],
     ["int8", LARGE, "9223372036854775807"],
-    ["numeric[]", ["12345678901234567890.123456789"]],
+    ["numeric", "12345678901234567890.123456789"],
+    ["numeric[]", [1.5]],
+    ["circle", "<(1,-2),3>", { x: 1, y: -2, radius: 3 }],
     ["float8[]", [0.1, 1e300, NaN, -Infinity]],
     ["text", "a\ud800", "a\ufffd"],
     ["text", Buffer.from("\\x00 é"), "\\x00 é"],
@@ -58,6 +60,7 @@ async function convertValues() {
 
   const [{ span }] = (await pool.query("SELECT '1 year -3 days -04:05:06.000007'::interval AS span")).rows;
   assert.deepEqual({ ...span }, { years: 1, days: -3, hours: -4, minutes: -5, seconds: -6, milliseconds: -0.007 });
+  assert.equal(span.toISO(), "P1Y0M-3DT-4H-5M-6.000007S");
 
   const types = { getTypeParser: () => (text) => text };
   const exact = await pool.query({ text: "SELECT $1::interval AS span, $2::timestamptz AS time", types }, [span, "2024-01-01 00:00:00.000001Z"]);
@@ -88,9 +91,44 @@ async function useTransactions() {
   assert.deepEqual(await names(), ["a"]);
 }
 
+async function runScripts() {
+  const results = await pool.query("SELECT ';' a; /* ; /* ; */ ; */ SELECT $x$;$$;$x$ a; -- ;\n SELECT E'\\';' a;;");
+  assert.deepEqual(results.map(({ rows }) => rows[0].a), [";", ";$$;", "';"]);
+  assert.deepEqual((await pool.query("-- nothing")).rows, []);
+
+  const query = new Client().query(new pg.Query("SELECT $1::int AS n", [7]));
+  assert.deepEqual(await new Promise((resolve) => query.on("row", resolve)), { n: 7 });
+}
+
+async function keepSettings() {
+  const show = async (client) => (await client.query("SHOW lock_timeout")).rows[0].lock_timeout;
+  const client = new Client({ lock_timeout: 1000 });
+  const fromUrl = new Pool({ connectionString: "postgres://ignored?options=-c%20lock_timeout%3D2s" });
+  const withHook = new Pool({ onConnect: (client) => sleep(1).then(() => client.query("SET lock_timeout = '3s'")) });
+  assert.deepEqual(await Promise.all([client, fromUrl, pool, withHook].map(show)), ["1s", "2s", "0", "3s"]);
+
+  await client.query("SET lock_timeout = '4s'; BEGIN; SET lock_timeout = '5s'; ROLLBACK");
+  assert.deepEqual(await Promise.all([pool, client].map(show)), ["0", "4s"]);
+
+  const clients = await Promise.all([fromUrl.connect(), fromUrl.connect()]);
+  await clients[0].query("SET lock_timeout = '6s'");
+  assert.deepEqual(await Promise.all(clients.map(show)), ["6s", "2s"]);
+}
+
+function warnAboutMissingParts() {
+  const [warn, warnings] = [console.warn, []];
+  console.warn = (text) => warnings.push(text);
+  assert.equal(new Client().processID ?? new Client().processID, undefined);
+  console.warn = warn;
+  assert.equal(warnings.length, 1);
+}
+
 export const sqlJobs = {
   async pg() {
     await convertValues();
+    await runScripts();
+    await keepSettings();
+    warnAboutMissingParts();
     await withTable(useTransactions);
   },
 

@@ -1,0 +1,114 @@
+// Keeps optional imports from stopping the build. esbuild refuses a file that it can't bundle, even if that never runs.
+// So we build again, with code that fails only when it runs, as in Node.
+import fs from "node:fs";
+import path from "node:path";
+
+import { build } from "esbuild";
+
+import { advise, explainFailure, missingFolder, unresolvedName } from "./errors.js";
+import { isMissingDevDependency } from "./install.js";
+import { failingImports, failingModule, isGuarded } from "./unusable.js";
+
+/** The code of the files that `hideComputedImport` has changed. */
+const changedSources = new Map();
+
+/** Plugins that load any file must read it with this. */
+export const readSource = (file) => changedSources.get(file) ?? fs.readFileSync(file, "utf8");
+
+/** Like esbuild's `build`, but accepts `require("./build/" + name)` if that folder doesn't exist. */
+export async function buildWithComputedImports(options) {
+  const changed = replaceFiles(changedSources);
+  try {
+    return await build({ ...options, plugins: [...options.plugins, changed] });
+  } catch (failure) {
+    const hidden = failure.errors?.filter((error) => hideComputedImport(options.absWorkingDir, error));
+    if (!hidden?.length) throw failure;
+    return buildWithComputedImports(options);
+  }
+}
+
+/** esbuild ignores a name that doesn't start with a literal. Returns whether the file has changed. */
+function hideComputedImport(project, error) {
+  const folder = missingFolder(error);
+  if (!folder) return false;
+
+  const file = path.resolve(project, error.location.file);
+  const code = readSource(file);
+  const hide = (all, call, literal) => (literal.startsWith(folder, 1) ? `${call}String()+${literal}` : all);
+  changedSources.set(file, code.replace(/\b((?:require|import)\s*\(\s*)(["'`][^"'`]*)/g, hide));
+  return readSource(file) !== code;
+}
+
+/** A plugin. `sources` has the new code for each file. */
+const replaceFiles = (sources) => ({
+  name: "replaced files",
+  setup(builder) {
+    if (sources.size === 0) return;
+    builder.onLoad({ filter: /./, namespace: "file" }, ({ path: file }) => {
+      if (!sources.has(file)) return undefined;
+      return { contents: sources.get(file), loader: /\.[cm]?ts$/.test(file) ? "ts" : "js" };
+    });
+  },
+});
+
+/** Bundles the libraries. `requests` has the handler's imports of each. */
+export async function buildLibraries(options, requests) {
+  const project = options.absWorkingDir;
+  const missing = new Set();
+  // The error of each file that can't be bundled.
+  const broken = new Map();
+
+  let built;
+  while (!built) {
+    const failing = [...broken].map(([file, error]) => [path.resolve(project, file), failingModule(advise(error))]);
+    const plugins = [replaceFiles(new Map(failing)), ...options.plugins, failingImports(missing)];
+    try {
+      built = await buildWithComputedImports({ ...options, plugins });
+    } catch (failure) {
+      if (!noteErrors(project, failure.errors ?? [], missing, broken)) explainFailure(failure);
+    }
+  }
+
+  if (broken.size > 0) {
+    const errors = (await listRequired(built.metafile, requests)).flatMap((file) => broken.get(file) ?? []);
+    if (errors.length > 0) explainFailure({ errors });
+  }
+  for (const error of broken.values()) console.error(`warning: a part of a library can't load: ${advise(error)}`);
+  if (missing.size > 0) {
+    const names = [...missing].join(", ");
+    console.error(`warning: libraries import ${names}, which the project lacks; some features will fail`);
+  }
+  return built;
+}
+
+/** Adds to `missing` and `broken`. Returns whether another attempt may succeed. */
+function noteErrors(project, errors, missing, broken) {
+  const names = errors.map(unresolvedName).filter((name) => name && !missing.has(name));
+  // ../build.js installs a missing one of the `devDependencies`.
+  if (names.some((name) => isMissingDevDependency(project, name))) return false;
+  for (const name of names) missing.add(name);
+  if (names.length > 0) return true;
+
+  const before = broken.size;
+  for (const error of errors) {
+    // The location of this error is the importing file, which is fine.
+    const file = /^(?:No loader is configured|Do not know how to load).*?: (.*)$/.exec(error.text)?.[1];
+    if (error.location) broken.set(file ?? error.location.file, error);
+  }
+  return broken.size > before;
+}
+
+/** Returns the libraries that the handler imports without a guard, and the files that their import statements load. */
+async function listRequired({ inputs }, requests) {
+  const files = new Set();
+  for (const [library, imports] of requests) {
+    const guards = await Promise.all(imports.map(isGuarded));
+    if (guards.includes(false)) files.add(path.normalize(library));
+  }
+  // The set grows while we go through it.
+  for (const file of files) {
+    for (const imported of inputs[file]?.imports ?? [])
+      if (imported.kind === "import-statement") files.add(imported.path);
+  }
+  return [...files];
+}

@@ -1,0 +1,77 @@
+// Gives each client its own settings, such as `search_path`.
+//
+// All clients share the call's connection, which the host resets after the call. But libraries run `SET` only when they
+// connect. So a client has a map from names to values, and we restore those before its statements.
+import { toParameter } from "./parameters.js";
+import { execute } from "./statement.js";
+
+/** Finds the name in a statement whose effect outlasts its transaction. */
+const CHANGE =
+  /^\s*(?:set|reset|discard(?=\s+all))\s+(?:session\s+)?(?!(?:local|session|transaction|constraints)\s)([\w."]+)/i;
+
+/** `SET` has special words for some settings, as in `SET TIME ZONE`. */
+const ALIASES = {
+  characteristics: ["default_transaction_isolation", "default_transaction_read_only", "default_transaction_deferrable"],
+  schema: ["search_path"],
+  time: ["timezone"],
+  xml: ["xmloption"],
+};
+
+/** Returns the settings that a client's options ask for. */
+export function readSettings(options) {
+  const query = options.connectionString?.split("?")[1];
+  if (query) options = { ...options, ...Object.fromEntries(new URLSearchParams(query)) };
+
+  const named = {
+    application_name: options.application_name || process.env.PGAPPNAME || options.fallback_application_name,
+    lock_timeout: parseInt(options.lock_timeout),
+    // No timer can fire during a statement, so the server must enforce `query_timeout` too.
+    statement_timeout: parseInt(options.statement_timeout || options.query_timeout),
+  };
+  const settings = new Map(Object.entries(named).filter(([, value]) => value));
+
+  const switches = String(options.options || process.env.PGOPTIONS || "");
+  for (const [, name, value] of switches.matchAll(/(?:^|\s)(?:-c\s*|--)([\w.-]+)=((?:[^\s\\]|\\.)*)/g))
+    settings.set(name.toLowerCase().replaceAll("-", "_"), value.replace(/\\(.)/g, "$1"));
+  return settings;
+}
+
+/** The settings of the call's connection. `restore` and `save` run between transactions, where no rollback follows. */
+export class ActiveSettings {
+  #values = new Map();
+  /** The names that statements have set since the last `save`. */
+  #changed = [];
+
+  restore(settings) {
+    if (settings.size === 0 && this.#values.size === 0) return;
+
+    const names = new Set([...this.#values.keys(), ...settings.keys()]);
+    const different = [...names].filter((name) => settings.get(name) !== this.#values.get(name));
+    if (different.length === 0) return;
+
+    // NULL restores the default.
+    const calls = different.map((_, at) => `set_config($${2 * at + 1}, $${2 * at + 2}, false)`);
+    execute(`SELECT ${calls}`, different.flatMap((name) => [name, settings.get(name)]).map(toParameter));
+    this.#values = new Map(settings);
+  }
+
+  noteChange(statement) {
+    const name = CHANGE.exec(statement)?.[1].replaceAll('"', "").toLowerCase();
+    if (name === "all") this.#changed.push(...this.#values.keys());
+    else if (name) this.#changed.push(...(ALIASES[name] ?? [name]));
+  }
+
+  /** Asks the server for the values, because a rollback may have undone a change. */
+  save(settings) {
+    if (this.#changed.length === 0) return;
+
+    const names = [...new Set(this.#changed.splice(0))];
+    const calls = names.map((_, at) => `current_setting($${at + 1}, true)`);
+    const [values] = execute(`SELECT ${calls}`, names.map(toParameter)).rows;
+    for (const [at, name] of names.entries()) {
+      if (values[at] == null) continue;
+      settings.set(name, values[at]);
+      this.#values.set(name, values[at]);
+    }
+  }
+}
