@@ -7,6 +7,9 @@ const PATCHES = [
   // These pools, of Sequelize and Knex, have a timer that closes idle connections. It isn't unfinished work.
   [/\/sequelize-pool\/lib\/Pool\.js$/, "}, this.reapIntervalMillis)", "$&.unref()"],
   [/\/tarn\/dist\/Pool\.js$/, "this.check(), this.reapIntervalMillis)", "$&.unref()"],
+  // Each load of bson allocates 17 MiB for serializing, and an instance may load the snapshot's libraries again. No data
+  // stays in that buffer, so all loads can share it.
+  [/\/bson\/lib\/bson(\.node)?\.[cm]?js$/, /(?<=buffer = )[\w.]+\(MAXSIZE\)/, '(process[Symbol.for("$&")] ??= $&)'],
 ];
 
 /**

@@ -6,7 +6,6 @@ import { UNSUPPORTED } from "../node/unsupported.js";
 import { BROKER_ADVICE, BROKER_CLIENTS } from "./brokers.js";
 import { readManifest } from "./install.js";
 
-
 const PACKAGES = {
   bcrypt: "is a native addon; use bcryptjs",
   sharp: "is a native addon; use jimp",

@@ -7,7 +7,6 @@ import { build } from "esbuild";
 
 import { directRequests, roleAddress } from "./aws-sdk.js";
 import { warnAboutBrokerClients } from "./brokers.js";
-import { databaseClients } from "./databases.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { SDK, lockFiles } from "./install.js";
@@ -150,7 +149,7 @@ async function bundleLibraries(project, work, libraries, requests) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files), directRequests, roleAddress, databaseClients, patches, umdImports],
+    plugins: [serviceModels(files), directRequests, roleAddress, patches, umdImports],
   };
   const { outputFiles, metafile } = await buildLibraries(options, requests);
 

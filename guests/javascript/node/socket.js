@@ -114,7 +114,6 @@ export class Socket extends Stream.Duplex {
       },
       onEnd: () => this.#endInput(),
       onError: (error) => this.destroy(error),
-      hasUnreadInput: () => this.readableLength > 0,
     };
     this[ON_OPEN](connection);
     this.#runPostponed();

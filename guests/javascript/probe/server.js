@@ -65,7 +65,8 @@ async function answer(request, response) {
 }
 
 const servers = [0, 1].map(() => createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"));
-servers.push(net.createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(0, "127.0.0.1"));
+const echo = (socket) => socket.on("error", () => {}).on("data", (bytes) => (String(bytes) === "quit" ? socket.end() : socket.write(bytes)));
+servers.push(net.createServer(echo).listen(0, "127.0.0.1"));
 await Promise.all(servers.map((server) => once(server, "listening")));
 console.log(servers.map((server) => server.address().port).join(" "));
 process.stdin.on("end", () => process.exit()).resume();

@@ -1,9 +1,9 @@
-// Cases with a socket that outlives its message. They throw if a check fails, because only an ack keeps the socket.
+// Cases with a socket that outlives its message. They throw only if a check fails, because an error ends the instance.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 
-import { ack, defer, publish } from "pumphouse";
+import { Unacceptable, ack, defer, publish, reject } from "pumphouse";
 
 let socket, leftover;
 let connectCount = 0;
@@ -26,11 +26,29 @@ export const socketCases = {
     return ack();
   },
   "socket-defer": () => defer(),
-  "socket-interrupt": () => (socket.write("lost"), defer()),
-  "socket-throw-on-close": () => (socket.on("close", () => assert.fail("closed")), defer()),
+  "socket-reject": () => reject(),
+  "socket-write-and-reject"() {
+    queueMicrotask(() => socket.write("lost"));
+    throw new Unacceptable("invalid");
+  },
+  /** Like a client that has queued a command. The message has its delay. */
+  "socket-reconnect"(message) {
+    const reconnect = () => {
+      connect();
+      socket.on("connect", () => socket.write("queued"));
+    };
+    socket.on("close", () => setTimeout(reconnect, Number(message.text()))).write("quit");
+    return ack();
+  },
+  "socket-leave-error"() {
+    setTimeout(() => Promise.reject(new Unacceptable("left behind")), 2);
+    const end = performance.now() + 5;
+    while (performance.now() < end);
+    return ack();
+  },
   "socket-leave-work"() {
     leftover = new Promise((resolve) => setTimeout(resolve, 100)).then(() => publish("orders", "late")).catch(String);
-    return defer();
+    return reject();
   },
   async "socket-await-work"() {
     assert.match(await leftover, /after its message has ended/);

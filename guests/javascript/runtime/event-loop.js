@@ -55,8 +55,8 @@ let isBetweenMessages = false;
 export const isBackground = () => isAfterDelay || isBetweenMessages || isLoading();
 
 /**
- * With sockets, the work of a failed message may continue during a later one. We recognize it by its scope, in which
- * this key has an old number. The number changes only after a failure, so that other messages need no new scope.
+ * With sockets, the work of a rejected message may continue during a later one. We recognize it by its scope, in which
+ * this key has an old number. An ack keeps the number, so that most messages need no new scope.
  */
 const GENERATION = Symbol("generation");
 let generation = 0;
@@ -69,7 +69,7 @@ export const currentStores = () => new Map(scope.current).set(GENERATION, undefi
 
 /**
  * Refuses publishing and SQL in a module's top-level code. That code runs during an instance's first message, so the
- * outcome of that unrelated message would commit or drop its effects. The same goes for the work of a failed message.
+ * outcome of that unrelated message would commit or drop its effects. The same goes for a rejected message's work.
  */
 export function throwIfLoading(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);

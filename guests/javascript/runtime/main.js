@@ -87,7 +87,7 @@ export function checkLoad() {
 function handle(fields) {
   let isAcked = false;
   try {
-    if (sockets && callHandler && !sockets.startMessage()) callHandler = undefined;
+    if (sockets && callHandler) checkSockets();
     callHandler ??= load();
     startMessage();
     const outcome = callHandler(fields);
@@ -110,10 +110,25 @@ function handle(fields) {
     if (error instanceof DeliveryError) return rejection("delivery-error", error);
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
-    if (sockets && callHandler && !isAcked && !sockets.endWithoutAck()) callHandler = undefined;
+    if (sockets && callHandler && !isAcked) sockets.endWithoutAck();
     endMessage();
     flushOutput();
   }
+}
+
+/** An uncaught error would end Node's process. Here it fails the call, and the host replaces the instance. */
+function checkSockets() {
+  try {
+    sockets.startMessage();
+  } catch (error) {
+    throw toFailure(error);
+  }
+}
+
+/** These two errors must not reject a message that the handler hasn't even seen. */
+function toFailure(error) {
+  const isRejection = error instanceof Unacceptable || error instanceof DeliveryError;
+  return isRejection ? new Error(error.message, { cause: error }) : error;
 }
 
 /** Runs the handler's modules, and returns a value for `callHandler`. If that fails, the next message tries again. */
@@ -126,8 +141,6 @@ function load() {
   // the build, when it was undefined, and this instance has a value for it.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
   startLoading();
-  // The collector doesn't know the memory limit, and would keep several old copies of the modules.
-  if (!isFirstTry) __cqjs.runGc();
 
   let name, handler;
   try {
@@ -136,10 +149,7 @@ function load() {
     const exportHandler = (...exported) => ([name, handler] = exported);
     wait(runModules(require, exportHandler));
   } catch (error) {
-    // These two errors would reject the message, but the handler hasn't even seen it.
-    throw error instanceof Unacceptable || error instanceof DeliveryError
-      ? new Error(error.message, { cause: error })
-      : error;
+    throw toFailure(error);
   }
   if (typeof handler !== "function") throw new TypeError(`the export "${name}" isn't a function`);
 

@@ -1,13 +1,10 @@
 """Changes that PyMySQL and MySQL's own connector need in a handler. `BY_MODULE` works as in patches.py."""
 
 import binascii
-import logging
 import os
 import socket
 
-import pumphouse
-
-from . import tcp, tls
+from . import tls
 
 SHA1_BYTES = 20
 
@@ -15,72 +12,17 @@ SHA1_BYTES = 20
 TLS_ADVICE = "; to connect without TLS, pass `ssl_disabled=True`"
 
 
-def reconnect_between_calls(cls, send_name: str, is_lost, reconnect):
-    """The host closes connections between calls, and these clients never reconnect.
-
-    A connection from the top of a module would then fail every later message. We only reconnect before a call's first
-    command, so none of the call's work is lost or repeated.
-    """
-    send, close = getattr(cls, send_name), cls.close
-
-    def reconnect_and_send(self, *args, **kwargs):
-        last_call, self._last_call = self._last_call, pumphouse._host.call_number
-        if last_call not in (None, self._last_call) and is_lost(self):
-            try:
-                reconnect(self)
-            finally:
-                # A failure calls `close`, but the next call must try again.
-                self._last_call = pumphouse._host.call_number
-            logging.getLogger("mysql").warning("reconnected to MySQL; earlier SET, USE and uncommitted changes are lost")
-        return send(self, *args, **kwargs)
-
-    def close_without_reconnecting(self):
-        self._last_call = None
-        close(self)
-        self._last_call = None
-
-    setattr(cls, send_name, reconnect_and_send)
-    cls._last_call, cls.close = None, close_without_reconnecting
-
-
-def is_closed(sock) -> bool:
-    """An idle MySQL server sends nothing, unless it closes the connection."""
-    return sock is None or sock.is_ready(tcp.READ)
-
-
 def patch_pymysql(connections):
     log_in = connections.Connection._request_authentication
 
     def log_in_or_advise(self):
-        self._last_call = pumphouse._host.call_number
         try:
             log_in(self)
         except tls.SSLCertVerificationError as error:
             error.strerror += TLS_ADVICE
             raise
 
-    def is_lost(self) -> bool:
-        has_rows = self._sock and self._result and (self._result.unbuffered_active or self._result.has_next)
-        return not has_rows and is_closed(self._sock)
-
-    def reconnect(self):
-        self._force_close()
-        self._result, self._secure = None, False
-        self.connect()
-
     connections.Connection._request_authentication = log_in_or_advise
-    reconnect_between_calls(connections.Connection, "_execute_command", is_lost, reconnect)
-
-
-def patch_connector(connection):
-    def is_lost(self) -> bool:
-        return is_closed(self._socket and self._socket.sock)
-
-    def reconnect(self):
-        self.unread_result = False
-        self.reconnect()
-
-    reconnect_between_calls(connection.MySQLConnection, "_send_cmd", is_lost, reconnect)
 
 
 def patch_connector_network(network):
@@ -152,7 +94,6 @@ def split_der(data: bytes) -> list[bytes]:
 
 
 BY_MODULE = {
-    "mysql.connector.connection": patch_connector,
     "mysql.connector.network": patch_connector_network,
     "mysql.connector.utils": patch_connector_utils,
     "pymysql._auth": patch_auth,

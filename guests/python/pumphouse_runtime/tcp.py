@@ -1,7 +1,7 @@
 """A TCP connection of the host, with the timeouts and exceptions of a socket. It stays open between calls.
 
 Timeouts are in seconds. None waits forever, and 0 raises `BlockingIOError` instead of waiting. Nothing is buffered
-here, so no old input remains when TLS starts, or when the host closes the connection after a failed call.
+here, so no old input remains when TLS starts.
 """
 
 import errno

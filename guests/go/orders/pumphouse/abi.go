@@ -98,7 +98,7 @@ var (
 // release frees what the host has written, which must have been copied, and collects garbage if it is time. It has a
 // second name for the standard library, which `pumphouse build` connects to the host.
 //
-//go:linkname release internal/host.Release
+//go:linkname release net/http/internal/wasi.release
 func release() {
 	start() // another package may send a request before this one is initialized
 	kept = nil
@@ -217,13 +217,10 @@ type abiResult struct {
 // answer is the memory that the host reads the answer from after the call.
 var answer abiResult
 
-// The package net sets these two when it first connects.
-
+// The package net sets this when it first connects.
+//
 //go:linkname onCallStart internal/host.OnCallStart
 var onCallStart func()
-
-//go:linkname onCallEnd internal/host.OnCallEnd
-var onCallEnd func(hasFailed bool, description string)
 
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
@@ -233,10 +230,6 @@ func handle(from unsafe.Pointer) unsafe.Pointer {
 		onCallStart()
 	}
 	outcome := decide(call(message))
-	if onCallEnd != nil {
-		onCallEnd(outcome.kind == failed, outcome.description)
-	}
-
 	answer = abiResult{}
 	payload := unsafe.Pointer(&answer.payload)
 	switch outcome.kind {

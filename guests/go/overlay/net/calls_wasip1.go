@@ -2,32 +2,22 @@ package net
 
 import (
 	"internal/host"
-	"internal/stringslite"
-	"os"
 	"slices"
 	"sync"
-	"time"
 )
 
-// No goroutine runs between two calls, while servers and the host close connections. This file lets clients catch up.
-
-const closedBetweenCalls = "the connection was closed between two messages"
+// No goroutine runs between two calls, while servers may close connections. This file lets clients catch up.
 
 var openConnections struct {
 	sync.Mutex
 	all []*fakeNetFD
 }
 
-var lastCallEnd time.Time
-
 func registerConnection(fd *fakeNetFD) {
 	openConnections.Lock()
 	defer openConnections.Unlock()
 	openConnections.all = append(openConnections.all, fd)
-
-	if host.OnCallStart == nil {
-		host.OnCallStart, host.OnCallEnd, lastCallEnd = startCall, endCall, time.Now()
-	}
+	host.OnCallStart = startCall
 }
 
 func unregisterConnection(fd *fakeNetFD) {
@@ -41,14 +31,8 @@ func startCall() {
 	all := slices.Clone(openConnections.all)
 	openConnections.Unlock()
 
-	var minIdleTime time.Duration
 	for _, fd := range all {
-		if hasEnded := fd.readAhead(); hasEnded {
-			minIdleTime = max(minIdleTime, fd.client.pingsAfter)
-		}
-	}
-	if minIdleTime > 0 {
-		time.Sleep(minIdleTime - time.Since(lastCallEnd))
+		fd.readAhead()
 	}
 	host.RunUntilIdle()
 }
@@ -57,39 +41,25 @@ func startCall() {
 //
 // Pools peek at an idle socket, but not on WASI. So the next write must fail without sending anything, which tells them
 // that a retry is safe.
-func (fd *fakeNetFD) readAhead() (hasEnded bool) {
+func (fd *fakeNetFD) readAhead() {
 	fd.mutex.Lock()
 	defer fd.mutex.Unlock()
 	if fd.connection == nil {
-		return false
+		return
 	}
 
 	for fd.readErr == nil {
 		if len(fd.buffered) >= host.MaxTransferBytes {
-			return false
+			return
 		}
 		bytes, err := fd.connection.Read()
 		if len(bytes) == 0 && err == nil {
-			return false
+			return
 		}
 		fd.buffered, fd.readErr = append(fd.buffered, bytes...), err
 		host.Wake(fd.input.pollable)
 	}
 
-	fd.writeErr = &host.Failure{Kind: host.Reset, Message: closedBetweenCalls}
+	fd.writeErr = &host.Failure{Kind: host.Reset, Message: "the connection was closed between two messages"}
 	fd.drop()
-	return true
-}
-
-// endCall ends an instance whose client didn't reconnect. A single pgx.Conn never does, and would fail every message.
-func endCall(hasFailed bool, description string) {
-	if hasFailed && stringslite.Index(description, closedBetweenCalls) >= 0 {
-		// The host reports only the last line.
-		for _, line := range splitAtBytes(description, "\n") {
-			print(line, "; ")
-		}
-		println("a new instance will connect again")
-		os.Exit(1)
-	}
-	lastCallEnd = time.Now()
 }

@@ -3,17 +3,14 @@ package net
 import (
 	"internal/stringslite"
 	"runtime"
-	"time"
 )
 
-// knownClient is a library whose connections need special treatment.
+// knownClient is a library that has an alternative to `grants.tcp`.
 type knownClient struct {
 	// prefix is the start of its packages' paths.
 	prefix string
 	// advice precedes the host's message about a missing grant.
 	advice string
-	// pingsAfter is how long a connection must be idle before its pool checks it. Earlier, the caller gets the error.
-	pingsAfter time.Duration
 }
 
 // The host shortens a handler's error, so advice must leave room for the line to add.
@@ -24,7 +21,7 @@ const (
 )
 
 var knownClients = [...]knownClient{
-	{prefix: "github.com/jackc/", advice: postgresAdvice, pingsAfter: 1010 * time.Millisecond},
+	{prefix: "github.com/jackc/", advice: postgresAdvice},
 	{prefix: "github.com/lib/pq.", advice: postgresAdvice},
 	{prefix: "github.com/IBM/sarama", advice: brokerAdvice},
 	{prefix: "github.com/Shopify/sarama", advice: brokerAdvice},
@@ -34,19 +31,19 @@ var knownClients = [...]knownClient{
 	{prefix: "github.com/streadway/amqp", advice: brokerAdvice},
 }
 
-// findClient looks at the stack of the goroutine that dials. A port wouldn't tell the library, or even the protocol.
-func findClient() knownClient {
+// findAdvice looks at the stack of the goroutine that dials. A port wouldn't tell the library, or even the protocol.
+func findAdvice() string {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
 	for {
 		frame, hasMore := frames.Next()
 		for _, client := range knownClients {
 			if stringslite.HasPrefix(frame.Function, client.prefix) {
-				return client
+				return client.advice
 			}
 		}
 		if !hasMore {
-			return knownClient{}
+			return ""
 		}
 	}
 }

@@ -20,7 +20,6 @@ const operationsPerYield = 16
 // fakeNetFD is a TCP connection. The rest of the package expects this name.
 type fakeNetFD struct {
 	unsupportedOperations
-	client        knownClient
 	input, output direction
 
 	// mutex guards the fields below. It isn't held while waiting.
@@ -85,7 +84,6 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 
 	connection := host.Connect(name, uint16(server.Port))
 	fd := &fakeNetFD{
-		client:     findClient(),
 		input:      direction{deadline: makePipeDeadline(), pollable: connection.Readable},
 		output:     direction{deadline: makePipeDeadline(), pollable: connection.Writable},
 		connection: connection,
@@ -104,7 +102,7 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 	case failure.Kind == host.DNS:
 		return nil, &DNSError{Err: failure.Message, Name: name}
 	case failure.Kind == host.Denied:
-		failure.Message = fd.client.advice + failure.Message
+		failure.Message = findAdvice() + failure.Message
 	}
 	return nil, failure
 }

@@ -24,7 +24,7 @@ const CODES = {
 };
 
 export class Connection {
-  /** Has `onConnect`, `onData`, `onEnd`, `onError` and `hasUnreadInput`. `onData` returns false to pause. */
+  /** Has `onConnect`, `onData`, `onEnd` and `onError`. `onData` returns false to pause. */
   listener;
   /** Counts handshakes and reads, as a measure of progress. */
   eventCount = 0;
@@ -32,7 +32,6 @@ export class Connection {
   isConnecting = true;
   /** Whether a message has connected or written, and the server has sent nothing since. */
   expectsInput = !isBackground();
-  hasWritten = false;
   /** Whether lifecycle.js has stopped waiting for this connection's replies. */
   isSilent = false;
   isReferenced = true;
@@ -72,7 +71,6 @@ export class Connection {
   /** The next write must wait for `done`. If the connection closes first, `done` gets an error. */
   write(bytes, done) {
     if (!isBackground() && !this.#hasInputEnded) this.expectsInput = true;
-    this.hasWritten = true;
     this.#output = { bytes, done };
     if (!this.isConnecting) this.#send();
   }

@@ -3,13 +3,14 @@
 // ../main.js reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
 import {
   expireMessageScope,
+  hasModuleTimers,
   runBetweenMessages,
   runShortTimers,
   runUntil,
   setSockets,
   startTimeout,
 } from "../event-loop.js";
-import { hasMicrotasks, runMicrotasks } from "../promise.js";
+import { runMicrotasks } from "../promise.js";
 
 /** How long an ack waits for a reply that the handler didn't await. Some protocols have no replies. */
 const MAX_SILENCE_MILLISECONDS = 1000;
@@ -17,8 +18,10 @@ const MAX_SILENCE_MILLISECONDS = 1000;
 const MAX_EVENTS_BETWEEN_MESSAGES = 8;
 
 let open = [];
-/** The servers whose connection has broken, and to which no client has connected since. */
+/** The servers whose connection has broken since the last ack, and to which no client has connected again. */
 const lostServers = new Set();
+/** An ack has waited in vain for a client to reconnect to these, so no other ack does. */
+const abandonedServers = new Set();
 const warnings = new Set();
 
 export function warnOnce(text) {
@@ -34,13 +37,17 @@ export function noteOpened(connection) {
 }
 
 export const noteClosed = (connection) => void (open = open.filter((other) => other !== connection));
-export const noteLost = (connection) => void lostServers.add(connection.server);
+
+export function noteLost({ server }) {
+  if (!abandonedServers.has(server)) lostServers.add(server);
+}
 
 const hasOutput = (connection) => connection.hasOutput;
 const isWaiting = (connection) =>
   (connection.expectsInput || connection.isConnecting) && !connection.isSilent && connection.isReferenced;
-const isInterrupted = (connection) =>
-  connection.hasOutput || (connection.expectsInput && connection.hasWritten) || connection.listener.hasUnreadInput();
+/** A client queues its commands while it waits to reconnect. We can't see that queue, or tell which timer is its own. */
+const mayReconnect = () => lostServers.size > 0 && hasModuleTimers();
+const expectsReplies = () => open.some(isWaiting) || mayReconnect();
 
 function checkConnections() {
   for (const connection of open) {
@@ -53,58 +60,50 @@ function waitForReplies() {
   const waiting = open.filter(isWaiting).map((connection) => [connection, connection.eventCount]);
   let isLate = false;
   const timer = startTimeout(() => (isLate = true), MAX_SILENCE_MILLISECONDS);
-  runUntil(() => isLate || !open.some(isWaiting));
+  runUntil(() => isLate || !expectsReplies());
   timer.close();
+  if (!isLate) return;
 
   for (const [connection, eventCount] of waiting) {
-    if (!isLate || !isWaiting(connection) || connection.eventCount > eventCount) continue;
+    if (!isWaiting(connection) || connection.eventCount > eventCount) continue;
     connection.isSilent = true;
     warnOnce(`the handler answered before ${connection.server} had replied; is an \`await\` missing?`);
   }
-}
 
-/** Returns false, as the result of `startMessage` or `endWithoutAck`. */
-function requestReload(reason) {
-  warnOnce(`the handler's modules load again, because ${reason}`);
-  return false;
+  if (!mayReconnect()) return;
+  for (const server of lostServers) {
+    abandonedServers.add(server);
+    warnOnce(`the handler answered before a client had reconnected to ${server}; commands without \`await\` may be lost`);
+  }
+  lostServers.clear();
 }
 
 const lifecycle = {
   /** Whether a socket would keep Node running. */
   hasOpen: () => open.some((connection) => connection.isReferenced),
 
-  /** Lets clients notice the connections that have closed. Returns whether the modules can handle another message. */
-  startMessage() {
-    try {
-      runBetweenMessages(checkConnections);
-      return true;
-    } catch (error) {
-      // Node would exit, and be restarted.
-      return requestReload(`nothing caught an error between two messages: ${error?.message ?? error}`);
-    }
-  },
+  /** Lets clients notice the connections that have closed. Throws errors that nothing has caught. */
+  startMessage: () => runBetweenMessages(checkConnections),
 
   /** Sends what the handler has written. Before an ack, also completes the commands that it didn't await. */
   finish(isAck) {
     for (;;) {
       if (open.some(hasOutput)) runUntil(() => !open.some(hasOutput));
-      else if (isAck && open.some(isWaiting)) waitForReplies();
-      else return;
+      else if (isAck && expectsReplies()) waitForReplies();
+      else break;
       runShortTimers();
     }
+    if (isAck && lostServers.size > 0) lostServers.clear();
   },
 
-  /** The host now closes the connections. Returns whether the modules can handle another message. */
+  /** The host now drops the instance, unless the call has rejected its message without connecting or writing. */
   endWithoutAck() {
     expireMessageScope();
-    // A client would send its unanswered commands again, or pass their replies to the next message.
-    if (open.some(isInterrupted) || hasMicrotasks()) return requestReload("a call failed while it used a socket");
-    // Some clients never reconnect, so all further messages would fail too.
-    if (lostServers.size > 0)
-      return requestReload(`a call failed, and no client had reconnected to ${[...lostServers].join(", ")}`);
-    return true;
+    // `endMessage` would drop these tasks, and a client could wait for one of them forever.
+    runMicrotasks((error) => console.error(error));
   },
 
+  /** For the cases in which ../main.js loads the modules again. */
   abandon() {
     for (const connection of open) connection.abandon();
     lostServers.clear();

@@ -90,9 +90,9 @@ def use_pymysql(key):
         assert cursor.fetchone()[1].startswith("TLS")
         cursor.execute("KILL %s", [database.thread_id()])
 
-    # Only the next call reconnects.
     with raises(pymysql.OperationalError):
         database.query("SELECT 1")
+    database.connect()
 
 
 def use_mysql_connector_python(key):
@@ -100,10 +100,10 @@ def use_mysql_connector_python(key):
         cursor.execute("SELECT %s", [key])
         assert cursor.fetchall() == [(key,)]
 
-    # The next call reconnects.
     with pymysql.connect(**MYSQL) as other:
         other.query(f"KILL {connector.connection_id}")
     assert not connector.is_connected()
+    connector.reconnect()
 
 
 def use_pymongo(key):

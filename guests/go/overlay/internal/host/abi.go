@@ -24,17 +24,15 @@ func Items[T any](list List) []T {
 }
 
 // Release frees the host's earlier results, and collects garbage if it is time. The package pumphouse defines it.
+// Projects have their own copies of that package, so the name for the linker must never change.
 //
-//go:linkname Release
+//go:linkname Release net/http/internal/wasi.release
 func Release()
 
-// The package pumphouse calls these two around the handler, if they are set.
-
+// The package pumphouse calls this before the handler, if it is set. Copies from before `grants.tcp` don't.
+//
 //go:linkname OnCallStart
 var OnCallStart func()
-
-//go:linkname OnCallEnd
-var OnCallEnd func(hasFailed bool, description string)
 
 //go:wasmimport wasi:clocks/monotonic-clock@0.2.12 subscribe-duration
 func subscribeToClock(nanoseconds uint64) Handle

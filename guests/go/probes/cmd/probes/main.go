@@ -59,6 +59,8 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 	case "keep":
 		keepSockets()
 		return nil, nil
+	case "end-output":
+		return nil, errors.Join(idleConn.CloseWrite(), watchedConn.CloseWrite())
 	case "retry":
 		failure := events.SQSBatchItemFailure{ItemIdentifier: record.MessageId}
 		return events.SQSEventResponse{BatchItemFailures: []events.SQSBatchItemFailure{failure}}, nil

@@ -17,7 +17,7 @@ import (
 var (
 	echoServer = os.Getenv("ECHO")
 	// The probe "keep" opens these two for the next message. A goroutine reads the second.
-	idleConn, watchedConn net.Conn
+	idleConn, watchedConn *net.TCPConn
 	watcherErr            error
 )
 

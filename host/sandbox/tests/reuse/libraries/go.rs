@@ -10,7 +10,7 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect};
 use axum::routing::{any, get, post};
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::ports::{Handler, Invocation};
-use pumphouse_contract::{Fault, FaultKind, Message, Outcome, Reason, Rejection};
+use pumphouse_contract::{Fault, Message, Outcome, Reason, Rejection};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, Limits, LoadedHandler, TcpRule,
 };
@@ -75,16 +75,21 @@ probes! {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn sockets_stay_open_until_a_call_fails_and_then_their_clients_notice() {
+async fn sockets_stay_open_after_an_ack() {
     let handler = load().await;
     assert_eq!(call(&handler, "keep", b"").await.unwrap(), Outcome::Ack);
     assert_eq!(error(&handler, "tcp-reuse").await, "hello <nil>");
-    assert_eq!(error(&handler, "tcp-closed").await, "EOF 0 true");
+}
 
-    // A client that doesn't reconnect ends its instance.
-    let fault = call(&handler, "tcp-reuse", b"").await.unwrap_err();
-    assert_eq!(fault.kind, FaultKind::Exit, "{}", fault.detail);
-    assert!(fault.detail.contains("closed between two messages"), "{}", fault.detail);
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn clients_notice_that_a_server_has_closed_an_idle_socket() {
+    let handler = load().await;
+    assert_eq!(call(&handler, "keep", b"").await.unwrap(), Outcome::Ack);
+    assert_eq!(call(&handler, "end-output", b"").await.unwrap(), Outcome::Ack);
+    // The server now closes its side.
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    assert_eq!(error(&handler, "tcp-closed").await, "EOF 0 true");
 }
 
 #[tokio::test]

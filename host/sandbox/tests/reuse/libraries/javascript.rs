@@ -116,8 +116,8 @@ async fn sockets_behave_as_in_node() {
     assert_same_as_node("sockets").await;
 }
 
-/// Runs cases of `probe/socket-cases.js` with their bodies, in one instance. `expect` takes the
-/// number of connections since the modules loaded, and the text that those have received.
+/// Runs cases of `probe/socket-cases.js` with their bodies. `expect` takes the number of
+/// connections that the instance has made, and the text that those have received.
 async fn run_socket_cases(cases: &[(&str, &str)]) {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
@@ -132,11 +132,14 @@ async fn run_socket_cases(cases: &[(&str, &str)]) {
 async fn a_socket_stays_open_until_a_call_fails() {
     run_socket_cases(&[
         ("write", "a"),
+        ("reject", ""),
         ("write", "b"),
         ("expect", "1 ab"),
         ("defer", ""),
         ("write", "c"),
-        ("expect", "2 abc"),
+        ("expect", "1 c"),
+        ("write-and-reject", ""),
+        ("expect", "0 "),
     ])
     .await;
 }
@@ -149,16 +152,28 @@ async fn a_silent_server_does_not_prevent_an_ack() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn the_work_of_a_failed_message_cannot_publish_later() {
+async fn the_work_of_a_rejected_message_cannot_publish_later() {
     run_socket_cases(&[("write", "a"), ("leave-work", ""), ("await-work", "")]).await;
 }
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn modules_load_again_if_a_client_cannot_continue() {
-    run_socket_cases(&[("write", "a"), ("interrupt", ""), ("expect", "0 ")]).await;
-    run_socket_cases(&[("write", "a"), ("throw-on-close", ""), ("expect", "0 ")]).await;
-    run_socket_cases(&[("write", "a"), ("defer", ""), ("defer", ""), ("expect", "0 ")]).await;
+async fn an_ack_waits_for_a_client_that_reconnects_soon() {
+    run_socket_cases(&[("write", "a"), ("reconnect", "50"), ("expect", "2 aqueued")]).await;
+    run_socket_cases(&[("write", "a"), ("reconnect", "600000"), ("expect", "1 a")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_error_between_messages_fails_one_call_and_rejects_nothing() {
+    let server = Server::start();
+    let probe = server.probe("webhook-key").await;
+    probe.call("socket-write", "a").await.result.unwrap();
+    probe.call("socket-leave-error", "").await.result.unwrap();
+
+    let fault = probe.call("socket-write", "b").await.result.unwrap_err();
+    assert!(fault.detail.contains("left behind"), "{}", fault.detail);
+    probe.call("socket-expect", "0 ").await.result.unwrap();
 }
 
 #[tokio::test]
