@@ -183,8 +183,8 @@ extern ph_result (*ph_query_for_test)(const char *statement, size_t count, const
 
 /* A connection to a server in `grants.tcp`. Initialize it with zeros. In tests, it is an ordinary socket, without TLS.
  *
- * With `reuse_instances = true`, a static one stays open between messages. The host closes it after a call that doesn't
- * return `ph_ack()`, or if other calls need the connection. So check `ph_tcp_is_reusable` first. */
+ * With `reuse_instances = true`, a static one stays open between messages. The server may close it meanwhile, so check
+ * `ph_tcp_is_reusable` first. After a failed call, the next message gets a new instance. */
 typedef struct {
     uint32_t timeout_ms; /* limits each wait; with 0, only the call's deadline does */
     bool is_open;        /* private */

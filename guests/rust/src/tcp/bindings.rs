@@ -6,9 +6,9 @@ pub mod pumphouse {
     pub mod tcp {
         /// A connection belongs to its instance, and stays open between calls. Only `wait` blocks.
         ///
-        /// Between two calls, the host closes an instance's connections if the first call didn't answer `ack`, or if other calls
-        /// need them. That looks as if the server had closed them: `read` reports the end, without any earlier input, and `write`
-        /// fails with `reset`.
+        /// The host never closes the connections of an instance that it calls again, but a server may. An instance that has called
+        /// `connect` for a granted server is dropped after a call that doesn't answer `ack`. After `reject` it stays, if that call
+        /// neither connected nor wrote. An idle instance is also dropped if other calls need its connections.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod connections {
             #[used]

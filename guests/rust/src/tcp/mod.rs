@@ -16,8 +16,8 @@
 //! Writes happen immediately, and again if the message is retried.
 //!
 //! With `reuse_instances = true`, a stream in a global variable stays open between messages. The
-//! host closes it after a call that doesn't acknowledge, or if other calls need the connection. So
-//! check [`TcpStream::is_reusable`] first.
+//! server may close it meanwhile, so check [`TcpStream::is_reusable`] first. After a failed call,
+//! the next message gets a new instance.
 //!
 //! In tests, a stream is an ordinary socket, without TLS.
 

@@ -11,7 +11,7 @@ static KEPT: Mutex<Option<TcpStream>> = Mutex::new(None);
 /// Sends the call's description, and logs `foreign-reply` if anything else comes back.
 ///
 /// A call that will fail leaves a second reply unread. The next call doesn't ask `is_reusable`, so
-/// only the host keeps that reply from it.
+/// it would read that reply if the host kept the instance.
 pub(crate) fn echo(port: u16, call: &str, will_fail: bool) -> io::Result<()> {
     let request = format!("{call}\n");
     let mut kept = KEPT.lock().unwrap();

@@ -3,16 +3,18 @@
 //!
 //! | step | what the handler does |
 //! |---|---|
-//! | `open HOST:PORT COUNT` | connects until it has that many usable connections |
+//! | `open HOST:PORT COUNT` | connects until it has that many connections, but never reconnects |
+//! | `close` | drops all connections |
+//! | `call NUMBER` | fails unless this is that call of the instance, counted from 1 |
 //! | `try HOST:PORT…` | rejects with the result of connecting to each server |
 //! | `send TEXT` | writes to all connections |
 //! | `expect TEXT` | reads from all connections, and fails on another text |
 //! | `read-forever`, `write-forever` | uses the first connection without end |
-//! | `reject`, `panic` | ends the call like that |
+//! | `reject`, `defer`, `panic` | ends the call like that |
 
 #![cfg(target_family = "wasm")]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::io::{self, Read, Write};
 
 use pumphouse_sdk::tcp::TcpStream;
@@ -21,10 +23,12 @@ use pumphouse_sdk::{Failure, Message, Outcome};
 pumphouse_sdk::handler!(handle);
 
 thread_local! {
+    static CALLS: Cell<u32> = const { Cell::new(0) };
     static STREAMS: RefCell<Vec<TcpStream>> = const { RefCell::new(Vec::new()) };
 }
 
 fn handle(message: Message) -> Result<Outcome, Failure> {
+    CALLS.set(CALLS.get() + 1);
     for step in message.body_str()?.split(';') {
         let words: Vec<&str> = step.split(' ').collect();
         match words.as_slice() {
@@ -33,6 +37,7 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
                 return Ok(Outcome::unacceptable(format!("{results:?}")));
             }
             ["reject"] => return Ok(Outcome::unacceptable("as requested")),
+            ["defer"] => return Ok(Outcome::defer()),
             ["panic"] => panic!("as requested"),
             _ => STREAMS.with_borrow_mut(|streams| run(&words, streams))?,
         }
@@ -43,11 +48,12 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
 fn run(words: &[&str], streams: &mut Vec<TcpStream>) -> io::Result<()> {
     match *words {
         ["open", server, count] => {
-            streams.retain(TcpStream::is_reusable);
             while streams.len() < count.parse::<usize>().map_err(io::Error::other)? {
                 streams.push(connect(server)?);
             }
         }
+        ["close"] => streams.clear(),
+        ["call", number] => assert_eq!(CALLS.get().to_string(), number),
         ["send", text] => {
             for stream in streams {
                 stream.write_all(text.as_bytes())?;

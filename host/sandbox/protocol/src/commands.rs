@@ -98,8 +98,6 @@ pub struct CallData {
     pub version: Id,
     /// The instance to reuse or to keep. The worker creates it if it has none with this id.
     pub instance: Option<Id>,
-    /// Whether the supervisor has closed the instance's TCP connections since its last call began.
-    pub has_lost_connections: bool,
     /// What the call does with its instance.
     pub purpose: Purpose,
     /// The message and its delivery.

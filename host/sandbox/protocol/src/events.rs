@@ -153,8 +153,7 @@ pub enum Request {
     /// the host's proxy, and the reply waits for the rule's `max_connections`.
     ///
     /// The connection belongs to the call's instance. The supervisor ends it, or drops the request
-    /// without a reply, if a call of that instance doesn't acknowledge, if the instance is dropped,
-    /// or if it is idle and other calls need connections.
+    /// without a reply, when that instance gets no more calls.
     DialTcp {
         /// The call whose grant applies.
         call: Id,

@@ -1,11 +1,11 @@
-//! `pumphouse:tcp` with a guest: reuse, closing and `max_connections`.
+//! `pumphouse:tcp` with a guest: reuse, replaced instances and `max_connections`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use futures_util::future::join_all;
+use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Version as _;
-use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler, TcpRule};
 use tokio::net::TcpListener;
 
@@ -84,16 +84,27 @@ async fn a_connection_is_reused_and_its_bytes_count_for_each_call() {
 }
 
 #[tokio::test]
-async fn the_next_message_can_not_read_the_reply_of_a_call_that_did_not_acknowledge() {
+async fn a_call_without_an_ack_replaces_an_instance_that_has_connected() {
     let server = EchoServer::start().await;
-    let handler = load(server.spec("unread", 64)).await;
-    for end in ["reject", "error"] {
-        let report = call(&handler, &format!("{};send ab;expect a;{end}", server.ping(1))).await;
-        assert_ne!(report.result, Ok(Outcome::Ack));
+    let handler = load(server.spec("replaced", 64)).await;
+    let connects = format!("try {}", server.address);
+    for body in ["error", "defer", "close;error", "send unread;reject", connects.as_str()] {
+        expect_ack(&handler, &format!("call 1;{}", server.ping(1))).await;
+        assert_ne!(call(&handler, body).await.result, Ok(Outcome::Ack));
         server.wait_until_open(0).await;
-        assert_eq!(fault(&handler, "expect b").await.kind, FaultKind::Error);
     }
-    expect_ack(&handler, &server.ping(1)).await;
+    expect_ack(&handler, "call 1").await;
+}
+
+#[tokio::test]
+async fn an_instance_stays_before_it_connects_and_after_a_rejection_without_a_write() {
+    let server = EchoServer::start().await;
+    let handler = load(server.spec("stays", 64)).await;
+    for body in ["try not.granted:1", "error", "defer", server.ping(1).as_str(), "reject"] {
+        call(&handler, body).await;
+    }
+    expect_ack(&handler, "call 6;send ping;expect ping").await;
+    assert_eq!((server.accepted.load(SeqCst), server.open()), (1, 1));
 }
 
 #[tokio::test]
@@ -136,11 +147,10 @@ async fn two_versions_take_the_only_connection_from_each_other() {
     common::deploy(&handler, &guest("tcp")).await;
     let call_old = async |body: &str| old.call(common::invocation("m-1", body)).await.result;
 
-    let leaves_input = format!("{};send ab;expect a", server.ping(1));
-    assert_eq!(call_old(&leaves_input).await, Ok(Outcome::Ack));
+    let in_new_instance = format!("call 1;{}", server.ping(1));
+    assert_eq!(call_old(&in_new_instance).await, Ok(Outcome::Ack));
     expect_ack(&handler, &server.ping(1)).await;
     server.wait_until_open(1).await;
 
-    assert!(call_old("expect b").await.is_err());
-    assert_eq!(call_old(&server.ping(1)).await, Ok(Outcome::Ack));
+    assert_eq!(call_old(&in_new_instance).await, Ok(Outcome::Ack));
 }

@@ -108,7 +108,7 @@ impl Shop {
         Self { runtime, redis, smtp, env }
     }
 
-    /// Each message has one delivery, so a client must reconnect without failing a call.
+    /// Each message has one delivery, so no call may fail because of an earlier failure or a restart.
     fn check_connections(&mut self, handler_keys: &str) {
         let address = format!("localhost:{}", self.redis.tls_port());
         let handler = block_with("grants.tcp")

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker, ready};
 
 use parking_lot::Mutex;
@@ -36,6 +37,8 @@ pub(super) struct Shared {
     pub(super) log: Arc<dyn RequestLog>,
     pub(super) traffic: Traffic,
     pub(super) last_refusal: Mutex<Option<String>>,
+    /// Whether this call has tried to connect or to write.
+    pub(super) is_used_by_call: AtomicBool,
 }
 
 /// A handle to a connection. `wit/tcp/tcp.wit` describes its functions.
@@ -65,6 +68,7 @@ enum State {
     Dialing(Dial, Option<Box<ClientConnection>>),
     Open(Stream),
     Failed(Failure),
+    /// The guest has dropped it.
     Closed,
 }
 
@@ -174,16 +178,6 @@ impl TcpConnection {
         }
     }
 
-    /// Closes the connection for the host, and drops its buffers.
-    pub(super) fn abort(&self) {
-        let mut connection = self.0.lock();
-        match &connection.state {
-            State::Failed(_) | State::Closed => {}
-            State::Open(stream) if stream.is_established() => connection.state = State::Closed,
-            _ => connection.fail(FailureKind::Reset, "was closed after an earlier call"),
-        }
-    }
-
     /// Connects and sends while the guest does something else.
     pub(super) fn poll_background(&self, cx: &mut Context<'_>) {
         let _ = self.0.lock().poll_ready(cx, None);
@@ -205,6 +199,7 @@ impl TcpConnection {
 
 impl Connection {
     fn start_tls(&mut self, options: &TlsOptions) {
+        self.shared.is_used_by_call.store(true, Relaxed);
         if matches!(self.state, State::Failed(_)) {
             return;
         }
@@ -227,6 +222,7 @@ impl Connection {
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<usize, Failure> {
+        self.shared.is_used_by_call.store(true, Relaxed);
         self.advance();
         let result = match &mut self.state {
             State::Failed(failure) => return Err(failure.clone()),

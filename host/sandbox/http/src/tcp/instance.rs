@@ -2,9 +2,11 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll};
 
 use parking_lot::Mutex;
+use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_net::shorten_names;
 use pumphouse_protocol::network::{DialError, Refusal, TcpRule};
@@ -29,14 +31,25 @@ pub trait TcpDialer: Send + Sync {
 pub struct TcpConnections {
     shared: Arc<Shared>,
     open: Mutex<Vec<TcpConnection>>,
+    /// Whether any call has tried to connect to a granted server.
+    has_connected: AtomicBool,
 }
 
 impl TcpConnections {
     /// Reports denied connections to `log`.
     pub fn new(client: Arc<TcpClient>, log: Arc<dyn RequestLog>) -> Self {
-        let shared =
-            Shared { client, log, traffic: Traffic::default(), last_refusal: Mutex::default() };
-        Self { shared: Arc::new(shared), open: Mutex::default() }
+        let shared = Shared {
+            client,
+            log,
+            traffic: Traffic::default(),
+            last_refusal: Mutex::default(),
+            is_used_by_call: AtomicBool::new(false),
+        };
+        Self {
+            shared: Arc::new(shared),
+            open: Mutex::default(),
+            has_connected: AtomicBool::new(false),
+        }
     }
 
     /// Starts to connect. The connection reports all failures.
@@ -61,6 +74,10 @@ impl TcpConnections {
         if TcpRule::find(&client.rules, host, port).is_none() {
             return Err(client.explain(&Refusal::NoRule.into(), host, port));
         }
+
+        // A client may also give up permanently after a failed attempt.
+        self.has_connected.store(true, Relaxed);
+        self.shared.is_used_by_call.store(true, Relaxed);
         if !client.has_network {
             return Err((FailureKind::Denied, NO_NETWORK.to_owned()));
         }
@@ -92,14 +109,26 @@ impl TcpConnections {
         .await;
     }
 
-    /// Closes all connections, and drops their unread input.
-    pub fn close_all(&self) {
-        self.open.lock().drain(..).for_each(|connection| connection.abort());
+    /// Whether the instance may get another message after this call. A fault has no `outcome`.
+    ///
+    /// After a failure, the next message could read this one's reply, inherit its transaction, or
+    /// find a client that never reconnects.
+    pub fn allows_reuse(&self, outcome: Option<&Outcome>) -> bool {
+        if !self.has_connected.load(Relaxed) {
+            return true;
+        }
+        match outcome {
+            Some(Outcome::Ack) => true,
+            // A flood of invalid messages must not cost an instance each.
+            Some(Outcome::Reject(_)) => !self.shared.is_used_by_call.load(Relaxed),
+            Some(Outcome::Defer(_)) | None => false,
+        }
     }
 
     /// Forgets the traffic and the refusals of the last call.
     pub fn begin_call(&self) {
         self.shared.traffic.reset();
+        self.shared.is_used_by_call.store(false, Relaxed);
         *self.shared.last_refusal.lock() = None;
     }
 

@@ -63,7 +63,7 @@ impl TcpLimits {
         Some(VersionConnections { limit, demands: Arc::new(Mutex::new(demands)) })
     }
 
-    /// Closes the connections of idle instances, if their tenant matches.
+    /// Closes the connections of idle instances, if their tenant matches. They get no more calls.
     pub(crate) fn close_idle_if(&self, matches: impl Fn(&str) -> bool) {
         for limit in self.0.lock().iter().filter_map(Weak::upgrade) {
             if matches(tenant_of(&limit.handler)) {
@@ -91,6 +91,7 @@ impl VersionConnections {
         permits
     }
 
+    /// Also begins the instance's first call.
     pub(crate) fn add_instance(&self) -> Arc<InstanceConnections> {
         let id = self.limit.table.lock().add_instance(self.demands.clone());
         Arc::new(InstanceConnections { limit: self.limit.clone(), id })
@@ -104,12 +105,17 @@ pub(crate) struct InstanceConnections {
 }
 
 impl InstanceConnections {
-    /// Returns whether the instance has lost its connections since its last call began.
-    pub(crate) fn begin_call(&self) -> bool {
-        self.limit.table.lock().begin_call(self.id)
+    /// Begins another call. Returns false if the instance has lost its connections, and must be dropped.
+    pub(crate) fn try_reuse(&self) -> bool {
+        self.limit.table.lock().try_reuse(self.id)
     }
 
-    /// Closes the connections, unless the call has acknowledged.
+    /// Whether the instance has ever asked for a granted server.
+    pub(crate) fn has_connected(&self) -> bool {
+        self.limit.table.lock().has_connected(self.id)
+    }
+
+    /// Other calls may take the connections from now on.
     pub(crate) fn end_call(&self, is_ack: bool) {
         self.limit.table.lock().end_call(self.id, is_ack);
     }

@@ -28,6 +28,8 @@ struct Instance {
     connections: Vec<Connection>,
     /// For each rule, the most connections and requests during this call.
     peaks: BTreeMap<usize, usize>,
+    has_connected: bool,
+    /// If so, it is never called again.
     has_lost_connections: bool,
 }
 
@@ -78,9 +80,10 @@ impl ConnectionTable {
         let id = self.next_id();
         let instance = Instance {
             demands,
-            idle_since: Some(id),
+            idle_since: None,
             connections: Vec::new(),
             peaks: BTreeMap::new(),
+            has_connected: false,
             has_lost_connections: false,
         };
         self.instances.insert(id, instance);
@@ -92,14 +95,20 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    /// Returns whether the instance has lost its connections since its last call began.
-    pub(super) fn begin_call(&mut self, instance: u64) -> bool {
-        let Some(instance) = self.instances.get_mut(&instance) else { return true };
+    pub(super) fn try_reuse(&mut self, instance: u64) -> bool {
+        let Some(instance) = self.instances.get_mut(&instance) else { return false };
+        if instance.has_lost_connections {
+            return false;
+        }
+
         instance.idle_since = None;
         instance.record_demand();
-        let has_lost_connections = std::mem::take(&mut instance.has_lost_connections);
         self.allow_waiting();
-        has_lost_connections
+        true
+    }
+
+    pub(super) fn has_connected(&self, instance: u64) -> bool {
+        self.instances.get(&instance).is_some_and(|it| it.has_connected)
     }
 
     pub(super) fn end_call(&mut self, instance: u64, is_ack: bool) {
@@ -110,9 +119,6 @@ impl ConnectionTable {
         }
 
         instance.idle_since = Some(now);
-        if !is_ack {
-            instance.close_all();
-        }
         self.allow_waiting();
     }
 
@@ -120,6 +126,7 @@ impl ConnectionTable {
     pub(super) fn request(&mut self, instance: u64, rule: usize, signal: watch::Sender<()>) -> u64 {
         let id = self.next_id();
         if let Some(instance) = self.instances.get_mut(&instance) {
+            instance.has_connected = true;
             instance.connections.push(Connection { id, rule, is_allowed: false, signal });
             instance.record_demand();
             self.may_have_waiting = true;
@@ -161,22 +168,28 @@ impl ConnectionTable {
     }
 
     /// Chooses the oldest request that can't cause a deadlock, as in the banker's algorithm: the
-    /// instance with the most connections must still be able to get all that it needs.
+    /// instance with the most connections must still be able to get all that it needs. It can count
+    /// on those of instances that need no more. Otherwise a busy version would starve a new one.
     fn next_request(&self, rule: usize, max: usize) -> Option<u64> {
-        let (mut in_use, mut max_held, mut claim) = (0_usize, 0_usize, 0_usize);
+        let (mut in_use, mut soon_free) = (0_usize, 0_usize);
+        let (mut max_held, mut max_claim) = (0_usize, 0_usize);
         let mut waiting = Vec::new();
         for instance in self.instances.values().filter(|it| it.idle_since.is_none()) {
             let held = instance.count_allowed(rule);
+            let claim = instance.demands.lock().get(rule)?.claim();
             in_use += held;
-            max_held = max_held.max(held);
             if let Some(id) = instance.first_waiting(rule) {
-                claim = claim.max(instance.demands.lock().get(rule)?.claim());
+                max_claim = max_claim.max(claim);
                 waiting.push((id, held));
+            } else if held >= claim {
+                soon_free += held;
+                continue;
             }
+            max_held = max_held.max(held);
         }
 
         let left_afterwards = max.checked_sub(in_use + 1)?;
-        if max_held + left_afterwards < claim {
+        if max_held + left_afterwards + soon_free < max_claim {
             waiting.retain(|(_, held)| *held == max_held);
         }
         waiting.into_iter().map(|(id, _)| id).min()

@@ -22,7 +22,6 @@ struct Call {
 impl Call {
     fn begin(version: &VersionConnections, connections: usize) -> Self {
         let mut call = Self { instance: version.add_instance(), permits: Vec::new() };
-        assert!(!call.instance.begin_call());
         (0..connections).for_each(|_| call.connect());
         call
     }
@@ -88,7 +87,22 @@ fn a_new_version_takes_connections_from_idle_instances_only() {
 
     old.instance.end_call(true);
     assert_eq!((old.open(), new.open()), (0, 1));
-    assert!(old.instance.begin_call());
+    assert!(!old.instance.try_reuse());
+}
+
+#[test]
+fn a_busy_version_does_not_starve_a_new_one() {
+    let limits = TcpLimits::default();
+    let old = add_version(&limits, 64);
+    Call::begin(&old, 1).instance.end_call(true);
+    let running: Vec<_> = (0..64).map(|_| Call::begin(&old, 1)).collect();
+    let new = Call::begin(&add_version(&limits, 64), 1);
+    assert_eq!(new.open(), 0);
+
+    running[0].instance.end_call(true);
+    assert_eq!(new.open(), 1);
+    running[1].instance.end_call(true);
+    assert!(running[1].instance.try_reuse());
 }
 
 #[test]

@@ -209,13 +209,11 @@ impl RemoteCode {
             Some(instance) => instance.tcp.clone(),
             None => call.version.add_tcp_instance(),
         };
-        let has_lost_connections = tcp.as_ref().is_some_and(|tcp| tcp.begin_call());
 
         let data = CallData {
             component: self.handle.id,
             version,
             instance: instance.as_ref().map(|instance| instance.handle.id),
-            has_lost_connections,
             purpose: call.purpose,
             invocation: call.invocation.into(),
             logs_requests: call.log.logs_requests(),
@@ -223,11 +221,16 @@ impl RemoteCode {
             sent_at: monotonic_time(),
             waited: created.elapsed(),
         };
-        let Some(answer) = exchange(worker, call, data, tcp.clone(), memory).await? else {
+        let Some(mut answer) = exchange(worker, call, data, tcp.clone(), memory).await? else {
             return Err(workers.blame(message, &assignment));
         };
         if let Some(tcp) = tcp {
             tcp.end_call(matches!(answer.result, Ok(Outcome::Ack)));
+            // The worker checks this too, but doesn't know if its answer came too late.
+            let is_final = matches!(answer.result, Ok(Outcome::Ack | Outcome::Reject(_)));
+            if !is_final && tcp.has_connected() {
+                answer.keeps_instance = false;
+            }
         }
 
         workers.forget_interruption(message);
@@ -286,6 +289,8 @@ impl RemoteCode {
         // The idle instance may have belonged to an earlier worker.
         let reused =
             reused.filter(|instance| worker.state.lock().objects.contains_key(&instance.handle.id));
+        // Or it may have lost its connections, and many clients never reconnect.
+        let reused = reused.filter(|it| it.tcp.as_ref().is_none_or(|tcp| tcp.try_reuse()));
         reused.or_else(|| {
             let handle = ObjectHandle::new(&self.handle.workers);
             let memory = self.max_memory + INSTANCE_OVERHEAD;

@@ -26,8 +26,10 @@ impl Sockets {
     }
 
     pub(super) fn close(&mut self, socket: &Arc<WorkerSocket>) {
-        if socket.is_sending() {
-            let _ = socket.stream.shutdown(Shutdown::Both);
+        let is_sending = socket.is_sending();
+        // If the worker doesn't read, its queued reply keeps the socket from being dropped.
+        let _ = socket.stream.shutdown(Shutdown::Both);
+        if is_sending {
             self.lingering.push((socket.clone(), Instant::now()));
         }
     }
@@ -113,5 +115,26 @@ impl Drop for WorkerSocket {
         if self.memory() > MAX_LEFTOVER_BYTES {
             let _ = rustix::net::connect_unspec(&self.stream);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+    use std::net::TcpListener;
+
+    use pumphouse_net::Limit;
+
+    use super::*;
+
+    #[test]
+    fn closing_ends_a_connection_that_has_other_owners() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
+        let permit = Limit::for_worker(None).try_acquire().unwrap();
+        let socket = Arc::new(WorkerSocket::new(stream, permit));
+
+        Sockets::default().close(&socket);
+        assert!((&socket.stream).write_all(b"x").is_err());
     }
 }

@@ -55,14 +55,12 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
-        // Otherwise the next message could read this one's reply, or inherit its transaction.
-        if !matches!(report.result, Ok(Outcome::Ack)) {
-            tcp.close_all();
-        }
         let is_kept = call.purpose == Purpose::HandleAndKeep
             && has_returned
+            && tcp.allows_reuse(report.result.as_ref().ok())
             && !instance.should_be_replaced();
         // Dropped before the slicer finishes, so that the tenant pays for that.
+        drop(tcp);
         let instance = is_kept.then_some(instance);
 
         slicer.finish();

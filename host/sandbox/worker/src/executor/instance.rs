@@ -24,8 +24,6 @@ pub(crate) struct GuestCall<'a> {
     pub(crate) invocation: &'a Invocation,
     pub(crate) log: Arc<dyn LogSink>,
     pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
-    /// Whether the supervisor has closed the instance's TCP connections.
-    pub(crate) has_lost_connections: bool,
     /// How many bytes it may use without asking the supervisor.
     pub(crate) memory_allowance: u64,
 }
@@ -50,9 +48,6 @@ impl Instance {
             (call.invocation, call.log.clone(), call.tcp_dialer.clone());
         if let Some(mut instance) = reused {
             instance.store.data_mut().reset(invocation, log, dialer, deadline);
-            if call.has_lost_connections {
-                instance.guest().tcp.close_all();
-            }
             instance.store.set_epoch_deadline(1);
             return instance;
         }

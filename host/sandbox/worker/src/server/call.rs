@@ -118,7 +118,6 @@ impl Calls {
             invocation,
             log: proxy.clone(),
             tcp_dialer: proxy,
-            has_lost_connections: data.has_lost_connections,
             memory_allowance: data.memory_allowance,
         };
         let request_memory = |bytes| self.request_memory(id, bytes);
