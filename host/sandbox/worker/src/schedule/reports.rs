@@ -58,6 +58,8 @@ impl WaitingCalls {
 #[derive(Debug, Default)]
 pub(crate) struct ComputingCalls {
     count: AtomicUsize,
+    /// The highest recorded count since the last report.
+    peak: AtomicUsize,
     changed: Notify,
 }
 
@@ -75,12 +77,22 @@ impl ComputingCalls {
         self.count.load(SeqCst)
     }
 
+    /// The next report will have at least the current count. A report runs on the guests' threads,
+    /// so it tends to come just after their queue has emptied.
+    pub(super) fn record_peak(&self) {
+        self.peak.fetch_max(self.count(), SeqCst);
+    }
+
     /// Reports an unchanged count too, because the supervisor counts a new call until the next report.
     pub(crate) async fn report_changes(self: Arc<Self>, report: impl Fn(usize)) {
         loop {
             self.changed.notified().await;
             sleep(REPORT_DELAY).await;
-            report(self.count());
+            let (count, peak) = (self.count(), self.peak.swap(0, SeqCst));
+            report(count.max(peak));
+            if peak > count {
+                self.changed.notify_one();
+            }
         }
     }
 }
@@ -105,5 +117,18 @@ mod tests {
         drop(computing.enter());
         sleep(REPORT_DELAY * 2).await;
         assert_eq!(reports.try_iter().last(), Some(0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peak_is_reported_once() {
+        let computing = Arc::new(ComputingCalls::default());
+        let (sender, reports) = std::sync::mpsc::channel();
+        tokio::spawn(computing.clone().report_changes(move |it| sender.send(it).unwrap()));
+
+        let calls = [computing.enter(), computing.enter()];
+        computing.record_peak();
+        drop(calls);
+        sleep(REPORT_DELAY * 4).await;
+        assert_eq!(Vec::from_iter(reports.try_iter()), [2, 0]);
     }
 }

@@ -154,7 +154,11 @@ impl<'a> TimeSlicer<'a> {
         let was_in_host_call = self.is_in_host_call;
         self.leave_host_call();
         self.set_computing(true);
-        if was_in_host_call && self.computing.is_some() && self.meter.cpu >= EXPENSIVE_CALL {
+        if was_in_host_call
+            && (EXPENSIVE_CALL..LONG_CALL).contains(&self.meter.cpu)
+            && let Some(computing_calls) = self.computing_calls
+        {
+            computing_calls.record_peak();
             // Go to the back of the thread's queue. Otherwise a backlog would consist of unread
             // responses, which nobody counts, and the supervisor would keep starting instances.
             cx.waker().wake_by_ref();
