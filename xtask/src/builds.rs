@@ -79,13 +79,12 @@ impl Build {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
     use crate::run::output;
 
     /// Each dependency with its features.
-    fn dependencies(mut tree: Command) -> BTreeSet<String> {
+    #[cfg(target_os = "linux")]
+    fn dependencies(mut tree: Command) -> std::collections::BTreeSet<String> {
         tree.args(["--offline", "--prefix=none", "--format={p} {f}"]);
         output(&mut tree).unwrap().lines().map(|line| line.replace(" (*)", "")).collect()
     }

@@ -1,4 +1,4 @@
-//go:build wasip1
+//go:build go1.24 && wasip1
 
 package pumphouse
 

@@ -1,3 +1,5 @@
+//go:build go1.24
+
 // Package pumphouse has the messages that a Pumphouse handler receives, the answers that it gives, and the services
 // that it can use.
 //

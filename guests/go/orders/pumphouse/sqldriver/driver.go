@@ -1,3 +1,5 @@
+//go:build go1.24
+
 // Package sqldriver connects database/sql to the handler's PostgreSQL database. It needs `grants.database`.
 //
 //	import _ "YOUR_MODULE/pumphouse/sqldriver"
