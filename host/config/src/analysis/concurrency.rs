@@ -56,6 +56,10 @@ fn lower_limits(
         let max_connections = handler.grants.database.as_ref().map(|it| it.max_connections);
         limits.push((handler.key_path("limits.concurrency"), handler.limits.concurrency));
         limits.push((handler.key_path("grants.database.max_connections"), max_connections));
+        for (index, rule) in handler.grants.tcp.iter().enumerate() {
+            let key = handler.key_path(&format!("grants.tcp[{index}].max_connections"));
+            limits.push((key, Some(rule.max_connections)));
+        }
     }
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));

@@ -62,6 +62,19 @@ fn a_handlers_connections_limit_its_calls() {
 }
 
 #[test]
+fn the_smallest_tcp_rule_limits_a_handlers_calls() {
+    const KEY: &str = "tenants.acme.handlers.orders.grants.tcp[1].max_connections";
+    let text = with_subscription(
+        "concurrency = 32\n[tenants.acme.handlers.orders.grants]\n\
+         tcp = [{ host = 'example.com:1' }, { host = 'example.com:2', max_connections = 2 }]\n",
+    );
+
+    let effective = &parse_valid(&text).effective_concurrency()["orders"];
+    assert_eq!((effective.max_calls, effective.limited_by.as_deref()), (2, Some(KEY)));
+    assert_eq!(warnings(&text), [(KEY.to_owned(), Code::Concurrency)]);
+}
+
+#[test]
 fn the_warning_names_a_key_that_the_file_does_not_have() {
     let report = diagnostics(&with(&[(SUBSCRIPTION, 400)]));
     let expected = format!("`{TENANT}` is 128 by default; set it to 400");

@@ -39,6 +39,17 @@ impl Limits {
         self.host.available_permits() == 0
     }
 
+    /// Adds the permits that each tenant holds, or waits for at the host's limit. Skips tenants
+    /// without any.
+    pub(crate) fn add_usage(&self, usage: &mut BTreeMap<String, usize>) {
+        for (tenant, limit) in &*self.tenants.lock() {
+            let used = self.max_per_tenant - limit.tenant.available_permits();
+            if used > 0 {
+                *usage.entry(tenant.clone()).or_default() += used;
+            }
+        }
+    }
+
     pub(crate) fn for_tenant(&self, tenant: &str) -> Limit {
         let new = || Limit {
             host: self.host.clone(),
@@ -81,10 +92,6 @@ impl Limit {
             permit = self.host.clone().acquire_owned() => permit.ok()?,
         };
         Some(Permit { _reserved_or_host, _tenant })
-    }
-
-    pub(crate) fn is_tenant_exhausted(&self) -> bool {
-        self.tenant.available_permits() == 0
     }
 
     /// Returns `None` if a limit is reached.

@@ -1,5 +1,6 @@
 //! Creates a connector for each handler.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -122,10 +123,20 @@ impl Network {
         self.active_limits.is_exhausted() && self.idle_limits.is_exhausted()
     }
 
-    /// Whether a tenant has as many connections as one tenant may have.
-    pub fn is_tenant_full(&self, tenant: &str) -> bool {
-        self.active_limits.for_tenant(tenant).is_tenant_exhausted()
-            && self.idle_limits.for_tenant(tenant).is_tenant_exhausted()
+    /// The tenants that must give up their idle TCP connections: those at their own limit, and on a
+    /// full host, those with at least the average number. The largest alone may have no idle ones.
+    pub fn tenants_to_reclaim_from(&self) -> BTreeSet<String> {
+        let mut usage = BTreeMap::new();
+        self.active_limits.add_usage(&mut usage);
+        self.idle_limits.add_usage(&mut usage);
+
+        let threshold = if self.is_full() {
+            usage.values().sum::<usize>().div_ceil(usage.len().max(1))
+        } else {
+            self.active_limits.max_per_tenant + self.idle_limits.max_per_tenant
+        };
+        usage.retain(|_, connections| *connections >= threshold);
+        usage.into_keys().collect()
     }
 }
 
@@ -138,6 +149,28 @@ mod tests {
 
     use super::*;
     use crate::connector::GrantedServer;
+
+    #[test]
+    fn only_the_tenants_with_the_most_connections_lose_idle_ones() {
+        let settings = NetworkSettings { max_open_files: Some(64), ..NetworkSettings::default() };
+        let network = Network::new(settings, |_| None);
+        let mut permits = Vec::new();
+
+        // Of each kind, the host allows 16 connections. A tenant gets 8, and its first is reserved.
+        for (tenant, count, is_full, expected) in [
+            ("modest", 1, false, vec![]),
+            ("large", 7, false, vec![]),
+            ("at-limit", 8, false, vec!["at-limit"]),
+            ("small", 4, true, vec!["at-limit", "large"]),
+        ] {
+            for limits in [&network.active_limits, &network.idle_limits] {
+                let limit = limits.for_tenant(tenant);
+                permits.extend((0..count).map(|_| limit.try_acquire().unwrap()));
+            }
+            assert_eq!(network.is_full(), is_full, "{tenant}");
+            assert_eq!(Vec::from_iter(network.tenants_to_reclaim_from()), expected);
+        }
+    }
 
     #[tokio::test]
     async fn a_rule_for_any_host_does_not_reveal_which_names_exist() {

@@ -62,7 +62,7 @@ impl ReservedServers {
         Ok(())
     }
 
-    /// Refuses the servers that a handler could abuse with other protocols than its HTTP requests.
+    /// Refuses the proxies and the store. A handler could abuse those only through a raw socket.
     pub(crate) async fn check_tcp(
         &self,
         port: u16,

@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Version as _;
 use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler, TcpRule};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use crate::common::{self, call, eventually, fault, guest, within_a_minute};
@@ -153,4 +155,22 @@ async fn two_versions_take_the_only_connection_from_each_other() {
     server.wait_until_open(1).await;
 
     assert_eq!(call_old(&in_new_instance).await, Ok(Outcome::Ack));
+}
+
+#[tokio::test]
+async fn a_server_can_answer_all_commands_of_a_dropped_instance() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let body = format!("open {address} 1;send abcde");
+    let spec = EchoServer { address, ..EchoServer::default() }.spec("drained", 1);
+    let handler = load(HandlerSpec { instances: Some(InstancePolicy::Fresh), ..spec }).await;
+    expect_ack(&handler, &body).await;
+
+    // Like Redis, this server stops reading if it can't reply.
+    let (mut stream, _) = listener.accept().await.unwrap();
+    for command in b"abcde" {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        assert_eq!(stream.read_u8().await.unwrap(), *command);
+        stream.write_all(b"ok").await.unwrap();
+    }
 }

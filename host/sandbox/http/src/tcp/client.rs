@@ -16,7 +16,7 @@ use super::types::{FailureKind, TlsOptions};
 use crate::errors::{explain_reserved, looks_private};
 use crate::tls::{Roots, config_builder};
 
-// A tick can't interrupt the parser.
+// The guest's limit on processor time can't interrupt parsing, so the input must be small.
 const MAX_AUTHORITIES_KIB: usize = 512;
 const MAX_IDENTITY_KIB: usize = 64;
 
@@ -37,7 +37,7 @@ pub struct TcpClient {
 }
 
 impl TcpClient {
-    /// The text continues "the connection to HOST:PORT".
+    /// Returns the rest of a sentence that begins with "the connection to HOST:PORT".
     pub(super) fn explain(
         &self,
         error: &DialError,
@@ -66,7 +66,8 @@ impl TcpClient {
         let refusal = self.reserved.find_by_name(host, port).unwrap_or(refusal);
         let server = join_host_port(host, port);
         if !TcpRule::parse(&server).is_ok_and(|rule| rule.host.matches(host)) {
-            return "has an invalid host or port".to_owned();
+            return "has an invalid host or port; expected a host such as `redis.internal`"
+                .to_owned();
         }
 
         let is_named =

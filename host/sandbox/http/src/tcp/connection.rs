@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker, ready};
@@ -43,8 +44,8 @@ pub(super) struct Shared {
 
 /// A handle to a connection. `wit/tcp/tcp.wit` describes its functions.
 ///
-/// Only the instance's task uses it. So a check may replace the task's waker: the task registers it
-/// again before it sleeps.
+/// The non-blocking functions poll with a no-op waker, which replaces the task's waker. That is safe,
+/// because only the instance's task uses the connection, and it polls again before it sleeps.
 #[derive(Clone)]
 pub struct TcpConnection(Arc<Mutex<Connection>>);
 
@@ -73,7 +74,7 @@ enum State {
 }
 
 impl TcpConnection {
-    /// Starts with a failure if there is no `dial`.
+    /// If `dial` is an error, the connection starts as failed.
     pub(super) fn new(
         shared: Arc<Shared>,
         host: String,
@@ -272,7 +273,7 @@ impl Connection {
         self.is_ready(Some(direction))
     }
 
-    /// Connects and sends, as far as that needs no waiting.
+    /// Continues to connect and to send, without blocking.
     fn advance(&mut self) {
         let _ = self.poll_ready(&mut Context::from_waker(Waker::noop()), None);
     }
@@ -356,7 +357,17 @@ impl Connection {
     }
 
     fn new_failure(&self, kind: FailureKind, problem: &str) -> Failure {
-        let server = join_host_port(&self.host, self.port);
+        let server = describe_server(&self.host, self.port);
         Failure { kind, message: format!("the connection to {server} {problem}") }
+    }
+}
+
+/// Doesn't quote a malformed host. It may be a part of a secret URL, and only whole secrets are masked.
+fn describe_server(host: &str, port: u16) -> String {
+    let is_name = host.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
+    if is_name || host.parse::<IpAddr>().is_ok() {
+        join_host_port(host, port)
+    } else {
+        format!("port {port}")
     }
 }

@@ -75,7 +75,7 @@ impl TcpConnections {
             return Err(client.explain(&Refusal::NoRule.into(), host, port));
         }
 
-        // A client may also give up permanently after a failed attempt.
+        // A failed attempt counts too, because some clients never try again.
         self.has_connected.store(true, Relaxed);
         self.shared.is_used_by_call.store(true, Relaxed);
         if !client.has_network {

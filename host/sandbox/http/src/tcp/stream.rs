@@ -52,7 +52,7 @@ impl Stream {
         })
     }
 
-    /// Drops the input, which anybody on the way could have added. Plain text that is still in the
+    /// Drops buffered input, which an attacker could have injected. Plain text that is still in the
     /// socket fails the handshake.
     pub(super) fn start_tls(&mut self, session: Box<ClientConnection>) {
         self.input.clear();

@@ -317,6 +317,7 @@ async fn a_denied_connection_says_what_to_change() {
         ("::1", 2, r#"add `{ host = "[::1]:2", private = true }`"#),
         ("localhost", 1, "add `private = true`"),
         ("127.1", 2, "invalid host"),
+        ("redis://user:password@db", 2, "the connection to port 2 has an invalid host"),
         ("localhost", 9180, "admin address"),
         ("127.0.0.2", 5432, "host.store"),
         ("10.0.0.9", 3128, "proxy"),

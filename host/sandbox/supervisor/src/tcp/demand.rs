@@ -7,7 +7,7 @@ use tokio::time::Instant;
 /// The guess before the first call has ended. MongoDB's clients open three.
 const FIRST_GUESS: usize = 4;
 /// Until a call has succeeded, one instance can get at least a quarter of the connections.
-const FIRST_CLAIM_DIVISOR: usize = 4;
+const UNCONFIRMED_SHARE_DIVISOR: usize = 4;
 /// A peak counts during its own window and the next one.
 pub(super) const WINDOW: Duration = Duration::from_secs(10);
 
@@ -33,12 +33,12 @@ impl Demand {
         }
     }
 
-    /// Takes the number of connections that one instance has or waits for.
+    /// Records how many connections one instance has or waits for.
     pub(super) fn record(&mut self, connections: usize) {
         self.peak = self.peak.max(connections);
     }
 
-    /// Takes the most connections that a call's instance had or waited for.
+    /// `connections` is the call's peak, including requests that were still waiting.
     pub(super) fn end_call(&mut self, connections: usize, is_ack: bool) {
         if self.window_start.elapsed() >= WINDOW {
             self.window_start = Instant::now();
@@ -54,18 +54,18 @@ impl Demand {
 
     /// How many connections a call reserves before it starts.
     pub(super) fn per_call(&self) -> usize {
-        self.at_least(if self.has_finished_call { 1 } else { FIRST_GUESS })
+        self.recent_peak_or(if self.has_finished_call { 1 } else { FIRST_GUESS })
     }
 
     /// How many connections one instance may need to finish its call.
-    pub(super) fn claim(&self) -> usize {
+    pub(super) fn max_needed(&self) -> usize {
         if self.is_confirmed {
-            return self.at_least(1);
+            return self.recent_peak_or(1);
         }
-        self.at_least(FIRST_GUESS.max(self.max_connections / FIRST_CLAIM_DIVISOR))
+        self.recent_peak_or(FIRST_GUESS.max(self.max_connections / UNCONFIRMED_SHARE_DIVISOR))
     }
 
-    fn at_least(&self, min: usize) -> usize {
+    fn recent_peak_or(&self, min: usize) -> usize {
         min.max(self.peak).max(self.previous_peak).min(self.max_connections)
     }
 }

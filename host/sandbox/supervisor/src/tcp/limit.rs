@@ -1,4 +1,4 @@
-//! What a handler, a version, an instance and a connection each hold of the limits.
+//! The handles through which versions, instances and connections use a handler's limits.
 
 use std::sync::{Arc, Weak};
 
@@ -20,8 +20,8 @@ struct HandlerLimit {
     rules: Vec<TcpRule>,
     /// For each rule, the connections that no call has reserved.
     unreserved: Vec<Arc<Semaphore>>,
-    /// Only the first waiting call reads the demand, so that the others get a newer prediction.
-    first_in_line: tokio::sync::Mutex<()>,
+    /// Calls reserve one at a time, so that each uses the latest prediction when its turn comes.
+    reserve_lock: tokio::sync::Mutex<()>,
     table: Mutex<ConnectionTable>,
 }
 
@@ -32,7 +32,7 @@ impl HandlerLimit {
             handler: handler.to_owned(),
             rules: rules.to_vec(),
             unreserved: limits.iter().map(|max| Arc::new(Semaphore::new(*max))).collect(),
-            first_in_line: tokio::sync::Mutex::default(),
+            reserve_lock: tokio::sync::Mutex::default(),
             table: Mutex::new(ConnectionTable::new(limits)),
         }
     }
@@ -81,7 +81,7 @@ pub(crate) struct VersionConnections {
 impl VersionConnections {
     /// Waits until every rule has room for one more call. Cancel-safe.
     pub(crate) async fn reserve(&self) -> Vec<OwnedSemaphorePermit> {
-        let _first = self.limit.first_in_line.lock().await;
+        let _guard = self.limit.reserve_lock.lock().await;
         let mut permits = Vec::new();
         for (rule, unreserved) in self.limit.unreserved.iter().enumerate() {
             let count = self.demands.lock().get(rule).map_or(1, Demand::per_call);
@@ -105,9 +105,10 @@ pub(crate) struct InstanceConnections {
 }
 
 impl InstanceConnections {
-    /// Begins another call. Returns false if the instance has lost its connections, and must be dropped.
-    pub(crate) fn try_reuse(&self) -> bool {
-        self.limit.table.lock().try_reuse(self.id)
+    /// Begins another call. Returns false if the instance must be dropped, because its connections
+    /// are closed or may be broken.
+    pub(crate) fn try_reuse(&self, is_retry: bool) -> bool {
+        self.limit.table.lock().try_reuse(self.id, is_retry)
     }
 
     /// Whether the instance has ever asked for a granted server.

@@ -11,12 +11,14 @@ use super::demand::Demand;
 /// One for each rule.
 pub(super) type Demands = Arc<Mutex<Vec<Demand>>>;
 
-/// A rule is named by its index. Ids increase, so they also tell which event came first.
+/// Identifies a rule by its index. Ids increase, so they also serve as timestamps.
 pub(super) struct ConnectionTable {
     /// For each rule.
     max_connections: Vec<usize>,
     instances: BTreeMap<u64, Instance>,
     last_id: u64,
+    /// When a connected instance last ended a call without an ack.
+    last_failure: u64,
     /// Lets most calls skip the search for waiting requests.
     may_have_waiting: bool,
 }
@@ -29,8 +31,8 @@ struct Instance {
     /// For each rule, the most connections and requests during this call.
     peaks: BTreeMap<usize, usize>,
     has_connected: bool,
-    /// If so, it is never called again.
-    has_lost_connections: bool,
+    /// Whether the host has closed its connections. Such an instance is never called again.
+    is_evicted: bool,
 }
 
 struct Connection {
@@ -60,15 +62,21 @@ impl Instance {
         }
     }
 
-    fn close_all(&mut self) {
-        self.has_lost_connections |= !self.connections.is_empty();
+    fn evict(&mut self) {
+        self.is_evicted |= !self.connections.is_empty();
         self.connections.clear();
     }
 }
 
 impl ConnectionTable {
     pub(super) fn new(max_connections: Vec<usize>) -> Self {
-        Self { max_connections, instances: BTreeMap::new(), last_id: 0, may_have_waiting: false }
+        Self {
+            max_connections,
+            instances: BTreeMap::new(),
+            last_id: 0,
+            last_failure: 0,
+            may_have_waiting: false,
+        }
     }
 
     fn next_id(&mut self) -> u64 {
@@ -84,7 +92,7 @@ impl ConnectionTable {
             connections: Vec::new(),
             peaks: BTreeMap::new(),
             has_connected: false,
-            has_lost_connections: false,
+            is_evicted: false,
         };
         self.instances.insert(id, instance);
         id
@@ -95,9 +103,16 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    pub(super) fn try_reuse(&mut self, instance: u64) -> bool {
+    pub(super) fn try_reuse(&mut self, instance: u64, is_retry: bool) -> bool {
         let Some(instance) = self.instances.get_mut(&instance) else { return false };
-        if instance.has_lost_connections {
+        if instance.is_evicted {
+            return false;
+        }
+
+        // A server's restart breaks the connections of all idle instances. One message must not
+        // spend its deliveries on them.
+        let was_idle_at_failure = instance.idle_since.is_some_and(|it| it < self.last_failure);
+        if is_retry && instance.has_connected && was_idle_at_failure {
             return false;
         }
 
@@ -118,6 +133,9 @@ impl ConnectionTable {
             demand.end_call(instance.peaks.remove(&rule).unwrap_or(0), is_ack);
         }
 
+        if !is_ack && instance.has_connected {
+            self.last_failure = now;
+        }
         instance.idle_since = Some(now);
         self.allow_waiting();
     }
@@ -144,7 +162,7 @@ impl ConnectionTable {
 
     pub(super) fn close_idle(&mut self) {
         let idle = self.instances.values_mut().filter(|it| it.idle_since.is_some());
-        idle.for_each(Instance::close_all);
+        idle.for_each(Instance::evict);
     }
 
     fn allow_waiting(&mut self) {
@@ -168,28 +186,30 @@ impl ConnectionTable {
     }
 
     /// Chooses the oldest request that can't cause a deadlock, as in the banker's algorithm: the
-    /// instance with the most connections must still be able to get all that it needs. It can count
-    /// on those of instances that need no more. Otherwise a busy version would starve a new one.
+    /// instance with the most connections must still be able to get all that it needs.
+    ///
+    /// An instance that already has all it needs will finish, so its connections count as available.
+    /// Otherwise a busy version would starve a new one.
     fn next_request(&self, rule: usize, max: usize) -> Option<u64> {
         let (mut in_use, mut soon_free) = (0_usize, 0_usize);
-        let (mut max_held, mut max_claim) = (0_usize, 0_usize);
+        let (mut max_held, mut max_needed) = (0_usize, 0_usize);
         let mut waiting = Vec::new();
         for instance in self.instances.values().filter(|it| it.idle_since.is_none()) {
             let held = instance.count_allowed(rule);
-            let claim = instance.demands.lock().get(rule)?.claim();
+            let needed = instance.demands.lock().get(rule)?.max_needed();
             in_use += held;
             if let Some(id) = instance.first_waiting(rule) {
-                max_claim = max_claim.max(claim);
+                max_needed = max_needed.max(needed);
                 waiting.push((id, held));
-            } else if held >= claim {
+            } else if held >= needed {
                 soon_free += held;
                 continue;
             }
             max_held = max_held.max(held);
         }
 
-        let left_afterwards = max.checked_sub(in_use + 1)?;
-        if max_held + left_afterwards + soon_free < max_claim {
+        let free_after_request = max.checked_sub(in_use + 1)?;
+        if max_held + free_after_request + soon_free < max_needed {
             waiting.retain(|(_, held)| *held == max_held);
         }
         waiting.into_iter().map(|(id, _)| id).min()
@@ -205,7 +225,7 @@ impl ConnectionTable {
         let idle = self.instances.values_mut().filter(|it| it.idle_since.is_some());
         let connected = idle.filter(|it| it.count_allowed(rule) > 0);
         if let Some(instance) = connected.min_by_key(|it| it.idle_since) {
-            instance.close_all();
+            instance.evict();
         }
     }
 }

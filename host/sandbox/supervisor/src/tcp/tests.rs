@@ -87,7 +87,7 @@ fn a_new_version_takes_connections_from_idle_instances_only() {
 
     old.instance.end_call(true);
     assert_eq!((old.open(), new.open()), (0, 1));
-    assert!(!old.instance.try_reuse());
+    assert!(!old.instance.try_reuse(false));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_busy_version_does_not_starve_a_new_one() {
     running[0].instance.end_call(true);
     assert_eq!(new.open(), 1);
     running[1].instance.end_call(true);
-    assert!(running[1].instance.try_reuse());
+    assert!(running[1].instance.try_reuse(false));
 }
 
 #[test]
@@ -116,4 +116,20 @@ fn a_full_tenant_loses_only_its_idle_connections() {
     assert_eq!(idle.open(), 1);
     limits.close_idle_if(|tenant| tenant == "acme");
     assert_eq!((idle.open(), running.open()), (0, 1));
+}
+
+#[test]
+fn a_retry_skips_connected_instances_that_were_idle_at_the_last_failure() {
+    let version = add_version(&TcpLimits::default(), 64);
+    let calls = [(1, true), (0, true), (1, false), (1, true)].map(|(connections, is_ack)| {
+        let call = Call::begin(&version, connections);
+        call.instance.end_call(is_ack);
+        call
+    });
+
+    let [earlier, unconnected, _failed, later] = &calls;
+    assert!(!earlier.instance.try_reuse(true));
+    assert!(earlier.instance.try_reuse(false));
+    assert!(unconnected.instance.try_reuse(true));
+    assert!(later.instance.try_reuse(true));
 }

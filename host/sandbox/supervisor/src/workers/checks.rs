@@ -218,7 +218,7 @@ impl Reader<'_> {
                 drop(state);
 
                 if may_dial && let Some(connector) = connector {
-                    self.connections.dial(id, connector, request, permit);
+                    self.connections.dial_http(id, connector, request, permit);
                     return Ok(());
                 }
                 None

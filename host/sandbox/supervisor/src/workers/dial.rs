@@ -24,7 +24,8 @@ const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
 pub(super) struct Connections {
     worker: Arc<Worker>,
     tasks: JoinMap<Id, ()>,
-    /// Not in the tasks, which end a moment later. A guest that reconnects would count twice.
+    /// A task outlasts the guest's connection. If it held the permit, a guest that reconnects would
+    /// count twice.
     tcp_permits: HashMap<Id, ConnectionPermit>,
 }
 
@@ -33,7 +34,7 @@ impl Connections {
         Self { worker, tasks: JoinMap::new(), tcp_permits: HashMap::new() }
     }
 
-    pub(super) fn dial(
+    pub(super) fn dial_http(
         &mut self,
         id: Id,
         connector: Arc<Connector>,
@@ -44,7 +45,12 @@ impl Connections {
         request.timeout = request.timeout.min(MAX_DIAL_TIME);
         // Boxed, so that an open connection doesn't keep the memory for connecting.
         let connect = Box::pin(async move { connector.connect(request).await });
-        self.tasks.spawn(id, keep_open(self.worker.clone(), id, connect, reply_permit));
+        let worker = self.worker.clone();
+        self.tasks.spawn(id, async move {
+            if let Some(_guard) = connect_and_reply(worker, id, connect, reply_permit).await {
+                pending::<()>().await;
+            }
+        });
     }
 
     pub(super) fn dial_tcp(
@@ -72,21 +78,16 @@ impl Connections {
             connector.connect_tcp(&rule, &host, max_time).await
         });
 
-        let revoked = wait_until_closed(permit.signal.clone());
-        let connection = keep_open(self.worker.clone(), id, connect, reply_permit);
+        let open = connect_and_reply(self.worker.clone(), id, connect, reply_permit);
+        self.tasks.spawn(id, run_tcp_connection(open, permit.signal.clone()));
         self.tcp_permits.insert(id, permit);
-        self.tasks.spawn(id, async move {
-            tokio::select! {
-                biased;
-                () = revoked => {}
-                () = connection => {}
-            }
-        });
     }
 
     pub(super) fn close(&mut self, id: Id) {
-        self.tasks.abort(&id);
-        self.tcp_permits.remove(&id);
+        // The task of a TCP connection notices that its permit is gone, and drains the socket.
+        if self.tcp_permits.remove(&id).is_none() {
+            self.tasks.abort(&id);
+        }
     }
 
     fn forget_ended(&mut self) {
@@ -96,34 +97,58 @@ impl Connections {
     }
 }
 
-async fn wait_until_closed(mut signal: watch::Receiver<()>) {
+/// Keeps a connection open as long as it has its permit.
+async fn run_tcp_connection(
+    open: impl Future<Output = Option<CloseGuard>>,
+    mut signal: watch::Receiver<()>,
+) {
+    let guard = tokio::select! {
+        biased;
+        () = wait_until_revoked(&mut signal) => None,
+        guard = open => guard,
+    };
+    let Some(CloseGuard { worker, socket }) = &guard else { return };
+
+    // If the connection is already broken, the guest's next read reports that.
+    let _ = socket.enable_keepalive();
+    wait_until_revoked(&mut signal).await;
+    worker.charge(socket.drain()).await;
+}
+
+async fn wait_until_revoked(signal: &mut watch::Receiver<()>) {
     while signal.changed().await.is_ok() {}
 }
 
-/// Connects, replies, and keeps the connection open until the future is dropped.
-async fn keep_open(
+/// Sends the socket or the error to the worker.
+async fn connect_and_reply(
     worker: Arc<Worker>,
     id: Id,
     connect: impl Future<Output = Result<Connection, DialError>>,
     reply_permit: OwnedSemaphorePermit,
-) {
+) -> Option<CloseGuard> {
     let frame = |reply| Frame::new(&Command::Reply(id, reply)).holding(reply_permit);
     let Connection { stream, is_private, permit } = match worker.charge(connect).await {
         Ok(connected) => connected,
-        Err(error) => return worker.send(frame(Reply::NotConnected(error))),
+        Err(error) => {
+            worker.send(frame(Reply::NotConnected(error)));
+            return None;
+        }
     };
 
     let socket = Arc::new(WorkerSocket::new(stream, permit));
     worker.state.lock().sockets.add(&socket);
     worker.send(frame(Reply::Connected { is_private }).with_file(socket.clone()));
-    let _close_on_drop = CloseGuard(worker, socket);
-    pending().await
+    Some(CloseGuard { worker, socket })
 }
 
-struct CloseGuard(Arc<Worker>, Arc<WorkerSocket>);
+/// Dropping this ends the connection.
+struct CloseGuard {
+    worker: Arc<Worker>,
+    socket: Arc<WorkerSocket>,
+}
 
 impl Drop for CloseGuard {
     fn drop(&mut self) {
-        self.0.close_socket(&self.1);
+        self.worker.close_socket(&self.socket);
     }
 }

@@ -19,6 +19,7 @@ mod tenant;
 mod watchdog;
 mod worker;
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::thread;
@@ -150,9 +151,10 @@ fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
 
         let workers: Vec<_> = active.iter().flat_map(|tenant| tenant.workers()).collect();
         time_to_fill = reclaimer.run(&workers);
-        let is_full = all.network().is_full();
-        all.tcp_limits.close_idle_if(|tenant| is_full || all.network().is_tenant_full(tenant));
-        if is_full {
+        // Closing an idle TCP connection costs an instance. One for HTTP costs only a handshake.
+        let largest = LazyCell::new(|| all.network().tenants_to_reclaim_from());
+        all.tcp_limits.close_idle_if(|tenant| largest.contains(tenant));
+        if all.network().is_full() {
             workers.iter().for_each(|worker| worker.close_idle_connections());
         }
 

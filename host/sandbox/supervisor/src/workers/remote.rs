@@ -227,8 +227,8 @@ impl RemoteCode {
         if let Some(tcp) = tcp {
             tcp.end_call(matches!(answer.result, Ok(Outcome::Ack)));
             // The worker checks this too, but doesn't know if its answer came too late.
-            let is_final = matches!(answer.result, Ok(Outcome::Ack | Outcome::Reject(_)));
-            if !is_final && tcp.has_connected() {
+            let is_ack_or_reject = matches!(answer.result, Ok(Outcome::Ack | Outcome::Reject(_)));
+            if !is_ack_or_reject && tcp.has_connected() {
                 answer.keeps_instance = false;
             }
         }
@@ -289,8 +289,9 @@ impl RemoteCode {
         // The idle instance may have belonged to an earlier worker.
         let reused =
             reused.filter(|instance| worker.state.lock().objects.contains_key(&instance.handle.id));
-        // Or it may have lost its connections, and many clients never reconnect.
-        let reused = reused.filter(|it| it.tcp.as_ref().is_none_or(|tcp| tcp.try_reuse()));
+        // Or its connections may be closed, and many clients never reconnect.
+        let is_retry = call.invocation.count.deliveries() > 1;
+        let reused = reused.filter(|it| it.tcp.as_ref().is_none_or(|tcp| tcp.try_reuse(is_retry)));
         reused.or_else(|| {
             let handle = ObjectHandle::new(&self.handle.workers);
             let memory = self.max_memory + INSTANCE_OVERHEAD;

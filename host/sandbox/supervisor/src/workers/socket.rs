@@ -1,16 +1,30 @@
 //! The connections that the host has opened for a worker.
 
+use std::io::{self, ErrorKind, Read as _};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use pumphouse_net::Permit;
+use rustix::net::sockopt;
+use tokio::task::yield_now;
+use tokio::time::{sleep, timeout};
 
 /// A closed socket may keep this much, which is enough to end the connection in good order.
 const MAX_LEFTOVER_BYTES: u64 = 4 * 1024;
 /// How long a closed socket may go on sending. A server may answer before it has read the request.
 pub(super) const MAX_LINGER: Duration = Duration::from_secs(30);
+
+/// Below the idle timeouts of the usual NAT gateways and load balancers.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
+const KEEPALIVE_RETRIES: u32 = 3;
+
+const MAX_DRAIN_TIME: Duration = Duration::from_secs(10);
+const MAX_DRAIN_BYTES: usize = 4 * 1024 * 1024;
+/// The pause doubles while the server is silent. All pauses together take about a second.
+const MIN_DRAIN_PAUSE: Duration = Duration::from_millis(1);
+const MAX_DRAIN_PAUSE: Duration = Duration::from_millis(512);
 
 /// The sockets of one worker.
 #[derive(Default)]
@@ -65,6 +79,45 @@ pub(super) struct WorkerSocket {
 impl WorkerSocket {
     pub(super) fn new(stream: TcpStream, permit: Permit) -> Self {
         Self { stream, _permit: permit }
+    }
+
+    /// An idle instance sends no heartbeats, and NAT gateways silently drop idle connections.
+    pub(super) fn enable_keepalive(&self) -> rustix::io::Result<()> {
+        sockopt::set_socket_keepalive(self, true)?;
+        sockopt::set_tcp_keepidle(self, KEEPALIVE_INTERVAL)?;
+        sockopt::set_tcp_keepintvl(self, KEEPALIVE_INTERVAL)?;
+        sockopt::set_tcp_keepcnt(self, KEEPALIVE_RETRIES)
+    }
+
+    /// Ends the output, and discards input until the server closes too. A reply to a closed socket
+    /// would reset the connection, and the server would lose the commands that it hasn't read yet.
+    pub(super) async fn drain(&self) {
+        let _ = self.stream.shutdown(Shutdown::Write);
+        let _ = timeout(MAX_DRAIN_TIME, self.discard_input()).await;
+    }
+
+    /// Polls, because Tokio would need another descriptor to wait for this socket.
+    async fn discard_input(&self) {
+        let (mut discarded, mut pause) = (0, MIN_DRAIN_PAUSE);
+        while discarded < MAX_DRAIN_BYTES {
+            match self.discard_once().map_err(|error| error.kind()) {
+                Ok(length) if length > 0 => {
+                    discarded += length;
+                    pause = MIN_DRAIN_PAUSE;
+                    yield_now().await;
+                }
+                Err(ErrorKind::WouldBlock) if pause <= MAX_DRAIN_PAUSE => {
+                    sleep(pause).await;
+                    pause *= 2;
+                }
+                Err(ErrorKind::WouldBlock) if self.is_sending() => sleep(MAX_DRAIN_PAUSE).await,
+                _ => return,
+            }
+        }
+    }
+
+    fn discard_once(&self) -> io::Result<usize> {
+        (&self.stream).read(&mut [0; 16 * 1024])
     }
 
     /// False if the worker has left data unread. The kernel would reset such a connection too.
@@ -127,13 +180,33 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn closing_ends_a_connection_that_has_other_owners() {
+    /// Also returns the server's end.
+    fn connect() -> (Arc<WorkerSocket>, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let permit = Limit::for_worker(None).try_acquire().unwrap();
-        let socket = Arc::new(WorkerSocket::new(stream, permit));
+        stream.set_nonblocking(true).unwrap();
+        (Arc::new(WorkerSocket::new(stream, permit)), listener.accept().unwrap().0)
+    }
 
+    #[test]
+    fn keepalive_does_not_use_the_systems_default_of_hours() {
+        let (socket, _server) = connect();
+        socket.enable_keepalive().unwrap();
+        assert_eq!(sockopt::socket_keepalive(&socket), Ok(true));
+        assert_eq!(sockopt::tcp_keepidle(&socket), Ok(KEEPALIVE_INTERVAL));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn draining_ends_the_output_and_gives_up_on_a_silent_server() {
+        let (socket, _server) = connect();
+        timeout(MAX_DRAIN_TIME / 2, socket.drain()).await.unwrap();
+        assert!((&socket.stream).write_all(b"x").is_err());
+    }
+
+    #[test]
+    fn closing_ends_a_connection_that_has_other_owners() {
+        let (socket, _server) = connect();
         Sockets::default().close(&socket);
         assert!((&socket.stream).write_all(b"x").is_err());
     }
