@@ -113,6 +113,20 @@ def sharing():
     assert reference() is None
 
 
+def large_holes():
+    size = sample_plain.LARGE_HOLE_SIZE
+    middle = sample_plain.LARGE_HOLE + size // 2
+
+    # Large blocks don't fit into the hole's parts.
+    for block in [LARGE, *(bytes(size * 3 // 4) for _ in range(10))]:
+        assert not id(block) <= middle < id(block) + len(block)
+
+    # Small blocks can still use them.
+    blocks = [bytes(size // 200) for _ in range(2000)]
+    inside = sum(abs(id(block) - middle) < size // 2 for block in blocks)
+    assert inside > 50, inside
+
+
 def clock():
     instance_started = time.time() - time.monotonic()
     assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1

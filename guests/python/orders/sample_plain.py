@@ -2,6 +2,7 @@
 
 import os
 import random
+import sys
 import time
 
 print("a library may print while it is imported")
@@ -19,6 +20,14 @@ BLOCK_LENGTH = 1000
 BLOCKS = [bytes(BLOCK_LENGTH) for _ in range(400)]
 HOLES = {id(block) for block in BLOCKS[::2]}
 del BLOCKS[::2]
+
+# The build clears this cache just before the snapshot, so no other objects move into the hole that this block leaves.
+LARGE_HOLE_SIZE = 2 << 20
+sys.path_importer_cache["/hole"] = bytes(LARGE_HOLE_SIZE)
+LARGE_HOLE = id(sys.path_importer_cache["/hole"])
+# Shrinks in place, and separates the hole from the free end of the heap.
+AFTER_LARGE_HOLE = bytearray(LARGE_HOLE_SIZE)
+AFTER_LARGE_HOLE.clear()
 
 
 def constant():

@@ -5,23 +5,28 @@ Python would write to most pages, for three reasons:
 
 - It changes an object's reference count at each use. So we make the objects *immortal*, as `None` is.
 - The garbage collector writes to every object that it visits. So we freeze them.
-- New objects go into the *holes* that freed ones have left between the old. So we fill the holes.
+- New objects go into the *holes* that freed ones have left between the old. So we fill the small holes, and split the
+  large ones.
 
 An immortal object can still change, but is never freed. Its finalizer never runs, and weak references to it stay alive.
 """
 
 import gc
 import sys
+from collections import deque
 from types import CodeType
 
-# From ../builder/immortal.py. It returns its argument.
-from _immortal import make_immortal
+# From ../builder/immortal.py. `make_immortal` returns its argument.
+from _immortal import count_pages, make_immortal
 
 #: `malloc` adds a header to each block, and rounds the sum up to a multiple of `ALIGNMENT`.
 ALIGNMENT, HEADER_SIZE = 16, 4
-#: Our largest block. Holes with room for two of them stay free: they have whole pages for new objects, and filling them
-#: would waste too much of `limits.memory`.
+#: Our largest filler. Holes with room for two of them stay free: they have whole pages for new objects, and filling
+#: them would waste too much of `limits.memory`.
 MAX_FILLER_SIZE = 2048
+#: A *divider* is a block that splits a large hole into *parts*.
+DIVIDER_SIZE = 8 * 1024
+FIRST_PART_SIZE = 64 * 1024
 
 
 def share():
@@ -36,6 +41,7 @@ def share():
     sys._clear_internal_caches()
     gc.collect()
 
+    split_large_holes()
     # Large sizes come first, because a block may leave a smaller hole.
     for size in range(MAX_FILLER_SIZE, 0, -ALIGNMENT):
         fill_holes(size)
@@ -69,6 +75,44 @@ def list_children(parent) -> list:
     if issubclass(kind, dict):
         return [*gc.get_referents(parent), *dict.keys(parent)]
     return gc.get_referents(parent)
+
+
+def split_large_holes():
+    """Keeps short-lived objects from moving through megabytes of the snapshot.
+
+    Once `malloc` has started to cut small blocks from a hole, it prefers the rest of that hole to all free blocks that
+    don't fit exactly. So each message would write to a few new pages, until the hole ends.
+
+    `malloc` then continues with the smallest hole. It takes turns between equal ones, so each part is larger than the
+    previous one. That also leaves room for larger objects.
+    """
+    part_size = FIRST_PART_SIZE
+    start = end = None
+    for block in occupy_large_holes():
+        if id(block) != end:
+            start = id(block)
+        end = id(block) + DIVIDER_SIZE
+
+        if end - start > part_size:
+            make_immortal(block)
+            start = end
+            part_size += part_size // 8
+
+
+def occupy_large_holes() -> deque[bytes]:
+    """Returns as many blocks of `DIVIDER_SIZE` as fit into the holes, hole by hole."""
+    length = DIVIDER_SIZE - HEADER_SIZE - sys.getsizeof(b"")
+    # A growing list would need large blocks too.
+    blocks = deque()
+    pages = count_pages()
+    while count_pages() == pages:
+        blocks.append(bytes(length))
+
+    # The last adjacent blocks are in the free end of the heap. That can stay whole, because `malloc` never prefers it.
+    last = blocks.pop()
+    while blocks and id(blocks[-1]) + DIVIDER_SIZE == id(last):
+        last = blocks.pop()
+    return blocks
 
 
 def fill_holes(size: int):

@@ -40,6 +40,7 @@ checks! {
     bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",
     using_a_library_does_not_write_to_the_snapshot: "sharing",
+    large_holes_in_the_snapshot_are_split: "large_holes",
     a_library_does_not_keep_the_time_of_the_build: "clock",
     a_function_for_lambda_must_return_json: "lambda_results",
     executors_work_and_threads_fail_clearly: "threads",
