@@ -114,7 +114,10 @@ async fn attack(
             }
         });
     }
-    wait_until("the attack begins", || started.load(Ordering::Relaxed) >= ATTACK_CALLS).await?;
+    // One call can hold all connections of a small rule for TCP. The others then wait for it.
+    let has_small_rule = attacker.max_calls().is_some_and(|max| max < ATTACK_CALLS);
+    let calls = if has_small_rule { 1 } else { ATTACK_CALLS };
+    wait_until("the attack begins", || started.load(Ordering::Relaxed) >= calls).await?;
 
     for _ in 0..MESSAGES {
         check_message(neighbour, patience).await?;

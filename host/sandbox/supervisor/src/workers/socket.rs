@@ -1,13 +1,13 @@
 //! The connections that the host has opened for a worker.
 
-use std::io::{self, ErrorKind, Read as _};
+use std::io::{self, ErrorKind};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use pumphouse_net::Permit;
-use rustix::net::sockopt;
+use rustix::net::{RecvFlags, recv, sockopt};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
@@ -117,7 +117,8 @@ impl WorkerSocket {
     }
 
     fn discard_once(&self) -> io::Result<usize> {
-        (&self.stream).read(&mut [0; 16 * 1024])
+        // The worker shares the socket's mode, so don't rely on it.
+        Ok(recv(self, &mut [0_u8; 16 * 1024], RecvFlags::DONTWAIT)?.0)
     }
 
     /// False if the worker has left data unread. The kernel would reset such a connection too.
