@@ -19,6 +19,17 @@ export const LOWERING = {
 const EMPTY_ASYNC_GENERATOR =
   /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return\s+__asyncGenerator\(\s*\w+,\s*null,\s*function\s*\*\s*\(\s*\)\s*\{\s*\}\s*\);?\s*\}/g;
 
+/**
+ * Replaces esbuild's helper for `require("./config/" + name)`, which finds a file only by its whole name. `loaders` has
+ * every file that may match. This function runs in the bundle, as one line.
+ */
+const requireComputed = (loaders) => (name) => {
+  for (const ending of ["", ".js", ".ts", ".json", "/index.js", "/index.ts", "/index.json"]) {
+    if (loaders[name + ending]) return loaders[name + ending]();
+  }
+  throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });
+};
+
 /** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
   // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of runtime/promise.js, which
@@ -32,5 +43,6 @@ export function finishLowering(code) {
       /\bvar __async ?= ?\(/,
       "var __async = globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c)), __unused = (",
     )
+    .replace(/\bvar __glob ?=/, () => `var __glob = ${String(requireComputed).replace(/\s+/g, " ")}, __unused =`)
     .replace(EMPTY_ASYNC_GENERATOR, (found) => `async function*(){${found.replace(/[^\n]/g, "")}}`);
 }

@@ -57,6 +57,8 @@ const MODULES = {
   process: () => process,
   pumphouse: () => pumphouse,
   "pumphouse/aws-sdk": () => require("./aws-sdk.js"),
+  // The package url already brings it.
+  punycode: () => require("punycode"),
   querystring: () => require("./querystring.js"),
   readline: () => refuseOthers("readline", require("./readline.js")),
   stream: () => require("./stream.js").default,
@@ -81,7 +83,7 @@ const MODULES = {
 };
 
 /** Modules that libraries can import, but of which nothing works. */
-const EMPTY_MODULES = "cluster dgram domain http2 inspector punycode readline/promises repl vm".split(" ");
+const EMPTY_MODULES = "cluster dgram domain http2 inspector readline/promises repl vm".split(" ");
 
 /** As in Node, a program that can't start is a result, and not an exception. Callers take their fallback from that. */
 function spawnSync() {

@@ -7,7 +7,7 @@ import tls from "node:tls";
 import { brotliCompressSync } from "node:zlib";
 
 import sockets, { loadOptional } from "imports-sockets";
-import { loadParts } from "optional-parts";
+import { loadParts, loadStage } from "optional-parts";
 
 const uses = {
   timeZone: () => new Date(0).toLocaleString("en-US", { timeZone: "Asia/Tokyo" }),
@@ -37,6 +37,8 @@ const uses = {
 
 export function useUnsupported() {
   assert.deepEqual(loadParts(), Array(4).fill("MODULE_NOT_FOUND"));
+  assert.deepEqual(["test", "test.js", "live"].map(loadStage), ["file", "file", "folder"]);
+  assert.throws(() => loadStage("other"), { code: "MODULE_NOT_FOUND" });
   const throws = (use) => Promise.try(use).then(() => false, (error) => /isn't supported|add its package/.test(error.message));
   return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then((names) => names.join(""));
 }

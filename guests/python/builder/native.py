@@ -16,7 +16,7 @@ ALTERNATIVES = {
     "cryptography": "use hashlib and hmac, PyJWT for tokens, or the packages rsa and ecdsa",
     "grpcio": "use the service's HTTP API",
     "lxml": "use xml.etree.ElementTree",
-    "mysqlclient": "a handler can reach only PostgreSQL and HTTP, so use an API such as the RDS Data API",
+    "mysqlclient": "use PyMySQL",
     "numpy": "use math and statistics",
     "pandas": "use csv or sqlite3",
     "ujson": "use json or orjson",

@@ -30,7 +30,7 @@ class Import:
     place: str
     #: Whether it runs when the handler is imported, and not only in a function.
     is_early: bool
-    #: Whether it is inside `try`, `if`, `match` or `with suppress(…)`.
+    #: Whether it is inside `try`, `if`, `match` or `with suppress(…)`, or may mean a module in a subfolder.
     is_optional: bool
 
     @property
@@ -109,6 +109,12 @@ class Scanner:
         self.copies = copies
         self.copied_folders = {path.partition("/")[0] for path in copies}
         self.visited = set()
+        self.modules = [
+            path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+            for path in own_files
+            if path.endswith(".py") and path not in copies
+        ]
+        self.uses_sys_path = False
 
     def check_entry(self, entry: str) -> tuple[str, str]:
         module, _, function = entry.replace("/", ".").rpartition(".")
@@ -152,6 +158,12 @@ class Scanner:
         has_code = is_folder and any((self.project / top).rglob("*.py"))
         return top not in sys.stdlib_module_names and bool(self.file_of(module) or has_code)
 
+    def find_in_subfolders(self, module: str) -> list[str]:
+        """Returns the project's modules that an import may mean after `sys.path.append(…)`."""
+        if not self.uses_sys_path or module.partition(".")[0] in sys.stdlib_module_names:
+            return []
+        return [name for name in self.modules if name.endswith(f".{module}")]
+
     def parse(self, path: str) -> ast.Module:
         return syntax.parse((self.project / path).read_bytes(), path, self.tools)
 
@@ -188,6 +200,7 @@ class Scanner:
 
     def visit(self, root: ast.AST, path: str, is_early: bool, is_optional: bool):
         """Records a file's imports. The list of nodes grows while we go through it, and children inherit both flags."""
+        self.uses_sys_path |= b"sys.path" in (self.project / path).read_bytes()
         nodes = [(root, is_early, is_optional)]
         for node, is_early, is_optional in nodes:
             for module, name in imported_names(node, path):
@@ -199,7 +212,11 @@ class Scanner:
                     self.follow(full_name, place, is_early, is_optional)
                 else:
                     statement = f"from {module} import {name}" if name else f"import {module}"
-                    self.code.imports.append(Import(statement, place, is_early, is_optional))
+                    # We can't tell whether it means one of these or a library, so each may fail.
+                    candidates = self.find_in_subfolders(module)
+                    self.code.imports.append(Import(statement, place, is_early, is_optional or bool(candidates)))
+                    for candidate in candidates:
+                        self.follow(f"{candidate}.{name}" if name else candidate, place, is_early, is_optional=True)
             self.code.aws_services.update(service_names(node))
 
             is_early &= not isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))

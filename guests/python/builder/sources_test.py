@@ -74,6 +74,20 @@ class Check(unittest.TestCase):
                 self.assertEqual((project / "libraries/pumphouse/sql").exists(), is_needed)
                 self.assertEqual(code.own_modules, {"app"})
 
+    def test_sys_path_may_lead_to_a_module_in_a_subfolder(self):
+        for line, expected in [
+            ("", {"orders": False, "missing": False}),
+            ("sys.path.append('model')", {"orders": True, "pymongo": True, "missing": False}),
+        ]:
+            with self.subTest(line), tempfile.TemporaryDirectory() as name:
+                project = Path(name)
+                (project / "model").mkdir()
+                (project / "model/orders.py").write_text("import pymongo")
+                (project / "app.py").write_text(f"{line}\nimport orders, missing\ndef handle(message): pass")
+
+                code = sources.scan(project, "app.handle", set(), ["app.py", "model/orders.py"])
+                self.assertEqual({it.package: it.is_optional for it in code.imports}, expected)
+
     def test_an_entry_needs_a_function(self):
         with self.assertRaisesRegex(BuildError, "write MODULE.FUNCTION, like app.handler"):
             self.check("", entry="app.py")

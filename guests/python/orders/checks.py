@@ -27,11 +27,13 @@ def raises(kind, text=""):
 
 
 def late_imports():
+    import argparse
     import csv
     import importlib.metadata
     from datetime import datetime
     from zoneinfo import ZoneInfo
 
+    assert argparse.ArgumentParser().prog == "handler"
     assert next(csv.reader(["a,b"])) == ["a", "b"]
     assert "€".encode("cp1252") == b"\x80"
     assert importlib.metadata.version("sample") == "1.0"

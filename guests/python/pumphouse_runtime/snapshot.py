@@ -127,6 +127,8 @@ def resume():
     """
     # A log record's `relativeCreated` would count from the build.
     logging._startTime = time.time_ns()
+    # The host passes no arguments, but argparse fails without the program's name.
+    sys.argv[:] = ["handler"]
     clock.resume()
     handles.resume()
     # Otherwise the libraries' own random generators would produce the same numbers in every instance.

@@ -108,7 +108,12 @@ fn tags_flag(mut go: Command, packages: &[Package]) -> Result<String> {
     let format = r#"{{join context.BuildTags " "}}"#;
     let users = tool::run(go.args(["list", "-e", "-find", "-f", format]))?;
     let ours = TAGS.iter().filter(|(path, _)| has_package(packages, path)).map(|(_, tag)| *tag);
-    Ok(format!("-tags={}", users.split_whitespace().chain(ours).collect::<Vec<_>>().join(",")))
+    let mut tags: Vec<_> = users.split_whitespace().chain(ours).collect();
+    // This tag changes other libraries too, so only programs that can't compile without it get it.
+    if packages.iter().any(Package::is_logrus_with_old_terminal) {
+        tags.push("appengine");
+    }
+    Ok(format!("-tags={}", tags.join(",")))
 }
 
 /// Returns a file for `go build -overlay`, which adds the entry file to the package `main`.

@@ -50,6 +50,14 @@ impl Package {
     pub(super) fn is_sdk(&self) -> bool {
         self.name == "pumphouse" && self.go_files.iter().any(|name| name == "abi.go")
     }
+
+    /// Early releases of logrus use `ssh/terminal`, which supports WASI only through `x/term`.
+    pub(super) fn is_logrus_with_old_terminal(&self) -> bool {
+        let needs = |path: &str| self.deps.iter().any(|it| it == path);
+        self.import_path == "github.com/sirupsen/logrus"
+            && needs("golang.org/x/crypto/ssh/terminal")
+            && !needs("golang.org/x/term")
+    }
 }
 
 /// Runs `go list`. Packages with errors are listed too.
@@ -163,6 +171,20 @@ mod tests {
             let mains: Vec<_> = mains.iter().map(Path::new).collect();
             let chosen = choose_main(&mains, entry).map(|path| path.display().to_string());
             assert_eq!(chosen.unwrap_or_else(|error| error.to_string()), expected);
+        }
+    }
+
+    #[test]
+    fn logrus_is_recognized_only_if_it_cannot_compile() {
+        let (logrus, terminal) = ("github.com/sirupsen/logrus", "golang.org/x/crypto/ssh/terminal");
+        for (path, deps, expected) in [
+            (logrus, &[terminal][..], true),
+            (logrus, &[terminal, "golang.org/x/term"], false),
+            (logrus, &["os"], false),
+            ("orders", &[terminal], false),
+        ] {
+            let package: Package = from_value(json!({ "ImportPath": path, "Deps": deps })).unwrap();
+            assert_eq!(package.is_logrus_with_old_terminal(), expected, "{path} {deps:?}");
         }
     }
 

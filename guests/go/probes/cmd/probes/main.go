@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -52,6 +53,9 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 		return nil, fmt.Errorf("%v", steps)
 	case "context":
 		return nil, errors.New(describe(ctx))
+	case "arguments":
+		flag.Parse()
+		return nil, fmt.Errorf("%v", os.Args)
 	case "tables":
 		return nil, errors.New(tables())
 	case "succeed":

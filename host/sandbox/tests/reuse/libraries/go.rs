@@ -125,6 +125,12 @@ async fn a_large_function_is_split_and_still_works() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
+async fn a_program_can_parse_its_flags() {
+    assert_eq!(error(&*load().await, "arguments").await, "[handler]");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
 async fn a_batch_item_failure_is_retried() {
     let handler = load().await;
     for (probe, body, expected) in [
