@@ -1,4 +1,5 @@
 // node:url. Its old functions, such as `parse`, come from the package for browsers.
+import punycode from "punycode";
 import legacy from "url";
 
 export const { Url, parse, resolve } = legacy;
@@ -14,6 +15,15 @@ export function format(url, { auth = true, fragment = true, search = true } = {}
     search || { search: "" },
   ).href;
 }
+
+/** Returns an empty string for an invalid domain. */
+export function domainToASCII(domain) {
+  const [host] = String(domain).split(/[/\\?#]/);
+  const hasUserOrPort = /@|:[^\]]*$/.test(host);
+  return !hasUserOrPort && URL.canParse(`http://${host}`) ? new URL(`http://${host}`).hostname : "";
+}
+
+export const domainToUnicode = (domain) => punycode.toUnicode(domainToASCII(domain));
 
 export function fileURLToPath(url) {
   const { protocol, pathname } = new URL(url);

@@ -118,6 +118,7 @@ async function texts() {
     await attempt(() => assert.deepStrictEqual({ a: 1 }, { a: "1" })),
     [querystring.parse("a=1&a=2&b=%C3%A9+x&c&d=%zz"), querystring.stringify({ a: [1, 2], b: "é x", c: null })],
     [url.parse("https://u:p@example.com:8080/a?b[c]=1#c", true), url.resolve("http://a/b/c", "../d")],
+    ["Bücher.example", "xn--bcher-kva.example", "a b", "a@b", "[::1]", ""].map((it) => [url.domainToASCII(it), url.domainToUnicode(it)]),
     [punycode.toASCII("zürich.example"), punycode.toUnicode("xn--caf-dma.example")],
     [path.parse("/a/b.tar.gz"), path.relative("/a/b", "/a/c")],
     ["1.2.3.4", "1.2.3", "::1", "1::2::3", "a"].map(isIP),

@@ -52,7 +52,9 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
         assert!(published.iter().any(matches), "{fields:?} isn't in {published:#?}");
     }
 
-    if let Some(servers) = &servers {
+    if let Some(servers) = &servers
+        && project != "sockets-postgresql"
+    {
         servers.expect_mail();
     }
     if (language.folder, project) == ("javascript", COMMON) {

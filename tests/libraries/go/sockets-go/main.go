@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net/smtp"
 	"os"
 	"sync"
 
+	_ "github.com/go-sql-driver/mysql"
 	"github.com/redis/go-redis/v9"
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
@@ -24,15 +26,13 @@ var jobs = map[string]func() error{
 	"go-sql-driver/mysql": useMySQL,
 	"net/smtp":            sendMail,
 	"mongo-driver":        useMongoDB,
-	"lib/pq":              usePQ,
-	"pgx":                 usePgx,
-	"GORM":                useGORM,
 }
 
 var (
 	ctx         = context.Background()
 	plainRedis  = redis.NewClient(&redis.Options{Addr: address("REDIS_PORT")})
 	secureRedis = redis.NewClient(&redis.Options{Addr: address("REDIS_TLS_PORT"), TLSConfig: &tls.Config{}})
+	mysqlDB     = must(sql.Open("mysql", "test:test@tcp("+address("MYSQL_PORT")+")/test?tls=true"))
 	mongoDB     = must(mongo.Connect(options.Client().ApplyURI("mongodb://" + address("MONGODB_PORT"))))
 )
 
@@ -73,6 +73,14 @@ func count(client *redis.Client) error {
 		return err
 	}
 	return expect(must(client.Get(ctx, key).Int()), 3)
+}
+
+func useMySQL() error {
+	var sum int
+	if err := mysqlDB.QueryRow("SELECT 1 + ?", 2).Scan(&sum); err != nil {
+		return err
+	}
+	return expect(sum, 3)
 }
 
 func sendMail() error {

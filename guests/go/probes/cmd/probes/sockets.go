@@ -3,10 +3,10 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand"
 	"net"
 	"os"
 	"strings"
@@ -57,7 +57,7 @@ func duplex() string {
 	conn := dialEcho()
 	defer conn.Close()
 	sent, received := make([]byte, 1<<20), make([]byte, 1<<20)
-	rand.Read(sent)
+	rand.New(rand.NewSource(1)).Read(sent)
 	go func() {
 		for range 40 {
 			conn.Write(sent)

@@ -1,25 +1,27 @@
+// Lets PostgreSQL's drivers do their jobs. Together with sockets-go, they would exceed the compiler's memory.
 package main
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
 
-	_ "github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgxpool"
 	_ "github.com/lib/pq"
 	"gorm.io/driver/postgres"
 	"gorm.io/gorm"
 
+	"orders/pumphouse"
 	_ "orders/pumphouse/sqldriver"
 )
 
 var (
+	ctx         = context.Background()
 	postgresURL = os.Getenv("POSTGRES_URL")
 
-	mysqlDB = must(sql.Open("mysql", "test:test@tcp("+address("MYSQL_PORT")+")/test?tls=true"))
 	pqDB    = must(sql.Open("postgres", postgresURL))
 	pgxPool = must(pgxpool.New(ctx, postgresURL))
 
@@ -27,7 +29,31 @@ var (
 	gormInCall  = must(gorm.Open(postgres.New(postgres.Config{DriverName: "pumphouse"})))
 )
 
-func useMySQL() error { return expectSum(mysqlDB.QueryRow("SELECT 1 + ?", 2)) }
+var jobs = map[string]func() error{
+	"lib/pq": usePQ,
+	"pgx":    usePgx,
+	"GORM":   useGORM,
+}
+
+func init() {
+	pumphouse.Handle(func(message *pumphouse.Message) error { return jobs[string(message.Body)]() })
+}
+
+func main() {}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func expect[T comparable](actual, expected T) error {
+	if actual != expected {
+		return fmt.Errorf("expected %v, got %v", expected, actual)
+	}
+	return nil
+}
 
 func usePQ() error {
 	return errors.Join(expectSum(pqDB.QueryRow("SELECT 1 + $1", 2)), expectAdvice("postgres"))
