@@ -19,7 +19,7 @@ use crate::log::RequestLog;
 use crate::traffic::Traffic;
 
 const NO_NETWORK: &str = "isn't possible in `pumphouse test`, which has no network; use \
-    `pumphouse dev`, or `pumphouse invoke FILE --config pumphouse.toml`";
+    `pumphouse dev`, or `pumphouse invoke FILE MESSAGE --config pumphouse.toml`";
 
 /// Asks the host for the sockets of one call.
 pub trait TcpDialer: Send + Sync {
