@@ -119,6 +119,8 @@ impl Setup {
         let file = Path::new(PYTHON_FETCH.folder).join("lambda_function.py");
         let code = fs::read_to_string(sources().join("handlers").join(&file))?;
 
+        // Separate projects have different snapshots. Identical ones would be compiled only once.
+        clear_folder(&program.folder.join(PYTHON_FETCH.folder).join(".pumphouse"))?;
         let file = program.folder.join(file);
         fs::write(&file, format!("{code}\n\nHEADERS['x-handler'] = '{number}'\n"))?;
         let component = self.build(program, PYTHON_FETCH.folder, &format!("python-{number}"));
