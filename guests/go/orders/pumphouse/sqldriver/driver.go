@@ -36,11 +36,9 @@ type conn struct {
 
 func (c *conn) Close() error { return nil }
 
-func (c *conn) Ping(context.Context) error {
-	// It changes nothing, so it may run in any connection's transaction.
-	_, err := pumphouse.RawQuery("SELECT 1")
-	return err
-}
+// Ping always succeeds, because the host starts a call only if it has a connection. Programs and GORM ping in init,
+// which has no connection while the host checks a new version.
+func (c *conn) Ping(context.Context) error { return nil }
 
 // CheckNamedValue accepts everything, because encode knows more types than database/sql.
 func (c *conn) CheckNamedValue(value *driver.NamedValue) error {
