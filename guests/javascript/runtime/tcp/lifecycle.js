@@ -20,7 +20,7 @@ const MAX_EVENTS_BETWEEN_MESSAGES = 8;
 let open = [];
 /** The servers whose connection has broken since the last ack, and to which no client has connected again. */
 const lostServers = new Set();
-/** An ack has waited in vain for a client to reconnect to these, so no other ack does. */
+/** No client reconnected to these while an ack waited, so later acks don't wait for them. */
 const abandonedServers = new Set();
 const warnings = new Set();
 
