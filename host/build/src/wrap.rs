@@ -21,6 +21,7 @@ const WORLD: &str = "
         include pumphouse:handler/handler@1.0.0;
         import pumphouse:requests/client@1.0.0;
         import pumphouse:tcp/connections@1.0.0;
+        import pumphouse:google/events@1.0.0;
         import wasi:http/outgoing-handler@0.2.12;
     }";
 

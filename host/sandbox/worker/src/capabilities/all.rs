@@ -3,8 +3,8 @@
 use wasmtime::component::Linker;
 
 use super::{
-    Capability, config, filesystem, http, lambda, logging, native, publisher, secrets, sql,
-    subscription, tcp, wasi,
+    Capability, cloud_event, config, filesystem, http, lambda, logging, native, publisher, secrets,
+    sql, subscription, tcp, wasi,
 };
 use crate::guest::Guest;
 
@@ -23,6 +23,7 @@ const ALL: &[Capability] = &[
     sql::CAPABILITY,
     subscription::CAPABILITY,
     lambda::CAPABILITY,
+    cloud_event::CAPABILITY,
     native::CAPABILITY,
 ];
 

@@ -4,6 +4,7 @@
 //! Each call checks its grant.
 
 mod all;
+mod cloud_event;
 mod config;
 mod filesystem;
 mod http;

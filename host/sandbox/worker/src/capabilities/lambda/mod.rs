@@ -1,7 +1,7 @@
 //! The event and the context of AWS Lambda, for functions that were written for its SQS or SNS
 //! trigger. A required field that the broker doesn't report gets a stand-in value (ADR 72).
 
-mod record;
+pub(super) mod record;
 mod sns;
 mod sqs;
 

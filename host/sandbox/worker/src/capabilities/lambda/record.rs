@@ -12,11 +12,11 @@ use pumphouse_contract::{HeaderValue, Message, Timestamp, is_content_type};
 /// The attribute that a source turns into a message's media type.
 const CONTENT_TYPE: &str = "content-type";
 
-pub(super) struct Attribute {
+pub(crate) struct Attribute {
     /// `String`, `Number` or `Binary`, optionally with a dot and a custom label.
     pub(super) data_type: String,
     /// Bytes are in base64.
-    pub(super) value: String,
+    pub(crate) value: String,
 }
 
 impl Attribute {
@@ -38,7 +38,7 @@ impl Attribute {
 }
 
 /// The message's attributes as its sender set them.
-pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute> {
+pub(crate) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute> {
     let Message { headers, content_type, .. } = &*call.message;
     let custom_types: Option<BTreeMap<String, String>> =
         headers.text(TYPES_HEADER).and_then(|text| serde_json::from_str(text).ok());
@@ -68,7 +68,7 @@ pub(super) fn body_text(message: &Message) -> Result<&str, String> {
 }
 
 /// The stand-in is the current time, because a function may skip messages that look old.
-pub(super) fn published_at(message: &Message) -> Timestamp {
+pub(crate) fn published_at(message: &Message) -> Timestamp {
     message.published_at.unwrap_or_else(|| {
         let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
         Timestamp(since_epoch.as_millis().try_into().unwrap_or_default())
