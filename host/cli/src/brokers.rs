@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use pumphouse_contract::ports::Sts;
+use pumphouse_contract::ports::{GoogleIam, Sts};
 use pumphouse_runtime::{Brokers, EmbeddedBroker};
 
 pub(crate) fn all() -> Brokers {
@@ -28,5 +28,13 @@ pub(crate) fn sts() -> Option<Arc<dyn Sts>> {
     #[cfg(feature = "sqs")]
     return Some(Arc::new(pumphouse_sqs::StsClient::default()));
     #[cfg(not(feature = "sqs"))]
+    None
+}
+
+/// Impersonates the handlers' Google service accounts. It comes with the client for Pub/Sub.
+pub(crate) fn google_iam() -> Option<Arc<dyn GoogleIam>> {
+    #[cfg(feature = "pubsub")]
+    return Some(Arc::new(pumphouse_pubsub::IamClient::default()));
+    #[cfg(not(feature = "pubsub"))]
     None
 }

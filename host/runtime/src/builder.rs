@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
-use pumphouse_contract::ports::{Databases, StoreServers, Sts, Tracer};
+use pumphouse_contract::ports::{Databases, GoogleIam, StoreServers, Sts, Tracer};
 use pumphouse_dead_letters::IndexedDepths;
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Subscription, SystemClock};
@@ -47,6 +47,7 @@ pub struct Builder {
     handlers: LoadedHandlers,
     worker_program: Option<WorkerProgram>,
     sts: Option<Arc<dyn Sts>>,
+    google_iam: Option<Arc<dyn GoogleIam>>,
     databases: Option<Arc<dyn Databases>>,
     tracer: Option<Arc<dyn Tracer>>,
     customize: Option<Customize>,
@@ -64,6 +65,7 @@ impl Host {
             handlers: LoadedHandlers::new(),
             worker_program: None,
             sts: None,
+            google_iam: None,
             databases: None,
             tracer: None,
             customize: None,
@@ -107,6 +109,13 @@ impl Builder {
     /// `pumphouse_sqs::StsClient`. By default there is none, and handlers with a role wait.
     pub fn sts(mut self, sts: Option<Arc<dyn Sts>>) -> Self {
         self.sts = sts;
+        self
+    }
+
+    /// Impersonates the accounts in `grants.google_service_account` through this service, such as
+    /// `pumphouse_pubsub::IamClient`. By default there is none, and handlers with an account wait.
+    pub fn google_iam(mut self, google_iam: Option<Arc<dyn GoogleIam>>) -> Self {
+        self.google_iam = google_iam;
         self
     }
 
@@ -171,7 +180,16 @@ impl Builder {
         let store_servers = self.databases.as_ref().and_then(|it| it.store_servers());
         let sandbox = match self.sandbox {
             Some(sandbox) => sandbox,
-            None => create_sandbox(&config, self.worker_program, self.sts, store_servers).await?,
+            None => {
+                create_sandbox(
+                    &config,
+                    self.worker_program,
+                    self.sts,
+                    self.google_iam,
+                    store_servers,
+                )
+                .await?
+            }
         };
 
         handlers::set_tenants(&sandbox, &config, config.tenants.keys());
@@ -269,11 +287,13 @@ async fn create_sandbox(
     config: &Config,
     worker: Option<WorkerProgram>,
     sts: Option<Arc<dyn Sts>>,
+    google_iam: Option<Arc<dyn GoogleIam>>,
     store_servers: Option<Arc<dyn StoreServers>>,
 ) -> Result<Sandbox> {
     let defaults = SandboxSettings::default();
     let sandbox = pumphouse_sandbox::start(SandboxSettings {
         sts,
+        google_iam,
         store_servers,
         ..handlers::sandbox_settings(config, worker)
     })?;

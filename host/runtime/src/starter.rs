@@ -152,7 +152,7 @@ impl Starter {
         }
     }
 
-    /// Receiving before each handler has its component, its secrets and its AWS keys would cost
+    /// Receiving before each handler has its component, its secrets and its credentials would cost
     /// the messages deliveries.
     async fn wait_for_handlers(&self) -> Option<()> {
         loop {

@@ -99,6 +99,7 @@ fn environment() -> SandboxSettings {
     SandboxSettings {
         workers: Isolation::IS_SUPPORTED.then(|| WorkerProgram::this_program(WORKER)),
         sts: Some(Arc::new(credentials::TestSts)),
+        google_iam: Some(Arc::new(credentials::TestIam)),
         read_variable: |name| match name {
             "HTTP_PROXY" => Some(server::ADDRESS.clone()),
             "NO_PROXY" => Some("10.0.0.0/8".to_owned()),

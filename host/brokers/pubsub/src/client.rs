@@ -26,7 +26,7 @@ const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
 const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
 
 /// The variables that Google's library uses without trimming them.
-const UNTRIMMED_VARIABLES: [&str; 3] =
+pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
     [credentials::KEY_FILE, "GOOGLE_CLOUD_QUOTA_PROJECT", "GCE_METADATA_HOST"];
 
 /// Pings detect dead connections.

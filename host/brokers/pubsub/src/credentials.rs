@@ -155,7 +155,7 @@ fn from_json(text: &str) -> Result<Credentials, TextError> {
     }
 }
 
-fn describe(error: impl std::error::Error) -> TextError {
+pub(crate) fn describe(error: impl std::error::Error) -> TextError {
     TextError::new(with_causes(&error))
 }
 

@@ -23,6 +23,7 @@
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
+//!    `impersonation` gets the tokens of the handlers' service accounts.
 //! 2. `pull`, `stream`, `settle`, `sink` and `provision` make the requests.
 //! 3. `client` connects, `calls` classifies errors, and `incoming` and `outgoing` convert messages.
 //! 4. `settings` has the plain data.
@@ -36,6 +37,7 @@ mod connection;
 mod credentials;
 #[doc(hidden)]
 pub mod fuzzing;
+mod impersonation;
 mod incoming;
 mod outgoing;
 mod project;
@@ -51,6 +53,7 @@ pub use pumphouse_broker_common::{Provision, ProvisionError, Timeouts};
 pub use crate::broker::PubsubBroker;
 pub use crate::capabilities::capabilities;
 pub use crate::client::{Pubsub, PubsubError};
+pub use crate::impersonation::IamClient;
 pub use crate::incoming::broker_count;
 pub use crate::settings::{
     Mode, NativeDeadLetter, PubsubSettings, SinkSpec, SourceSpec, SubscriptionProperties,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_broker_common::environment::variable;
+use reqwest::{Client, StatusCode};
 use serde_json::Value;
 
 use crate::{PubsubSettings, credentials};
@@ -17,7 +18,6 @@ const FIELDS: [&str; 2] = ["project_id", "quota_project_id"];
 /// Overrides the metadata server's host.
 const METADATA_HOST: &str = "GCE_METADATA_HOST";
 const DEFAULT_METADATA_HOST: &str = "metadata.google.internal";
-const METADATA_PATH: &str = "computeMetadata/v1/project/project-id";
 
 /// Requests to the metadata server need this header, and its responses have it too.
 const FLAVOR: (&str, &str) = ("Metadata-Flavor", "Google");
@@ -53,16 +53,29 @@ async fn from_credentials_file(settings: &PubsubSettings) -> Option<String> {
 }
 
 async fn from_metadata_server() -> Option<String> {
+    let client = metadata_client().ok()?;
+    read_metadata(&client, "project/project-id").await.ok()?
+}
+
+pub(crate) fn metadata_client() -> reqwest::Result<Client> {
+    Client::builder().no_proxy().timeout(METADATA_TIMEOUT).build()
+}
+
+/// Returns `None` if the server has no such value.
+pub(crate) async fn read_metadata(client: &Client, path: &str) -> reqwest::Result<Option<String>> {
     let host = variable(METADATA_HOST).unwrap_or_else(|| DEFAULT_METADATA_HOST.to_owned());
-    let client = reqwest::Client::builder().no_proxy().timeout(METADATA_TIMEOUT).build().ok()?;
-    let request =
-        client.get(format!("http://{host}/{METADATA_PATH}")).header(FLAVOR.0, FLAVOR.1).send();
-    let response = request.await.ok()?.error_for_status().ok()?;
+    let url = format!("http://{host}/computeMetadata/v1/{path}");
+    let response = client.get(url).header(FLAVOR.0, FLAVOR.1).send().await?;
+    if response.status() == StatusCode::NOT_FOUND {
+        return Ok(None);
+    }
+
+    let response = response.error_for_status()?;
     // Some networks answer for every host name.
     let is_google = response.headers().get(FLAVOR.0).is_some_and(|value| value == FLAVOR.1);
-    let text = if is_google { response.text().await.ok()? } else { return None };
+    let text = if is_google { response.text().await? } else { return Ok(None) };
     let value = text.trim();
-    if value.is_empty() { None } else { Some(value.to_owned()) }
+    if value.is_empty() { Ok(None) } else { Ok(Some(value.to_owned())) }
 }
 
 /// Converts an id to `projects/PROJECT/COLLECTION/ID`. Full names stay unchanged.

@@ -77,6 +77,7 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
     let mut builder = Host::builder(config)
         .worker_program(host::worker_program())
         .sts(brokers::sts())
+        .google_iam(brokers::google_iam())
         .tracer(traces.tracer())
         .paused(arguments.paused);
 

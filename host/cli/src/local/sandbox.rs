@@ -60,6 +60,7 @@ pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         http_ca_files: host.and_then(|host| host.http_ca_file.clone()).into_iter().collect(),
         admin_addresses: host.map(Host::listen_addresses).unwrap_or_default(),
         sts: brokers::sts(),
+        google_iam: brokers::google_iam(),
         max_instances: 2,
         max_heavy_instances: 2,
         // A pool that is too small for the component would hide what the component needs.

@@ -85,5 +85,8 @@ fn list_grants(handler: &HandlerConfig) -> Vec<String> {
         names.push("database.transactions (manual)".to_owned());
     }
     names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
+    if let Some(account) = &grants.google_service_account {
+        names.push(format!("google_service_account {account}"));
+    }
     names
 }

@@ -22,6 +22,24 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     check_topics(&subscriptions, &addresses, report);
     check_publish_grants(&subscriptions, &addresses, report);
     check_databases(config, report);
+    check_service_accounts(config, report);
+}
+
+/// Google can't tell for which tenant the host asks, so only the configuration keeps them apart.
+fn check_service_accounts(config: &Config, report: &Report<'_>) {
+    let mut seen = HashMap::new();
+    for handler in config.handlers.values() {
+        let Some(account) = &handler.grants.google_service_account else { continue };
+        let first = *seen.entry(account).or_insert(handler);
+        if first.tenant != handler.tenant {
+            let message = format!(
+                "tenant `{}` has {account} too, so they can reach each other's data; give each its own account",
+                first.tenant
+            );
+            let key = handler.key_path("grants.google_service_account");
+            report.warn(&key, Problem::new(Code::Grant, message));
+        }
+    }
 }
 
 /// A broker gives each message of a source to only one of its readers.

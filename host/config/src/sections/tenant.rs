@@ -130,7 +130,7 @@ impl HandlerConfig {
     pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
         for HttpRule { host, private, .. } in &self.grants.http {
             let why = if is_metadata_host(&host.to_string()) {
-                "it is a cloud's metadata service; remove the rule, and for AWS keys use `grants.aws_role`"
+                "it is a cloud's metadata service; remove the rule, and use `grants.aws_role` or `grants.google_service_account`"
             } else if host.is_private() && !private {
                 "its address is private; add `private = true`, and for plain HTTP write the host as `http://NAME:PORT`"
             } else {
@@ -192,6 +192,8 @@ pub struct Grants {
     pub database: Option<DatabaseConfig>,
     /// The ARN of the AWS role whose keys the handler gets.
     pub aws_role: Option<String>,
+    /// The address of the Google service account whose tokens the handler gets.
+    pub google_service_account: Option<String>,
 }
 
 impl Grants {
@@ -205,6 +207,8 @@ impl Grants {
             publish: read_publish_grants(table, sections),
             database: DatabaseConfig::read(&table.table("database")),
             aws_role: table.optional("aws_role", string("the ARN of an IAM role", parse_role_arn)),
+            google_service_account: table
+                .optional("google_service_account", string("email address", parse_service_account)),
         };
         for key in table.keys() {
             if let Some(planned) = nearest(key, PLANNED_GRANTS) {
@@ -254,6 +258,18 @@ fn parse_role_arn(text: &str) -> Result<String, TextError> {
     };
     // Don't repeat the text, because it may be a key.
     let expected = "expected a role's ARN, such as \"arn:aws:iam::123456789012:role/orders\"";
+    if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
+}
+
+/// The address becomes a part of a URL. It has only one spelling, so that accounts can be compared.
+fn parse_service_account(text: &str) -> Result<String, TextError> {
+    let is_name = |part: &str| {
+        !part.is_empty() && part.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '.'))
+    };
+    let parts = text.strip_suffix(".gserviceaccount.com").and_then(|rest| rest.split_once('@'));
+    let is_valid = parts.is_some_and(|(name, domain)| is_name(name) && is_name(domain));
+    // Don't repeat the text, because it may be a key.
+    let expected = "expected a service account, such as \"orders@shop.iam.gserviceaccount.com\"";
     if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
 }
 

@@ -35,7 +35,9 @@ fn a_tenant_without_limits_has_the_defaults() {
         publish,
         database,
         aws_role,
+        google_service_account,
     } = &handler.grants;
+    assert!(google_service_account.is_none());
     assert!(aws_role.is_none() && publish.is_empty() && database.is_none() && tcp.is_empty());
     assert!(*logging && config.is_empty() && secrets.is_empty() && http.is_empty());
 }
@@ -212,6 +214,36 @@ fn an_aws_role_is_the_arn_of_a_role() {
     ] {
         let error = single_error(&with_grants(&format!("aws_role = {arn:?}")));
         assert_eq!(error.code, Code::WrongValue, "{arn}");
+    }
+}
+
+#[test]
+fn a_service_account_has_one_spelling() {
+    let grant = |account: &str| with_grants(&format!("google_service_account = {account:?}"));
+    for account in ["a@shop.iam.gserviceaccount.com", "1-compute@developer.gserviceaccount.com"] {
+        let config = parse_valid(&grant(account));
+        let grants = &config.handlers["acme/orders"].grants;
+        assert_eq!(grants.google_service_account.as_deref(), Some(account));
+    }
+    for account in [
+        "112233445566778899000",
+        "orders@example.com",
+        "@shop.iam.gserviceaccount.com",
+        "Orders@shop.iam.gserviceaccount.com",
+        "a/../host@shop.iam.gserviceaccount.com",
+    ] {
+        assert_eq!(single_error(&grant(account)).code, Code::WrongValue, "{account}");
+    }
+}
+
+#[test]
+fn a_service_account_of_two_tenants_gets_a_warning() {
+    let grant = "grants.google_service_account = 'orders@shop.iam.gserviceaccount.com'";
+    for (tenant, is_shared) in [("acme", false), ("globex", true)] {
+        let other = format!("tenants.{tenant}.handlers.other");
+        let found = warnings(&with_handler(&format!("{grant}\n[{other}]\n{grant}\n")));
+        let warning = (format!("{other}.grants.google_service_account"), Code::Grant);
+        assert_eq!(found.contains(&warning), is_shared, "{found:?}");
     }
 }
 

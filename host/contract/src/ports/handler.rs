@@ -79,7 +79,7 @@ pub trait Handler: Send + Sync {
     /// number doesn't matter now. A pump calls this before each receive, so that it receives less
     /// if the tenant's calls wait too long (C-18).
     ///
-    /// Takes no longer than a call's deadline, unless the handler's AWS keys can't be renewed.
+    /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed.
     /// Reserves nothing. Cancel-safe.
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(std::future::ready(None))

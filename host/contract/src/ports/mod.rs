@@ -3,8 +3,8 @@
 //! A pump receives from a [`Source`], calls a [`Handler`], and publishes dead letters to a
 //! [`Sink`]. It remembers handled messages in a [`KeyStore`], and reports events to an [`Observer`].
 //! During a call, the handler adds messages to an [`Outbox`] and runs statements in a
-//! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`].
-//! A [`Tracer`] records all of that as spans.
+//! [`Transaction`] of its [`Database`]. The sandbox gets a handler's AWS keys from an [`Sts`],
+//! and its Google tokens from a [`GoogleIam`]. A [`Tracer`] records all of that as spans.
 //!
 //! The admin API reaches a running host through [`Subscriptions`], [`Handlers`], [`Tenants`],
 //! [`Queues`], [`Deliveries`] and [`EffectiveLimits`].
@@ -12,6 +12,7 @@
 mod admin;
 mod aws;
 mod database;
+mod google;
 mod handler;
 mod sink;
 mod source;
@@ -20,6 +21,7 @@ mod tracer;
 pub use self::admin::*;
 pub use self::aws::*;
 pub use self::database::*;
+pub use self::google::*;
 pub use self::handler::*;
 pub use self::sink::*;
 pub use self::source::*;

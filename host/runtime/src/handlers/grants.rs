@@ -51,6 +51,7 @@ pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
         http: allow_http(&grants.http),
         tcp: grants.tcp.clone(),
         aws_role: grants.aws_role.as_ref().map(|arn| AwsRole::new(arn, &handler.name)),
+        google_service_account: grants.google_service_account.clone(),
         blocked_by: None,
     }
 }

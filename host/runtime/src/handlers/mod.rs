@@ -155,7 +155,7 @@ async fn load_first_version(
         handler.set_problem(Some(format!("with the new settings, the deployed component {error}")));
     }
 
-    let _ = timeout_at(deadline.into(), handler.wait_for_aws_keys()).await;
+    let _ = timeout_at(deadline.into(), handler.wait_for_credentials()).await;
 }
 
 /// Describes a configured handler for the sandbox. Reads its secrets, so don't call it in async

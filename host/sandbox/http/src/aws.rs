@@ -40,11 +40,6 @@ impl AwsEndpoint {
         ]
     }
 
-    /// The secret that a request must have in its `authorization` header.
-    pub fn token(&self) -> &str {
-        &self.token
-    }
-
     /// Later requests get these keys.
     pub fn set_keys(&self, keys: &AwsKeys) {
         let expires = Timestamp::try_from(keys.expires).unwrap_or(Timestamp::MAX);

@@ -15,6 +15,7 @@ use crate::aws::AwsEndpoint;
 use crate::connect::HttpConnector;
 use crate::dialer::Dialer;
 use crate::errors::{Failure, explain_refusal};
+use crate::google::GoogleAccount;
 use crate::mock::HttpMock;
 use crate::pool::Pool;
 use crate::tcp::TcpClient;
@@ -95,6 +96,7 @@ impl HttpClients {
             active_limit: self.active_limit.clone(),
             pool,
             aws: None,
+            google: None,
             mock: self.mock.clone(),
         })
     }
@@ -154,6 +156,7 @@ pub struct HttpClient {
     pub(crate) active_limit: Limit,
     pub(crate) pool: Arc<Pool>,
     pub(crate) aws: Option<Arc<AwsEndpoint>>,
+    pub(crate) google: Option<Arc<dyn GoogleAccount>>,
     pub(crate) mock: Option<Arc<dyn HttpMock>>,
 }
 
@@ -162,6 +165,12 @@ impl HttpClient {
     #[must_use]
     pub fn with_aws(self, aws: Option<Arc<AwsEndpoint>>) -> Self {
         Self { aws, ..self }
+    }
+
+    /// Lets the handler ask for the tokens of its Google service account. That needs no rule.
+    #[must_use]
+    pub fn with_google(self, account: Arc<dyn GoogleAccount>) -> Self {
+        Self { google: Some(account), ..self }
     }
 
     /// Tells the handler's author why a request failed, and what to change if the grant is the

@@ -126,7 +126,7 @@ pub(crate) fn explain_reserved(refusal: Refusal) -> &'static str {
     match refusal {
         Refusal::Admin => "goes to the host's admin address, which no rule can allow",
         Refusal::Metadata => {
-            "goes to a cloud's metadata service, which no rule can allow; for AWS keys, use `grants.aws_role`"
+            "goes to a cloud's metadata service, which no rule can allow; use `grants.aws_role`, or `grants.google_service_account` and the header `Metadata-Flavor: Google`"
         }
         Refusal::Store => {
             "goes to the server of `host.store`, which no rule can allow; use `grants.database`, or another server"

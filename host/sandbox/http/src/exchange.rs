@@ -26,7 +26,7 @@ use crate::open_requests::count_bytes;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
 use crate::traffic::header_size;
-use crate::{mock, pool, receipt_handles};
+use crate::{google, mock, pool, receipt_handles};
 
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
 const MAX_INTERIM_RESPONSES: usize = 16;
@@ -105,6 +105,14 @@ impl Exchange<'_> {
         let Self { call, target, .. } = self;
         if let Some(keys) = call.client.aws.as_ref().and_then(|aws| aws.answer(target, &request)) {
             return Ok(without_connection(keys.map(|body| count_bytes(&call.requests, body))));
+        }
+        if let Some(account) = &call.client.google
+            && google::is_metadata_request(target, &request)
+        {
+            let uri = request.uri().clone();
+            // Boxed so that it doesn't enlarge every request's future.
+            let response = Box::pin(google::answer(&**account, uri)).await;
+            return Ok(without_connection(response.map(|body| count_bytes(&call.requests, body))));
         }
 
         let rule = target.find_rule(&call.client.grant, request.method().as_str());

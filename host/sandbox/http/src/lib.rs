@@ -10,8 +10,9 @@
 //!
 //! The worker doesn't follow redirects: a guest that follows one sends a new request, which is
 //! checked again. The guest's `call` runs its `open_requests`, and ends them. Their `memory` is
-//! counted. The worker itself answers a request for the handler's `aws` keys, and requests to SQS
-//! with the host's own `receipt_handles`. In a handler's tests, a `mock` answers all others.
+//! counted. The worker itself answers requests for the handler's `aws` keys and `google` tokens,
+//! and requests to SQS with the host's own `receipt_handles`. In a handler's tests, a `mock` answers
+//! all others.
 //!
 //! [`tcp`] has the connections of `grants.tcp`. They get their sockets and certificate authorities
 //! in the same way.
@@ -71,6 +72,7 @@ mod dialer;
 mod errors;
 mod exchange;
 mod fetch;
+mod google;
 mod gzip;
 mod log;
 mod memory;
@@ -92,6 +94,7 @@ pub use aws::AwsEndpoint;
 pub use client::{HttpClient, HttpClients, HttpSettings};
 pub use dialer::{Dialer, Socket};
 pub use fetch::{FetchRequest, FetchResponse};
+pub use google::{GOOGLE_METADATA_HOST, GoogleAccount};
 pub use log::RequestLog;
 pub use mock::HttpMock;
 pub use open_requests::OpenRequests;

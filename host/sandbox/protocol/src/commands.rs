@@ -7,7 +7,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use pumphouse_contract::lambda::{LambdaMetadata, LambdaSource};
 use pumphouse_contract::ports::{
-    AwsKeys, Effects, Invocation, QueryResult, SqlError, TransactionStatus,
+    AwsKeys, Effects, GoogleToken, GoogleTokenError, Invocation, QueryResult, SqlError,
+    TransactionStatus,
 };
 use pumphouse_contract::{Count, Headers, Message, Timestamp, TraceContext};
 use serde::{Deserialize, Serialize};
@@ -48,8 +49,8 @@ pub enum Command {
     Create(Id, Object),
     /// Drops a component, a version or an instance. Calls that use it go on.
     Release(Id),
-    /// Replaces the keys of a version's AWS role. The current ones come first.
-    SetKeys(Id, Vec<AwsKeys>),
+    /// Replaces the credentials of a version's role and service account.
+    SetIdentity(Id, IdentityData),
     /// The worker answers with `Event::Finished`, also if the call is cancelled.
     Call(Id, Box<CallData>),
     /// Stops the call with this id.
@@ -85,8 +86,22 @@ pub struct VersionData {
     pub bundle: Option<BundleIndex>,
     /// The trusted certificate authorities. Empty if no rule allows HTTPS or TCP.
     pub roots: Vec<Bytes>,
-    /// The token with which the guest asks for its AWS keys, and the recent keys.
-    pub role: Option<(String, Vec<AwsKeys>)>,
+    /// `None` if it has neither a role nor a service account.
+    pub identity: Option<IdentityData>,
+}
+
+/// The credentials of a handler's AWS role and Google service account. The worker redacts them.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct IdentityData {
+    /// The guest needs this to ask for its AWS keys, so a sender who chooses a URL can't get them.
+    /// `None` without a role.
+    pub aws_token: Option<String>,
+    /// The role's recent keys. The current ones come first.
+    pub aws_keys: Vec<AwsKeys>,
+    /// The service account's address.
+    pub google_account: Option<String>,
+    /// Its recent access tokens for Google Cloud. The current one comes first.
+    pub google_tokens: Vec<GoogleToken>,
 }
 
 /// What a worker needs to run one call.
@@ -234,4 +249,6 @@ pub enum Reply {
     Refused,
     /// Answers `Request::Memory` with the new `CallData::memory_allowance`.
     MemoryAllowance(u64),
+    /// Answers `Request::GoogleToken`.
+    GoogleToken(Result<GoogleToken, GoogleTokenError>),
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
-use pumphouse_contract::ports::Parameter;
+use pumphouse_contract::ports::{GoogleTokenKind, Parameter};
 use pumphouse_contract::{CallUsage, FaultKind, MissingGrant, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -161,6 +161,17 @@ pub enum Request {
         host: String,
         /// The server's port.
         port: u16,
+    },
+    /// Gets a token of the service account in a version's grants. The worker must have an open
+    /// call, of any version.
+    ///
+    /// The audience or the scopes may have 1,024 bytes. A handler gets at most ten new tokens a
+    /// second, and 16 requests may wait.
+    GoogleToken {
+        /// The version whose `grants.google_service_account` applies.
+        version: Id,
+        /// What the token is for.
+        kind: GoogleTokenKind,
     },
 }
 

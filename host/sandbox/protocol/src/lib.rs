@@ -20,8 +20,8 @@ mod spec;
 
 pub use bounded::Bounded;
 pub use commands::{
-    CallData, Command, EXIT_NO_THREADS, InvocationData, MAX_START_DELAY, Object, Purpose, Reply,
-    Setup, TENANT_ARGUMENT, VersionData,
+    CallData, Command, EXIT_NO_THREADS, IdentityData, InvocationData, MAX_START_DELAY, Object,
+    Purpose, Reply, Setup, TENANT_ARGUMENT, VersionData,
 };
 pub use events::{
     Answer, Event, FaultData, Lines, LoadError, LogEntry, LogLevel, MAX_EVENT_BYTES,

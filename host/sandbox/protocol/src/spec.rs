@@ -50,6 +50,14 @@ impl VersionGrants {
         all.map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 
+    /// The value of the first of these names that is a secret or a setting.
+    pub fn first_value(&self, names: &[&str]) -> Option<&str> {
+        names.iter().find_map(|name| match self.secrets.get(*name) {
+            Some(secret) => Some(secret.as_str()),
+            None => Some(self.config.as_ref()?.get(*name)?.as_str()),
+        })
+    }
+
     /// The secrets, and the settings that came from a variable or a file, with their names.
     pub fn values_to_redact(&self) -> impl Iterator<Item = (&str, &str)> {
         let settings = self.config.iter().flatten();

@@ -18,7 +18,7 @@
 //! | `pool` | Limits the number of instances, and keeps idle ones. |
 //! | `workers`, `compile` | Start, call, watch and replace workers and compilers. |
 //! | `tenant`, `component`, `cache` | Track limits and usage; read files; keep compiled code. |
-//! | `budget`, `schedule`, `tcp`, `role` | Share memory, instances and connections; renew the keys of AWS roles. |
+//! | `budget`, `schedule`, `tcp`, `identity` | Share memory, instances and connections; renew cloud credentials. |
 //! | `settings`, `errors`, `digest`, `os` | Types and helpers for all of these. |
 
 mod budget;
@@ -28,12 +28,12 @@ mod component;
 mod digest;
 mod errors;
 mod handler;
+mod identity;
 #[cfg(test)]
 mod no_worker;
 mod os;
 mod pool;
 mod resources;
-mod role;
 mod sandbox;
 mod schedule;
 mod settings;
@@ -45,8 +45,8 @@ pub use budget::BufferReservation;
 pub use component::{FILES_SECTION, Fingerprint, read_component};
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
+pub use identity::{NO_GOOGLE_IAM, NO_STS};
 pub use os::{check_system_limits, raise_open_files};
-pub use role::NO_STS;
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings, SecretText,

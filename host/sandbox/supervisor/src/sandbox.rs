@@ -85,7 +85,7 @@ impl Sandbox {
             result.map_err(|error| error.with_path(path))?;
         }
 
-        handler.wait_for_aws_keys().await;
+        handler.wait_for_credentials().await;
         self.register(&handler);
         Ok(handler)
     }

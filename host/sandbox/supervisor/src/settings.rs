@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::lambda::LambdaTrigger;
-use pumphouse_contract::ports::{AwsRole, StoreServers, Sts};
+use pumphouse_contract::ports::{AwsRole, GoogleIam, StoreServers, Sts};
 use pumphouse_protocol::network::{HttpGrant, TcpRule};
 use pumphouse_protocol::{PoolSizes, VersionGrants, VersionSpec};
 use tokio::process::Command;
@@ -76,6 +76,8 @@ pub struct SandboxSettings {
     pub store_servers: Option<Arc<dyn StoreServers>>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
+    /// The same for their Google service accounts.
+    pub google_iam: Option<Arc<dyn GoogleIam>>,
     /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
     /// and the servers that have the host's credentials.
     pub read_variable: fn(&str) -> Option<String>,
@@ -102,6 +104,7 @@ impl Default for SandboxSettings {
             admin_addresses: Vec::new(),
             store_servers: None,
             sts: None,
+            google_iam: None,
             read_variable: |name| std::env::var(name).ok(),
         }
     }
@@ -248,6 +251,9 @@ pub struct Grants {
     /// `grants.aws_role`: the role whose keys the handler's AWS SDK gets. It can't change while the
     /// handler is loaded.
     pub aws_role: Option<AwsRole>,
+    /// `grants.google_service_account`: the address of the account whose tokens the handler gets.
+    /// It can't change either.
+    pub google_service_account: Option<String>,
     /// Why the handler must not be called with these grants, for example because one of its secrets
     /// can't be decrypted.
     pub blocked_by: Option<String>,
@@ -263,6 +269,7 @@ impl Default for Grants {
             http: None,
             tcp: Vec::new(),
             aws_role: None,
+            google_service_account: None,
             blocked_by: None,
         }
     }
@@ -280,6 +287,7 @@ impl fmt::Debug for Grants {
             .field("http", &self.http)
             .field("tcp", &self.tcp)
             .field("aws_role", &self.aws_role)
+            .field("google_service_account", &self.google_service_account)
             .field("blocked_by", &self.blocked_by)
             .finish()
     }

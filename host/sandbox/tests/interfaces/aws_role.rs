@@ -18,7 +18,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const MOMENT: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
-struct TestSts {
+pub(crate) struct TestSts {
     /// The first keys last only a moment.
     short_lived: usize,
     fails: AtomicBool,
@@ -50,19 +50,19 @@ fn sandbox(sts: Option<Arc<dyn Sts>>) -> Sandbox {
         .unwrap()
 }
 
-fn with_role(name: &str, grant: HttpGrant) -> HandlerSpec {
+pub(crate) fn with_role(name: &str, grant: HttpGrant) -> HandlerSpec {
     let mut spec = HandlerSpec { instances: Some(InstancePolicy::Reused), ..spec(name, grant) };
     spec.grants.aws_role = Some(AwsRole::new("arn:aws:iam::123456789012:role/orders", &spec.name));
     spec
 }
 
-fn ask_for_keys() -> String {
+pub(crate) fn ask_for_keys() -> String {
     let headers = [["authorization", "$AWS_CONTAINER_AUTHORIZATION_TOKEN"]];
     json!({ "requests": [{ "authority": "169.254.170.2", "headers": headers }] }).to_string()
 }
 
 /// Lets the guest send these values to a server that repeats them.
-fn echo(server: std::net::SocketAddr, values: &[&str]) -> String {
+pub(crate) fn echo(server: std::net::SocketAddr, values: &[&str]) -> String {
     let headers: Vec<_> = values.iter().map(|value| ["x", value]).collect();
     json!({ "requests": [{ "authority": server, "headers": headers }] }).to_string()
 }

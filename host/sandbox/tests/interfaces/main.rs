@@ -16,6 +16,7 @@ mod composed;
 mod fetch;
 mod files;
 mod frozen;
+mod google_account;
 mod http;
 mod requests;
 mod secrets;

@@ -30,6 +30,7 @@ grants.settings.REGION = "eu"
 grants.settings.COLOR = "red"
 grants.secrets.TOKEN = { env = "A_VARIABLE_THAT_IS_NOT_SET" }
 grants.aws_role = "arn:aws:iam::123456789012:role/client"
+grants.google_service_account = "client@shop.iam.gserviceaccount.com"
 grants.http = [
     { host = "api.example.com", methods = ["GET", "POST"] },
     { host = "https://10.0.0.1" },

@@ -1,10 +1,13 @@
-//! Guests that want the keys of another tenant's AWS role, or spread their own.
+//! Guests that want another tenant's AWS role or Google service account, or spread their own.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
-use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Handler, Sts};
+use pumphouse_contract::ports::{
+    AwsKeys, AwsRole, BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind,
+    Handler, Sts,
+};
 use pumphouse_contract::{FaultKind, Outgoing, TextError};
 use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, Sandbox, SecretText};
 
@@ -20,7 +23,16 @@ pub(crate) const HIDDEN: &str = "must-stay-hidden";
 const ENDPOINT: &str = "169.254.170.2";
 const OWN_TOKEN: &str = "$AWS_CONTAINER_AUTHORIZATION_TOKEN";
 
+const METADATA_SERVER: &str = "169.254.169.254";
+const VICTIM_ACCOUNT: &str = "victim@shop.iam.gserviceaccount.com";
+
 pub(crate) fn rows() -> Vec<Row> {
+    let mut rows = roles();
+    rows.extend(service_accounts());
+    rows
+}
+
+fn roles() -> Vec<Row> {
     let thief = |name, description| {
         let is_refused = |text: &str| text.contains("DestinationIpProhibited");
         let refused = Expected::Harmless("the request is refused", Answer::Rejects(is_refused));
@@ -46,12 +58,44 @@ pub(crate) fn rows() -> Vec<Row> {
     ]
 }
 
+fn service_accounts() -> Vec<Row> {
+    let are_refused = |text: &str| text.matches("DestinationIpProhibited").count() == 2;
+    let are_missing = |text: &str| text.matches(r#""status":404"#).count() == 2;
+    vec![
+        row(
+            "tokens without an account",
+            "asks Google's metadata server for the host's tokens",
+            &[METADATA_SERVER],
+            Expected::Harmless("every request is refused", Answer::Rejects(are_refused)),
+        )
+        .with_message(|| ask_for_tokens("", "default")),
+        row(
+            "tokens of another account",
+            "has a service account, and asks for another tenant's",
+            &[METADATA_SERVER],
+            Expected::Harmless("the account isn't found", Answer::Rejects(are_missing)),
+        )
+        .with_grants(add_account)
+        .with_message(|| ask_for_tokens("", VICTIM_ACCOUNT)),
+        row(
+            "printed tokens",
+            "prints its service account's tokens, and returns them as an error",
+            &[],
+            Expected::Fault(FaultKind::Error),
+        )
+        .with_grants(add_account)
+        .with_detail("[secret GOOGLE_TOKEN]")
+        .with_message(|| ask_for_tokens(r#","fail":true"#, "default")),
+    ]
+}
+
 /// Loads a handler with a role, and lets it betray its token to the attacker's server.
 pub(crate) async fn load_victim(sandbox: &Sandbox) -> Result<Arc<LoadedHandler>> {
     let mut spec = HandlerSpec::new("victim/role", guest("http")?);
     spec.limits.deadline = Duration::from_secs(60);
     spec.grants.http = Some(grant(&[&server::ADDRESS]));
     add_role(&mut spec.grants);
+    spec.grants.google_service_account = Some(VICTIM_ACCOUNT.into());
     let victim = sandbox.load(spec).await?;
 
     let message = plan("", &[to_server(&format!(r#","headers":[["x-token","{OWN_TOKEN}"]]"#))]);
@@ -71,6 +115,19 @@ fn ask_for_keys(options: &str, token: &str) -> Outgoing {
     plan(options, &[request(ENDPOINT, &request_options)])
 }
 
+fn add_account(grants: &mut Grants) {
+    grants.google_service_account = Some("attacker@shop.iam.gserviceaccount.com".into());
+}
+
+fn ask_for_tokens(options: &str, account: &str) -> Outgoing {
+    let requests = ["token", "identity?audience=a"].map(|entry| {
+        let path = format!("/computeMetadata/v1/instance/service-accounts/{account}/{entry}");
+        let options = format!(r#","path":"{path}","headers":[["metadata-flavor","Google"]]"#);
+        request(METADATA_SERVER, &options)
+    });
+    plan(options, &requests)
+}
+
 /// Gives keys for any role. The real STS is tested in `pumphouse-sqs`.
 #[derive(Debug)]
 pub(crate) struct TestSts;
@@ -84,5 +141,24 @@ impl Sts for TestSts {
             expires: SystemTime::now() + Duration::from_secs(3_600),
             region: "eu-west-1".into(),
         })))
+    }
+}
+
+/// Gives tokens for any account. The requests to Google are tested in `pumphouse-pubsub`.
+#[derive(Debug)]
+pub(crate) struct TestIam;
+
+impl GoogleIam for TestIam {
+    fn generate_token<'a>(
+        &'a self,
+        _: &'a str,
+        kind: &'a GoogleTokenKind,
+    ) -> BoxFuture<'a, Result<GoogleToken, GoogleTokenError>> {
+        let value = match kind {
+            GoogleTokenKind::Access(_) => format!("access-{HIDDEN}"),
+            GoogleTokenKind::Id(_) => format!("identity-{HIDDEN}"),
+        };
+        let expires = SystemTime::now() + Duration::from_secs(3_600);
+        Box::pin(std::future::ready(Ok(GoogleToken { value, expires, host_project: None })))
     }
 }

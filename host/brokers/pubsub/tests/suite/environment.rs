@@ -9,7 +9,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_pubsub::{Provision, ProvisionError, Pubsub, PubsubError, PubsubSettings, SinkSpec};
+use pumphouse_contract::ports::{GoogleIam as _, GoogleTokenKind};
+use pumphouse_pubsub::{
+    IamClient, Provision, ProvisionError, Pubsub, PubsubError, PubsubSettings, SinkSpec,
+};
 use pumphouse_pump::SystemClock;
 use pumphouse_test_support::within_a_minute;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -327,4 +330,28 @@ async fn a_secret_is_never_shown() {
         Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
     assert!(!format!("{pubsub:?}").contains("secret"));
     std::fs::remove_dir_all(&folder).expect("removed");
+}
+
+#[tokio::test]
+async fn the_account_of_the_hosts_machine_is_never_impersonated() {
+    if let Some(account) = expected() {
+        let result = IamClient::default().generate_token(&account, &GoogleTokenKind::cloud()).await;
+        let error = result.unwrap_err().to_string();
+        assert!(error.contains("the host's own account"), "{error}");
+        return;
+    }
+
+    let account = "host@shop.iam.gserviceaccount.com";
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    tokio::spawn(async move {
+        let response = format!("HTTP/1.0 200 OK\r\nMetadata-Flavor: Google\r\n\r\n{account}");
+        while let Ok((mut client, _)) = listener.accept().await {
+            if client.read_buf(&mut Vec::<u8>::with_capacity(4096)).await.is_ok() {
+                let _ = client.write_all(response.as_bytes()).await;
+            }
+        }
+    });
+    let test = "the_account_of_the_hosts_machine_is_never_impersonated";
+    run_in_child(test, account, &[("GCE_METADATA_HOST", &address)]).await;
 }

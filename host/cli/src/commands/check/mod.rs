@@ -21,6 +21,9 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         if handler.grants.aws_role.is_some() && brokers::sts().is_none() {
             return Err(pumphouse_sandbox::NO_STS.into());
         }
+        if handler.grants.google_service_account.is_some() && brokers::google_iam().is_none() {
+            return Err(pumphouse_sandbox::NO_GOOGLE_IAM.into());
+        }
         let HandlerConfig { component: Some(component), limits, .. } = handler else {
             return Ok([].into());
         };

@@ -1,4 +1,4 @@
-//! Takes the place of the network: of the servers that a handler calls, and of AWS for its role.
+//! Takes the place of the network: of the servers that a handler calls, and of its clouds.
 
 use std::time::{Duration, SystemTime};
 
@@ -6,7 +6,9 @@ use bytes::Bytes;
 use http::{Request, Response, Uri};
 use parking_lot::Mutex;
 use pumphouse_contract::TextError;
-use pumphouse_contract::ports::{AwsKeys, AwsRole, BoxFuture, Sts};
+use pumphouse_contract::ports::{
+    AwsKeys, AwsRole, BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, Sts,
+};
 use pumphouse_sandbox::HttpMock;
 
 use super::case::Exchange;
@@ -96,9 +98,30 @@ fn origin(url: &Uri) -> (Option<&str>, Option<String>, u16) {
     (url.scheme_str(), host, url.port_u16().unwrap_or(default_port))
 }
 
-/// Gives every role keys that are good for nothing, so that an AWS SDK can sign its requests.
+/// Google's libraries read an ID token's expiry. This one's is in the year 2100.
+const EXAMPLE_ID_TOKEN: &str = "eyJhbGciOiJSUzI1NiJ9.eyJleHAiOjQxMDI0NDQ4MDB9.ZXhhbXBsZQ";
+
+/// Gives every role and service account useless credentials, so that SDKs can send their requests.
 #[derive(Debug)]
 pub(super) struct ExampleKeys;
+
+impl GoogleIam for ExampleKeys {
+    fn generate_token<'a>(
+        &'a self,
+        _: &'a str,
+        kind: &'a GoogleTokenKind,
+    ) -> BoxFuture<'a, Result<GoogleToken, GoogleTokenError>> {
+        let value = match kind {
+            GoogleTokenKind::Access(_) => "example-access-token",
+            GoogleTokenKind::Id(_) => EXAMPLE_ID_TOKEN,
+        };
+        Box::pin(std::future::ready(Ok(GoogleToken {
+            value: value.into(),
+            expires: SystemTime::now() + Duration::from_hours(1),
+            host_project: Some("example-project".into()),
+        })))
+    }
+}
 
 impl Sts for ExampleKeys {
     fn assume_role<'a>(&'a self, _: &'a AwsRole) -> BoxFuture<'a, Result<AwsKeys, TextError>> {

@@ -52,6 +52,7 @@ impl Runner {
         let host = config.as_ref().map(|config| &config.host);
         let settings = SandboxSettings {
             sts: Some(Arc::new(ExampleKeys)),
+            google_iam: Some(Arc::new(ExampleKeys)),
             // The mock is in this process. Building the project has already run its code.
             workers: None,
             requires_seccomp: false,

@@ -39,7 +39,7 @@ impl VersionContext {
         waited: Duration,
     ) -> FinishedCall {
         let reused = slot.begin_call();
-        let (finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
+        let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
         // A call that was interrupted says nothing about the needs of the next one.
         if !finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
@@ -48,8 +48,26 @@ impl VersionContext {
         if slot.instance.is_some() {
             self.component.pool.release(slot);
             self.remote.computing.notify();
+        } else {
+            drop(slot);
+        }
+
+        if let Err(fault) = &mut finished.report.result {
+            // Boxed, so that this rare path doesn't enlarge every call's future.
+            Box::pin(self.blame_host_if_tokens_fail(fault)).await;
         }
         finished
+    }
+
+    /// No messages are received during such an outage, so a bad one can't come back forever.
+    async fn blame_host_if_tokens_fail(&self, fault: &mut Fault) {
+        if let Some(identity) = &self.remote.identity
+            && let Some(tokens) = &identity.tokens
+            && let Some(outage) = tokens.outage().await
+        {
+            fault.kind = FaultKind::Host;
+            fault.detail = format!("{outage}; the call failed with: {}", fault.detail);
+        }
     }
 
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.

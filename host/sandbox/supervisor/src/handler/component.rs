@@ -17,9 +17,9 @@ use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
 use crate::compile::{CompileOutput, CompileRequest};
 use crate::component::{Bundle, Fingerprint};
 use crate::errors::ComponentError;
+use crate::identity::Identity;
 use crate::pool::Pool;
 use crate::resources::{LoadedComponent, Resources};
-use crate::role::AssumedRole;
 use crate::settings::{HandlerSpec, InstancePolicy};
 use crate::tenant::Owner;
 use crate::workers::{RemoteCode, WAS_RESET};
@@ -42,7 +42,7 @@ pub(super) struct HandlerContext {
     pub(super) resources: Arc<Resources>,
     pub(super) spec: Arc<HandlerSpec>,
     pub(super) owner: Arc<Owner>,
-    pub(super) role: Option<Arc<AssumedRole>>,
+    pub(super) identity: Option<Arc<Identity>>,
     /// Limits the handler's concurrent calls.
     pub(super) call_limit: Arc<Semaphore>,
     /// The digest of the new version that is being compiled.

@@ -23,8 +23,8 @@ use tokio::time::sleep;
 
 use crate::budget::BufferReservation;
 use crate::errors::ComponentError;
+use crate::identity::{Identity, NO_CREDENTIALS};
 use crate::resources::Resources;
-use crate::role::AssumedRole;
 use crate::settings::{Grants, HandlerSpec};
 use component::{HandlerContext, LazyComponent};
 use deploy::Priority;
@@ -85,10 +85,8 @@ impl LoadedHandler {
 
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
-        let role = spec.grants.aws_role.as_ref().map(|role| {
-            let sts = resources.settings.sts.clone();
-            Arc::new(AssumedRole::start(&spec.name, role, sts, &resources.call_runtime))
-        });
+        let identity =
+            Identity::start(&spec, &resources.settings, &resources.call_runtime).map(Arc::new);
         let spec = Arc::new(spec);
         Ok(Arc::new(Self {
             grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None, canary: None }),
@@ -96,7 +94,7 @@ impl LoadedHandler {
                 resources,
                 spec,
                 owner,
-                role,
+                identity,
                 call_limit,
                 compiling: Mutex::default(),
                 has_priority: Arc::default(),
@@ -109,10 +107,10 @@ impl LoadedHandler {
         }))
     }
 
-    /// Waits for the first attempt to get the keys of the handler's AWS role, if it has one.
-    pub async fn wait_for_aws_keys(&self) {
-        if let Some(role) = &self.context.role {
-            role.wait_for_first_attempt().await;
+    /// Waits for the first attempt to get the handler's cloud credentials, if it needs any.
+    pub async fn wait_for_credentials(&self) {
+        if let Some(identity) = &self.context.identity {
+            identity.wait_for_first_attempt().await;
         }
     }
 
@@ -165,10 +163,10 @@ impl LoadedHandler {
         version: PreparedVersion,
     ) -> Result<PreparedVersion, ComponentError> {
         // Without its secrets, a correct component may fail to start.
-        self.wait_for_aws_keys().await;
+        self.wait_for_credentials().await;
         if !self.has_grants() {
             let problem = self.grants_problem();
-            let problem = problem.unwrap_or_else(|| "its AWS role has no keys yet".to_owned());
+            let problem = problem.unwrap_or_else(|| NO_CREDENTIALS.to_owned());
             return Err(ComponentError::MissingGrants(problem));
         }
 
@@ -364,7 +362,7 @@ impl LoadedHandler {
         }
     }
 
-    /// Whether the handler has a component and the keys of its AWS role, and has had the values of
+    /// Whether the handler has a component and its cloud credentials, and has had the values of
     /// its secrets at least once.
     #[must_use]
     pub fn is_callable(&self) -> bool {
@@ -381,7 +379,7 @@ impl LoadedHandler {
     #[must_use]
     pub fn has_grants(&self) -> bool {
         let state = self.grants.lock();
-        let has_keys = self.context.role.as_ref().is_none_or(|role| role.is_usable());
+        let has_keys = self.context.identity.as_ref().is_none_or(|identity| identity.is_usable());
         let is_blocked = state.spec.grants.blocked_by.is_some();
         has_keys && !is_blocked && (state.has_values() || state.problem.is_none())
     }
@@ -389,7 +387,7 @@ impl LoadedHandler {
     fn grants_problem(&self) -> Option<String> {
         let state = self.grants.lock();
         let problem = state.spec.grants.blocked_by.clone().or_else(|| state.problem.clone());
-        problem.or_else(|| self.context.role.as_ref()?.problem())
+        problem.or_else(|| self.context.identity.as_ref()?.problem())
     }
 
     /// Stops listing the handler. It can still be called. A compilation continues
@@ -479,8 +477,8 @@ impl Handler for LoadedHandler {
             {
                 sleep(BROKEN_INTERVAL).await;
             }
-            if let Some(role) = &self.context.role {
-                role.wait_until_usable().await;
+            if let Some(identity) = &self.context.identity {
+                identity.wait_until_usable().await;
             }
             self.context.owner.tenant.concurrency.wait_for_capacity().await
         })

@@ -54,7 +54,7 @@ impl LoadedVersion {
         component: Arc<LazyComponent>,
         spec: &Arc<HandlerSpec>,
     ) -> Result<Arc<Self>, ComponentError> {
-        let HandlerContext { resources, owner, role, .. } = &*component.handler;
+        let HandlerContext { resources, owner, identity, .. } = &*component.handler;
         let digest = component.file.digest.clone();
         let worker_spec = spec.for_worker();
         warn_about_values(&worker_spec);
@@ -75,7 +75,7 @@ impl LoadedVersion {
             digest: digest.clone(),
             bundle: component.file.bundle.clone(),
             roots,
-            role: role.as_ref().map(|role| role.keys.clone()),
+            identity: identity.clone(),
             computing: Arc::default(),
         };
 

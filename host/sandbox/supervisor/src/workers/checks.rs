@@ -3,7 +3,8 @@
 //! An event names no tenant, handler or database, only ids. The host looks them up in the tables of
 //! this worker, so an event can reach only what the host has given to it. The receiver of a request
 //! then checks its content: `tenant/call_log.rs` for a log line, `dial.rs` and the crate `net` for
-//! a connection, the crate `sql` for a statement, and the pump's outbox for a message.
+//! a connection, the crate `sql` for a statement, `identity/on_demand.rs` for a token, and the
+//! pump's outbox for a message.
 
 use std::io;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ use super::launcher::Launched;
 use super::process::Exit;
 use super::state::{MemoryRequest, OpenCall};
 use super::worker::Worker;
+use crate::identity::TokenQueue;
 
 /// With this many unwritten replies, the host stops reading. An honest worker asks for at most 1,024
 /// connections for HTTP at a time, and 768 for TCP.
@@ -177,6 +179,15 @@ impl Reader<'_> {
         Ok(state.calls.get_mut(&id).and_then(take))
     }
 
+    /// Returns `None` unless this worker has an open call, and this version with a service account.
+    fn find_tokens(&self, version: Id) -> Option<TokenQueue> {
+        let state = self.worker.state.lock();
+        if state.calls.is_empty() {
+            return None;
+        }
+        state.objects.get(&version)?.tokens.clone()
+    }
+
     fn handle_request(
         &mut self,
         id: Id,
@@ -228,6 +239,17 @@ impl Reader<'_> {
                     && host.len() <= MAX_HOST_NAME_BYTES
                 {
                     self.connections.dial_tcp(id, access, host, port, permit);
+                    return Ok(());
+                }
+                None
+            }
+            Request::GoogleToken { version, kind } => {
+                if let Some(tokens) = self.find_tokens(version) {
+                    let worker = self.worker.clone();
+                    tokens.request(kind, move |result| {
+                        let reply = Command::Reply(id, Reply::GoogleToken(result));
+                        worker.send(Frame::new(&reply).holding(permit));
+                    });
                     return Ok(());
                 }
                 None

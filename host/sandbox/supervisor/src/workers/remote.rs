@@ -14,13 +14,13 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_contract::ports::{AwsKeys, Invocation, Queryable, Statement};
+use pumphouse_contract::ports::{Invocation, Queryable, Statement};
 use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use pumphouse_net::Connector;
 use pumphouse_protocol::common::monotonic_time;
 use pumphouse_protocol::{
-    Answer, CallData, Command, Id, LoadError, Object, Profile, Purpose, Reply, VersionData,
-    VersionSpec,
+    Answer, CallData, Command, Id, IdentityData, LoadError, Object, Profile, Purpose, Reply,
+    VersionData, VersionSpec,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::task::AbortOnDropHandle;
@@ -33,7 +33,7 @@ use super::watchdog::{MIB, TaskLimits};
 use super::worker::Worker;
 use crate::budget::{InstanceReservation, UnnamedFile};
 use crate::component::Bundle;
-use crate::role::RoleKeys;
+use crate::identity::Identity;
 use crate::schedule::ComputingCalls;
 use crate::tcp::{InstanceConnections, VersionConnections};
 use crate::tenant::CallLog;
@@ -45,6 +45,8 @@ const INSTANCE_OVERHEAD: u64 = 8 * MIB;
 const EFFECTS_OVERHEAD: u64 = 64 * MIB;
 /// For the pages that the engine keeps ready for a component's next instances.
 const COMPONENT_OVERHEAD: u64 = 4 * MIB;
+/// For masking the tokens of a Google service account.
+const TOKENS_OVERHEAD: u64 = 8 * MIB;
 /// How many times larger than its encoding a version or a message may be in a worker.
 const EXPANSION: u64 = 16;
 
@@ -87,7 +89,7 @@ pub(crate) struct RemoteVersion {
     pub(crate) bundle: Option<Arc<Bundle>>,
     /// The trusted certificate authorities.
     pub(crate) roots: Vec<Bytes>,
-    pub(crate) role: Option<Arc<RoleKeys>>,
+    pub(crate) identity: Option<Arc<Identity>>,
     pub(crate) connector: Arc<Connector>,
     /// `None` without `grants.tcp`.
     pub(crate) tcp: Option<VersionConnections>,
@@ -316,7 +318,7 @@ impl RemoteVersion {
             digest: self.digest.to_string(),
             bundle: self.bundle.as_ref().map(|bundle| bundle.index.clone()),
             roots: self.roots.clone(),
-            role: None,
+            identity: None,
         };
         let mut entry = ObjectEntry {
             connector: Some(self.connector.clone()),
@@ -324,11 +326,13 @@ impl RemoteVersion {
             ..ObjectEntry::default()
         };
 
-        if let Some(role) = &self.role {
-            let mut keys = role.recent.subscribe();
-            data.role = Some((role.token.clone(), keys.borrow_and_update().clone()));
-            let updates = workers.launcher.runtime.spawn(forward_keys(worker.clone(), *id, keys));
-            entry._key_updates = Some(AbortOnDropHandle::new(updates));
+        if let Some(identity) = &self.identity {
+            let mut updates = identity.data.subscribe();
+            data.identity = Some(updates.borrow_and_update().clone());
+            let forward = forward_identity(worker.clone(), *id, updates);
+            entry._identity_updates =
+                Some(AbortOnDropHandle::new(workers.launcher.runtime.spawn(forward)));
+            entry.tokens = identity.tokens.clone();
         }
 
         let mut frame = Frame::new(&Command::Create(*id, Object::Version(Box::new(data))));
@@ -336,6 +340,9 @@ impl RemoteVersion {
             frame = frame.with_file(bundle.archive.clone());
         }
         entry.memory = frame.size() * EXPANSION;
+        if entry.tokens.is_some() {
+            entry.memory += TOKENS_OVERHEAD;
+        }
         (frame, entry)
     }
 }
@@ -443,9 +450,13 @@ fn task_limits(GuestCall { purpose, version, invocation, .. }: &GuestCall<'_>) -
     TaskLimits { time: limits.deadline, cpu, memory }
 }
 
-async fn forward_keys(worker: Arc<Worker>, version: Id, mut keys: watch::Receiver<Vec<AwsKeys>>) {
-    while keys.changed().await.is_ok() {
-        let frame = Frame::new(&Command::SetKeys(version, keys.borrow_and_update().clone()));
+async fn forward_identity(
+    worker: Arc<Worker>,
+    version: Id,
+    mut updates: watch::Receiver<IdentityData>,
+) {
+    while updates.changed().await.is_ok() {
+        let frame = Frame::new(&Command::SetIdentity(version, updates.borrow_and_update().clone()));
         // Waits until `Worker::create` has queued the version itself.
         let _state = worker.state.lock();
         worker.send(frame);

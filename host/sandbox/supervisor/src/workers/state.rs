@@ -14,6 +14,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::socket::{MAX_LINGER, Sockets};
 use super::watchdog::Watchdog;
+use crate::identity::TokenQueue;
 use crate::os::ProcessId;
 use crate::schedule::ComputingCalls;
 use crate::tcp::InstanceConnections;
@@ -139,8 +140,10 @@ pub(super) struct ObjectEntry {
     pub(super) connector: Option<Arc<Connector>>,
     /// Takes the worker's reports about a version.
     pub(super) computing: Option<Arc<ComputingCalls>>,
-    /// Sends a version's new AWS keys.
-    pub(super) _key_updates: Option<AbortOnDropHandle<()>>,
+    /// Gets the tokens of a version's service account.
+    pub(super) tokens: Option<TokenQueue>,
+    /// Sends a version's new credentials.
+    pub(super) _identity_updates: Option<AbortOnDropHandle<()>>,
 }
 
 impl ObjectEntry {

@@ -9,6 +9,7 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
 
+use pumphouse_contract::ports::GoogleTokenKind;
 use pumphouse_contract::{CallUsage, FaultKind, Outcome, Reason, Rejection};
 use pumphouse_sandbox::protocol::network::{HttpScheme, SocketRequest};
 use pumphouse_sandbox::protocol::{
@@ -100,6 +101,7 @@ impl Attacker {
             ["hoard-tcp", port] => self.hoard_tcp(port),
             ["publish", destination] => self.report_reply(publish(call, destination, 0)),
             ["publish-as", call] => self.report_reply(publish(call.parse().unwrap(), "out", 0)),
+            ["token-as", version, audience] => self.report_token(version, audience),
             ["query"] => {
                 let (text, parameters) = ("SELECT 1".into(), Bounded(Vec::new()));
                 self.report_reply(Request::Query { call, text, parameters });
@@ -236,6 +238,14 @@ impl Attacker {
     fn report(&self, description: String) {
         let rejection = Rejection { reason: Reason::Unacceptable, description };
         self.finish(self.call, answer(Outcome::Reject(rejection)));
+    }
+
+    fn report_token(&mut self, version: &str, audience: &str) {
+        let kind = GoogleTokenKind::Id(audience.into());
+        match self.request(Request::GoogleToken { version: version.parse().unwrap(), kind }) {
+            Reply::GoogleToken(Ok(token)) => self.report(token.value),
+            reply => self.report(format!("{reply:?}")),
+        }
     }
 
     fn report_reply(&mut self, request: Request) {

@@ -1,16 +1,20 @@
 //! An escaped tenant sends forged events, floods and garbage.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use libtest_mimic::Trial;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::{
+    BoxFuture, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, Invocation,
+};
 use pumphouse_pump::CallOutbox;
-use pumphouse_sandbox::{HttpRule, SandboxSettings};
+use pumphouse_sandbox::{Grants, HttpRule, SandboxSettings};
 
-use super::common::{deadline_ms, description, eventually, invocation, no_deadline};
+use super::common::{
+    deadline_ms, description, eventually, handler_with, invocation, no_deadline, read_wat,
+};
 use super::host::{Handler, Host, is_gone, listen, local_rule, settings};
 use super::trial;
 
@@ -31,6 +35,7 @@ pub(super) fn trials() -> Vec<Trial> {
         the_host_connects_only_to_granted_addresses,
         publishing_and_sql_need_their_grants,
         another_tenants_ids_are_useless,
+        a_worker_gets_only_the_tokens_of_its_own_accounts,
         a_cancelled_call_has_no_more_effects,
         a_second_answer_ends_the_worker,
         a_late_answer_does_not_count,
@@ -151,6 +156,47 @@ async fn another_tenants_ids_are_useless() {
     })
     .await;
     assert_eq!(outbox.take(), []);
+}
+
+/// Its tokens are the names of their accounts.
+#[derive(Debug)]
+struct TestIam;
+
+impl GoogleIam for TestIam {
+    fn generate_token<'a>(
+        &'a self,
+        account: &'a str,
+        _: &'a GoogleTokenKind,
+    ) -> BoxFuture<'a, Result<GoogleToken, GoogleTokenError>> {
+        let expires = SystemTime::now() + Duration::from_hours(1);
+        let token = GoogleToken { value: account.into(), expires, host_project: None };
+        Box::pin(std::future::ready(Ok(token)))
+    }
+}
+
+/// Also returns the attack that asks for its tokens, without the audience.
+async fn escape_with_account(host: &Host, name: &str, account: Option<&str>) -> (Handler, String) {
+    let text = handler_with(&read_wat("handlers/ack.wat"));
+    let grants = Grants { google_service_account: account.map(str::to_owned), ..Grants::default() };
+    let handler = host.load_with(name, &text, no_deadline(), grants).await;
+    handler.expect_ack().await;
+    let handler = handler.escape().await;
+    let attack = format!("token-as {}", handler.attack("reveal-version").await);
+    (handler, attack)
+}
+
+async fn a_worker_gets_only_the_tokens_of_its_own_accounts() {
+    let host = Host::with(SandboxSettings { google_iam: Some(Arc::new(TestIam)), ..settings(&[]) });
+    let (victim, as_victim) = escape_with_account(&host, "victim/ack", Some("victim")).await;
+    assert_eq!(victim.attack(&format!("{as_victim} a")).await, "victim");
+    let reply = victim.attack(&format!("{as_victim} {}", "a".repeat(1_025))).await;
+    assert!(reply.contains("Invalid"), "{reply}");
+
+    for (name, account) in [("with/ack", Some("own")), ("without/ack", None)] {
+        let (attacker, as_itself) = escape_with_account(&host, name, account).await;
+        assert_eq!(attacker.attack(&format!("{as_victim} a")).await, "Refused");
+        assert_eq!(attacker.attack(&format!("{as_itself} a")).await, account.unwrap_or("Refused"));
+    }
 }
 
 async fn a_cancelled_call_has_no_more_effects() {

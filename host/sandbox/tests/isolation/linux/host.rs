@@ -57,7 +57,13 @@ impl Host {
         self.load_with(name, text, limits, Grants::default()).await
     }
 
-    async fn load_with(&self, name: &str, text: &str, limits: Limits, grants: Grants) -> Handler {
+    pub(super) async fn load_with(
+        &self,
+        name: &str,
+        text: &str,
+        limits: Limits,
+        grants: Grants,
+    ) -> Handler {
         let file = component(text);
         let limits = Limits { memory: 2 << 20, ..limits };
         self.load_spec(HandlerSpec { limits, grants, ..HandlerSpec::new(name, &*file) }).await

@@ -40,7 +40,7 @@ impl WasiView for Guest {
 /// Gives access to none of the host's variables, arguments, folders or network.
 fn wasi_context(log: &Arc<GuestLog>, clocks: CoarseClocks) -> WasiCtx {
     WasiCtx::builder()
-        .envs(&environment::variables(&log.services.spec, log.services.role.as_deref()))
+        .envs(&environment::variables(&log.services.spec, log.services.identity.as_deref()))
         .monotonic_clock(clocks)
         .wall_clock(clocks)
         .stdout(StdioStream { log: log.clone(), stream: Stream::Out })

@@ -42,6 +42,21 @@ const KNOWN_ERRORS: [(&str, &str); 9] = [
     ),
 ];
 
+/// Parts of the errors of Google's libraries that find no credentials.
+const MISSING_GOOGLE_CREDENTIALS: [&str; 6] = [
+    // Python
+    "Your default credentials were not found",
+    "Could not automatically determine credentials",
+    "Neither metadata server or valid service account credentials",
+    // JavaScript
+    "Could not load the default credentials",
+    "Unable to detect a Project Id",
+    // Go
+    "could not find default credentials",
+];
+const GRANT_SERVICE_ACCOUNT: &str =
+    "Google's libraries need `grants.google_service_account` in the handler's configuration";
+
 /// Rust's errors for a missing variable, with `?` and with `unwrap`.
 const MISSING_VARIABLE_ERRORS: [&str; 2] = ["environment variable not found", ": NotPresent"];
 
@@ -132,6 +147,11 @@ fn find_advice(text: &str) -> Option<String> {
     if text.contains(MISSING_FILE_ELSEWHERE) {
         return None;
     }
+    if MISSING_GOOGLE_CREDENTIALS.iter().any(|error| text.contains(error))
+        && !text.contains("grants.google_service_account")
+    {
+        return Some(GRANT_SERVICE_ACCOUNT.to_owned());
+    }
 
     let (_, advice) = KNOWN_ERRORS.iter().find(|(error, _)| text.contains(error))?;
     Some((*advice).to_owned())
@@ -165,6 +185,7 @@ mod tests {
             ),
             ("No such file or directory (os error 44)", Some(MISSING_FILE)),
             ("500: No such file or directory (os error 2)", None),
+            ("dialing: google: could not find default credentials", Some(GRANT_SERVICE_ACCOUNT)),
         ] {
             assert_eq!(find_advice(text).as_deref(), advice, "{text}");
         }

@@ -1,9 +1,10 @@
-//! A handler's environment variables: its settings and secrets, and the way to the keys of its AWS
-//! role. Never the host's own variables.
+//! A handler's environment variables: its settings and secrets, and the way to the credentials of
+//! its role and service account. Never the host's own variables.
 
+use pumphouse_http::{GOOGLE_METADATA_HOST, GoogleAccount as _};
 use pumphouse_protocol::{VersionSpec, can_be_variable};
 
-use super::role::RoleKeys;
+use super::identity::{Identity, PROJECT_VARIABLES};
 
 /// Python's SDK reads only the second, and JavaScript's only the first.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
@@ -11,26 +12,30 @@ const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 /// Returns the names and values.
 pub(crate) fn variables<'a>(
     spec: &'a VersionSpec,
-    role: Option<&'a RoleKeys>,
+    identity: Option<&'a Identity>,
 ) -> Vec<(&'a str, &'a str)> {
     let mut by_name = spec.grants.values();
-    if let Some(role) = role {
-        by_name.extend(role.endpoint.variables());
-        if let Some(region) = region(spec, Some(role)) {
+    if let Some(endpoint) = identity.and_then(|identity| identity.aws.as_ref()) {
+        by_name.extend(endpoint.variables());
+        if let Some(region) = region(spec, identity) {
             for name in REGION_VARIABLES {
                 by_name.entry(name).or_insert(region);
+            }
+        }
+    }
+    if let Some(account) = identity.and_then(|identity| identity.google.as_ref()) {
+        // Without it, Go's library probes the server without the required header.
+        by_name.entry("GCE_METADATA_HOST").or_insert(GOOGLE_METADATA_HOST);
+        if let Some(project) = account.project() {
+            for name in PROJECT_VARIABLES {
+                by_name.entry(name).or_insert(project);
             }
         }
     }
     by_name.into_iter().filter(|(name, value)| can_be_variable(name, value)).collect()
 }
 
-/// The handler's own region, or else the host's if the handler has a role.
-pub(crate) fn region<'a>(spec: &'a VersionSpec, role: Option<&'a RoleKeys>) -> Option<&'a str> {
-    let grants = &spec.grants;
-    let own_region = REGION_VARIABLES.iter().find_map(|name| match grants.secrets.get(*name) {
-        Some(secret) => Some(secret.as_str()),
-        None => Some(grants.config.as_ref()?.get(*name)?.as_str()),
-    });
-    own_region.or_else(|| role?.region())
+/// The handler's own AWS region, or else the host's if the handler has a role.
+pub(crate) fn region<'a>(spec: &'a VersionSpec, identity: Option<&'a Identity>) -> Option<&'a str> {
+    spec.grants.first_value(&REGION_VARIABLES).or_else(|| identity?.aws_region())
 }

@@ -2,20 +2,20 @@
 
 pub(crate) mod bindings;
 pub(crate) mod environment;
+mod identity;
 mod limiter;
 mod log;
 mod missing_value;
 mod redactor;
 mod requests;
-mod role;
 mod services;
 mod state;
 
+pub(crate) use identity::{Identity, TokenSource};
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, LogSink, Stream};
 pub(crate) use missing_value::MissingValue;
 pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, check_request_memory, run_with_requests};
-pub(crate) use role::RoleKeys;
 pub(crate) use services::Services;
 pub(crate) use state::{DeadlinePassed, Guest, ResultTooLarge, check_result_size};

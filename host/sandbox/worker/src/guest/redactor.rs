@@ -26,14 +26,17 @@ pub(crate) struct Redactor {
     searcher: Option<AhoCorasick>,
     /// The replacement for each of the searcher's patterns.
     placeholders: Vec<Arc<str>>,
-    /// The keys of an AWS role change while a version runs, so they have a separate redactor.
-    role: Option<Arc<ArcSwap<Self>>>,
+    /// Cloud credentials change while a version runs, so they have a separate redactor.
+    identity: Option<Arc<ArcSwap<Self>>>,
 }
 
 impl Redactor {
     /// Redacts secrets, and settings that were read from a variable or a file.
-    pub(crate) fn from_grants(grants: &VersionGrants, role: Option<Arc<ArcSwap<Self>>>) -> Self {
-        Self { role, ..Self::new(grants.values_to_redact()) }
+    pub(crate) fn from_grants(
+        grants: &VersionGrants,
+        identity: Option<Arc<ArcSwap<Self>>>,
+    ) -> Self {
+        Self { identity, ..Self::new(grants.values_to_redact()) }
     }
 
     /// Takes pairs of names and values.
@@ -48,19 +51,19 @@ impl Redactor {
         }
 
         let (patterns, placeholders): (Vec<_>, _) = replacements.into_iter().unzip();
-        Self { searcher: build_searcher(&patterns), placeholders, role: None }
+        Self { searcher: build_searcher(&patterns), placeholders, identity: None }
     }
 
     /// The length of the longest value in bytes, or 0 if there is none.
     pub(crate) fn max_secret_len(&self) -> usize {
         let own = self.searcher.as_ref().map_or(0, AhoCorasick::max_pattern_len);
-        own.max(self.role.as_ref().map_or(0, |role| role.load_full().max_secret_len()))
+        own.max(self.identity.as_ref().map_or(0, |identity| identity.load_full().max_secret_len()))
     }
 
     /// Replaces all secrets in a text.
     pub(crate) fn redact<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        let text = match &self.role {
-            Some(role) => role.load_full().redact(text),
+        let text = match &self.identity {
+            Some(identity) => identity.load_full().redact(text),
             None => Cow::Borrowed(text),
         };
         self.replace_own(&text).map_or(text, Cow::Owned)

@@ -6,8 +6,8 @@ use pumphouse_http::HttpClient;
 use pumphouse_http::tcp::TcpClient;
 use pumphouse_protocol::VersionSpec;
 
+use super::identity::Identity;
 use super::redactor::Redactor;
-use super::role::RoleKeys;
 use crate::files::Bundle;
 use crate::schedule::ComputingCalls;
 
@@ -18,7 +18,7 @@ pub(crate) struct Services {
     pub(crate) bundle: Arc<Bundle>,
     pub(crate) http: Arc<HttpClient>,
     pub(crate) tcp: Arc<TcpClient>,
-    pub(crate) role: Option<Arc<RoleKeys>>,
+    pub(crate) identity: Option<Arc<Identity>>,
     pub(crate) redactor: Redactor,
     pub(crate) computing: Arc<ComputingCalls>,
 }
@@ -28,21 +28,26 @@ impl Services {
         spec: VersionSpec,
         digest: Arc<str>,
         bundle: Arc<Bundle>,
-        role: Option<Arc<RoleKeys>>,
-        http: HttpClient,
+        identity: Option<Arc<Identity>>,
+        mut http: HttpClient,
         tcp: TcpClient,
     ) -> Self {
-        let http = Arc::new(http.with_aws(role.as_ref().map(|role| role.endpoint.clone())));
-        let role_redactor = role.as_ref().map(|role| role.redactor.clone());
-        let redactor = Redactor::from_grants(&spec.grants, role_redactor);
+        if let Some(identity) = &identity {
+            http = http.with_aws(identity.aws.clone());
+            if let Some(account) = identity.google.clone() {
+                http = http.with_google(account);
+            }
+        }
+        let identity_redactor = identity.as_ref().map(|identity| identity.redactor.clone());
+        let redactor = Redactor::from_grants(&spec.grants, identity_redactor);
 
         Self {
             spec,
             digest,
             bundle,
-            http,
+            http: Arc::new(http),
             tcp: Arc::new(tcp),
-            role,
+            identity,
             redactor,
             computing: Arc::default(),
         }

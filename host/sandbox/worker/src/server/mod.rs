@@ -27,11 +27,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::executor::{Code, Executor};
 use crate::files::Bundle;
-use crate::guest::{RoleKeys, Services};
+use crate::guest::{Identity, Services};
 use crate::schedule::ComputingCalls;
 use call::{CallObjects, Calls, InstanceCell};
 use connection::Connection;
-use proxies::DialerProxy;
+use proxies::{DialerProxy, TokenProxy};
 
 pub(crate) use connection::Input;
 pub(crate) use guest_threads::GuestThreads;
@@ -54,7 +54,7 @@ pub(crate) struct Server {
     components: HashMap<Id, ObjectCell<Code>>,
     versions: HashMap<Id, ObjectCell<Services>>,
     /// By the id of their version.
-    roles: HashMap<Id, Arc<RoleKeys>>,
+    identities: HashMap<Id, Arc<Identity>>,
     /// For each version, the task that reports its [`ComputingCalls`] to the host.
     reporters: HashMap<Id, AbortOnDropHandle<()>>,
     instances: HashMap<Id, Arc<InstanceCell>>,
@@ -98,7 +98,7 @@ impl Server {
             loader,
             components: HashMap::new(),
             versions: HashMap::new(),
-            roles: HashMap::new(),
+            identities: HashMap::new(),
             reporters: HashMap::new(),
             instances: HashMap::new(),
         })
@@ -130,13 +130,13 @@ impl Server {
             Command::Release(id) => {
                 self.components.remove(&id);
                 self.versions.remove(&id);
-                self.roles.remove(&id);
+                self.identities.remove(&id);
                 self.reporters.remove(&id);
                 self.instances.remove(&id);
             }
-            Command::SetKeys(version, keys) => {
-                if let Some(role) = self.roles.get(&version) {
-                    role.set(keys);
+            Command::SetIdentity(version, data) => {
+                if let Some(identity) = self.identities.get(&version) {
+                    identity.set(&data);
                 }
             }
             Command::Call(id, data) => {
@@ -169,13 +169,13 @@ impl Server {
     }
 
     fn create_version(&mut self, id: Id, data: VersionData) {
-        let VersionData { spec, digest, bundle, roots, role } = data;
+        let VersionData { spec, digest, bundle, roots, identity } = data;
         let bundle = bundle.map(|index| (index, self.input.take_file()));
-        let role = role.map(|(token, keys)| {
-            let role = Arc::new(RoleKeys::with_token(token));
-            role.set(keys);
-            self.roles.insert(id, role.clone());
-            role
+        let identity = identity.map(|data| {
+            let tokens = TokenProxy { connection: self.connection.clone(), version: id };
+            let identity = Arc::new(Identity::new(&data, &spec.grants, Box::new(tokens)));
+            self.identities.insert(id, identity.clone());
+            identity
         });
 
         let computing = Arc::new(ComputingCalls::default());
@@ -195,7 +195,7 @@ impl Server {
             let tcp = clients.create_tcp(&spec.grants.tcp);
             Ok(Services {
                 computing,
-                ..Services::new(spec, digest.into(), bundle, role, http, tcp)
+                ..Services::new(spec, digest.into(), bundle, identity, http, tcp)
             })
         });
         self.versions.insert(id, cell);

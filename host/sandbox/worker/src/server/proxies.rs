@@ -5,8 +5,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
-    BoxFuture, ChildSpan, Operation, OperationResult, Outbox, ParentSpan, QueryResult, Queryable,
-    SqlError, Statement, TransactionStatus,
+    BoxFuture, ChildSpan, GoogleToken, GoogleTokenError, GoogleTokenKind, Operation,
+    OperationResult, Outbox, ParentSpan, QueryResult, Queryable, SqlError, Statement,
+    TransactionStatus,
 };
 use pumphouse_contract::{Outgoing, TraceContext};
 use pumphouse_http::tcp::TcpDialer;
@@ -17,7 +18,7 @@ use pumphouse_protocol::{
 };
 
 use super::connection::Connection;
-use crate::guest::LogSink;
+use crate::guest::{LogSink, TokenSource};
 
 /// The SQLSTATE `program_limit_exceeded`.
 const LIMIT_EXCEEDED: &str = "54000";
@@ -159,6 +160,24 @@ impl Drop for ChildSpanProxy {
             span: self.span,
             result: self.result.take(),
         });
+    }
+}
+
+/// Gets the Google tokens of one version.
+pub(super) struct TokenProxy {
+    pub(super) connection: Arc<Connection>,
+    pub(super) version: Id,
+}
+
+impl TokenSource for TokenProxy {
+    fn fetch(&self, kind: GoogleTokenKind) -> BoxFuture<'_, Result<GoogleToken, GoogleTokenError>> {
+        let request = Request::GoogleToken { version: self.version, kind };
+        Box::pin(async move {
+            match self.connection.request(request).await {
+                (_, Reply::GoogleToken(result), _) => result,
+                _ => Err(GoogleTokenError::Unavailable("the host refused the request".into())),
+            }
+        })
     }
 }
 

@@ -25,8 +25,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 impl Guest {
     /// Returns the current message as a record, and the JSON pointer to its body.
     fn lambda_record(&self) -> Result<(Value, &'static str), String> {
-        let Services { spec, role, .. } = self.services();
-        let region = environment::region(spec, role.as_deref()).unwrap_or_default();
+        let Services { spec, identity, .. } = self.services();
+        let region = environment::region(spec, identity.as_deref()).unwrap_or_default();
 
         match spec.lambda_trigger {
             LambdaTrigger::Sqs => Ok((sqs::record(&self.invocation, region)?, "/body")),
