@@ -56,7 +56,10 @@ fn parse(text: &str) -> Result<Option<String>> {
         return Ok(None);
     }
     let entry = toml.pointer(POINTER).and_then(|entry| entry.as_str());
-    Ok(Some(entry.context("[build] needs `entry = \"MODULE.FUNCTION\"`")?.to_owned()))
+    let entry = entry.context(
+        "[build] needs `entry = \"MODULE.FUNCTION\"`, or `\"FUNCTION\"` for a Cloud Run function",
+    )?;
+    Ok(Some(entry.to_owned()))
 }
 
 #[cfg(test)]

@@ -46,8 +46,8 @@ pub struct Output {
 }
 
 /// Builds the project in the current folder. `entry` is `MODULE.FUNCTION`, for Python and
-/// JavaScript, or a package's folder for Go. Without `output`, the component gets the folder's
-/// name.
+/// JavaScript, or a package's folder for Go. A Cloud Run function has only its name. Without
+/// `output`, the component gets the folder's name.
 ///
 /// # Errors
 /// [`AlreadyReported`] if a tool has explained the failure. Any other error is a text for the user.

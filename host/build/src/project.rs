@@ -50,7 +50,8 @@ pub(crate) struct Project {
     /// The name of the folder.
     pub(crate) name: String,
     pub(crate) language: Language,
-    /// The entry point, as `MODULE.FUNCTION`. In Go, it is the folder of a package.
+    /// The entry point, as `MODULE.FUNCTION`. In Go, it is the folder of a package. A Cloud Run
+    /// function has only its name.
     pub(crate) entry: Option<String>,
 }
 

@@ -39,17 +39,6 @@ impl LambdaTrigger {
     pub const BY_NAME: [(&str, Self); 2] = [("sqs", Self::Sqs), ("sns", Self::Sns)];
 }
 
-/// What an event says about a source on SQS.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct LambdaSource {
-    /// Unknown with `provision = "assume"`, unless the configuration names the queue by it.
-    pub arn: Option<String>,
-    /// The SNS topic in the configuration: its ARN if that is known, and otherwise its name.
-    pub topic: Option<String>,
-    /// Whether the source removes an SNS envelope from each message.
-    pub is_enveloped: bool,
-}
-
 /// What SQS reports about one delivery. It isn't in the headers, so senders can't forge it, and
 /// dead letters don't have it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

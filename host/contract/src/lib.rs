@@ -50,6 +50,7 @@ mod dead_letter_result;
 pub mod decide;
 pub mod effective_limits;
 mod error;
+pub mod event_source;
 pub mod findings;
 mod future;
 pub mod hold;

@@ -30,7 +30,7 @@
 //!     source: "orders".into(),
 //!     subscription: "orders".into(),
 //!     count: Count(0),
-//!     lambda_source: None,
+//!     event_source: None,
 //!     lambda_metadata: None,
 //!     may_start_late: true,
 //!     effects: Default::default(),

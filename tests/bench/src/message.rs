@@ -48,7 +48,7 @@ fn build_invocation(headers: Headers, body: Bytes) -> Invocation {
         source: "bench".into(),
         subscription: "bench".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

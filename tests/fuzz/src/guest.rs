@@ -41,7 +41,7 @@ pub fn guest(data: &[u8]) {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

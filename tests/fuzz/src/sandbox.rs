@@ -89,7 +89,7 @@ fn invocation() -> Invocation {
         source: "fuzzed".into(),
         subscription: "fuzzed".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

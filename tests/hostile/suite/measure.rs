@@ -282,7 +282,7 @@ pub(crate) fn invocation(message: Outgoing) -> Invocation {
         source: "in".into(),
         subscription: "in".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

@@ -6,6 +6,7 @@ use pumphouse_broker_common::{
     Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
     SourceInfo, Warning,
 };
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Sink, Source};
 
 use crate::pull::PullSource;
@@ -36,16 +37,24 @@ impl Pubsub {
 
         let reported_topic = properties.topic.map(|topic| self.short_topic_name(&topic));
         let topic = spec.topic.clone().or(reported_topic);
-        let settler =
-            Settler { subscription: self.subscription_name(&spec.subscription), pubsub: self };
+        let subscription = self.subscription_name(&spec.subscription);
+        let event_source = Arc::new(EventSource::Pubsub {
+            subscription: subscription.clone(),
+            topic: topic.as_deref().map(|topic| self.topic_name(topic)),
+        });
+
+        let settler = Settler { subscription, pubsub: self };
         match spec.mode {
             Mode::Pull => Arc::new(PullSource {
                 settler,
                 lease: properties.ack_deadline,
                 capabilities,
                 topic,
+                event_source,
             }),
-            Mode::Stream => Arc::new(StreamSource::new(settler, spec, capabilities, topic)),
+            Mode::Stream => {
+                Arc::new(StreamSource::new(settler, spec, capabilities, topic, event_source))
+            }
         }
     }
 

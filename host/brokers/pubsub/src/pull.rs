@@ -1,9 +1,11 @@
 //! Receives messages with `Pull` requests.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PullRequest, ReceivedMessage};
 use pumphouse_broker_common::{extend_by_release, saturating_i32};
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::{
     BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError, Settlement,
     Source,
@@ -30,6 +32,7 @@ pub(crate) struct PullSource {
     pub(crate) lease: Duration,
     pub(crate) capabilities: Capabilities,
     pub(crate) topic: Option<String>,
+    pub(crate) event_source: Arc<EventSource>,
 }
 
 impl PullSource {
@@ -91,6 +94,10 @@ impl Source for PullSource {
 
     fn topic(&self) -> Option<&str> {
         self.topic.as_deref()
+    }
+
+    fn event_source(&self) -> Option<Arc<EventSource>> {
+        Some(self.event_source.clone())
     }
 
     fn receive(

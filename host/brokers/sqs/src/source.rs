@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use aws_sdk_sqs::types::{Message as SqsMessage, MessageSystemAttributeName};
 use pumphouse_broker_common::{ceil_seconds, extend_by_release, saturating_i32};
-use pumphouse_contract::lambda::LambdaSource;
+use pumphouse_contract::event_source::{EventSource, SqsQueue};
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Counter, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source,
@@ -40,7 +40,7 @@ pub(crate) struct SqsSource {
     queue: String,
     /// The SNS topic in the configuration.
     topic: Option<String>,
-    description: Arc<LambdaSource>,
+    description: Arc<EventSource>,
     envelope: Envelope,
     capabilities: Capabilities,
 }
@@ -54,7 +54,7 @@ impl SqsSource {
     ) -> Self {
         let configured_arn = Arn::parse(&spec.queue).map(|_| spec.queue.as_str());
         let arn = properties.arn.as_deref().or(configured_arn);
-        let description = LambdaSource {
+        let description = SqsQueue {
             arn: arn.map(str::to_owned),
             topic: spec.topic.as_deref().map(|topic| topic_arn(arn.unwrap_or_default(), topic)),
             is_enveloped: spec.envelope == Envelope::Enveloped,
@@ -66,7 +66,7 @@ impl SqsSource {
             settler: Settler { sqs: sqs.clone(), url },
             queue: spec.queue.clone(),
             topic: spec.topic.clone(),
-            description: Arc::new(description),
+            description: Arc::new(EventSource::Sqs(description)),
             envelope: spec.envelope,
             capabilities: Capabilities { ordering, batch_may_share_key: is_fifo, ..CAPABILITIES },
         }
@@ -129,7 +129,7 @@ impl Source for SqsSource {
         self.topic.as_deref()
     }
 
-    fn lambda_source(&self) -> Option<Arc<LambdaSource>> {
+    fn event_source(&self) -> Option<Arc<EventSource>> {
         Some(self.description.clone())
     }
 

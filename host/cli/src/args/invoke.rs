@@ -19,7 +19,7 @@ pub(crate) struct Invoke {
     /// A message is { "body": "…" } with the optional fields "id", "source", "delivery_count",
     /// "headers", "content_type", "ordering_key" and "published_at". A binary body is
     /// "body_base64". The output of `peek --json`, `publish --json` and `aws sqs receive-message`
-    /// works too, and so does a Lambda test event for SQS or SNS.
+    /// works too, and so does a function's test event for SQS, SNS or Pub/Sub.
     #[arg(required_unless_present = "body")]
     pub(crate) message: Option<PathBuf>,
     /// The body of the message, instead of a file

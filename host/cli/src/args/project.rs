@@ -44,7 +44,7 @@ pub(crate) struct Dev {
 A build can run code of the project and its dependencies, as your user and outside the sandbox.
 Build only projects that you trust.")]
 pub(crate) struct Build {
-    /// MODULE.FUNCTION in Python or JavaScript, or a folder in Go; saved in pumphouse.toml unless you give --output
+    /// MODULE.FUNCTION, a folder in Go, or a Cloud Run function's name; saved in pumphouse.toml unless you give --output
     #[arg(long)]
     pub(crate) entry: Option<String>,
     /// Where to write the component [default: the folder's name with `.wasm`]

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::{ParentSpan, Queryable};
 use crate::canary::{CanaryRecorder, is_chosen};
+use crate::event_source::EventSource;
 use crate::future::BoxFuture;
-use crate::lambda::{LambdaMetadata, LambdaSource};
+use crate::lambda::LambdaMetadata;
 use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
 /// The arguments of a handler's call.
@@ -21,9 +22,9 @@ pub struct Invocation {
     pub subscription: Arc<str>,
     /// The delivery count that the handler sees.
     pub count: Count,
-    /// The source, if it is on SQS.
-    pub lambda_source: Option<Arc<LambdaSource>>,
-    /// `None` on other brokers, and for a redriven message.
+    /// The source, if it is on SQS or Pub/Sub.
+    pub event_source: Option<Arc<EventSource>>,
+    /// `None` on other brokers than SQS, and for a redriven message.
     pub lambda_metadata: Option<Arc<LambdaMetadata>>,
     /// Whether the call may wait a moment for an instance to become idle, instead of starting one.
     pub may_start_late: bool,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::capabilities::Capabilities;
+use crate::event_source::EventSource;
 use crate::future::BoxFuture;
-use crate::lambda::LambdaSource;
 use crate::{Delivery, Message, Receipt, TextError};
 
 /// The arguments of [`Source::receive`].
@@ -113,8 +113,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Describes the queue for the event of AWS Lambda. Only SQS implements this.
-    fn lambda_source(&self) -> Option<Arc<LambdaSource>> {
+    /// Describes the source for the events of functions. Only SQS and Pub/Sub implement this.
+    fn event_source(&self) -> Option<Arc<EventSource>> {
         None
     }
 

@@ -214,7 +214,7 @@ impl Caller {
             source: source_name.clone(),
             subscription: name.clone(),
             count: record.incoming.count,
-            lambda_source: source.lambda_source(),
+            event_source: source.event_source(),
             lambda_metadata: record.incoming.lambda_metadata(),
             // A lease that can't be extended could end during the call. Calls with a rate limit
             // would pile up while they wait, and then start in a burst.

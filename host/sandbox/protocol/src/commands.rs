@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_contract::lambda::{LambdaMetadata, LambdaSource};
+use pumphouse_contract::event_source::EventSource;
+use pumphouse_contract::lambda::LambdaMetadata;
 use pumphouse_contract::ports::{
     AwsKeys, Effects, GoogleToken, GoogleTokenError, Invocation, QueryResult, SqlError,
     TransactionStatus,
@@ -159,8 +160,8 @@ pub struct InvocationData {
     pub subscription: String,
     /// How often the message has been delivered.
     pub count: Count,
-    /// What an AWS Lambda event says about the source.
-    pub lambda_source: Option<LambdaSource>,
+    /// What a function's event says about the source.
+    pub event_source: Option<EventSource>,
     /// What an AWS Lambda event says about this delivery.
     pub lambda_metadata: Option<LambdaMetadata>,
     /// Whether the call can publish.
@@ -178,7 +179,7 @@ impl From<&Invocation> for InvocationData {
             source,
             subscription,
             count,
-            lambda_source,
+            event_source,
             lambda_metadata,
             may_start_late: _,
             effects,
@@ -195,7 +196,7 @@ impl From<&Invocation> for InvocationData {
             source: source.to_string(),
             subscription: subscription.to_string(),
             count: *count,
-            lambda_source: lambda_source.as_deref().cloned(),
+            event_source: event_source.as_deref().cloned(),
             lambda_metadata: lambda_metadata.as_deref().cloned(),
             has_outbox: effects.outbox.is_some(),
             transaction: effects.transaction.as_ref().map(|transaction| transaction.status()),
@@ -221,7 +222,7 @@ impl InvocationData {
             source: self.source.into(),
             subscription: self.subscription.into(),
             count: self.count,
-            lambda_source: self.lambda_source.map(Arc::new),
+            event_source: self.event_source.map(Arc::new),
             lambda_metadata: self.lambda_metadata.map(Arc::new),
             may_start_late: false, // the host has already chosen the instance
             effects,

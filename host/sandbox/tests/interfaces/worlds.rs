@@ -35,7 +35,7 @@ fn third_delivery(body: &'static [u8]) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(2),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

@@ -74,7 +74,7 @@ fn invocation(spec: MessageSpec) -> Invocation {
         source: spec.source.into(),
         subscription: "shared".into(),
         count: Count(spec.delivery_count),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

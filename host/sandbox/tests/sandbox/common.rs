@@ -157,7 +157,7 @@ pub(crate) fn invocation(id: &str, body: &str) -> Invocation {
         source: "orders".into(),
         subscription: "orders".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use pumphouse_contract::lambda::LambdaSource;
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, Settlement, Source,
 };
@@ -42,8 +42,8 @@ impl Source for TurnSource {
         self.inner.capabilities()
     }
 
-    fn lambda_source(&self) -> Option<Arc<LambdaSource>> {
-        self.inner.lambda_source()
+    fn event_source(&self) -> Option<Arc<EventSource>> {
+        self.inner.event_source()
     }
 
     fn receive(

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, ReceiveError, ReceiveRequest, SettleError, SettleFailure,
     Settlement, Source,
@@ -44,6 +45,7 @@ pub(crate) struct StreamSource {
     stream: Arc<Stream>,
     capabilities: Capabilities,
     topic: Option<String>,
+    event_source: Arc<EventSource>,
     started: AtomicBool,
 }
 
@@ -95,11 +97,13 @@ impl StreamSource {
         spec: &SourceSpec,
         capabilities: Capabilities,
         topic: Option<String>,
+        event_source: Arc<EventSource>,
     ) -> Self {
         Self {
             stream: Arc::new(Stream::new(settler, spec)),
             capabilities,
             topic,
+            event_source,
             started: AtomicBool::new(false),
         }
     }
@@ -328,6 +332,10 @@ impl Source for StreamSource {
 
     fn topic(&self) -> Option<&str> {
         self.topic.as_deref()
+    }
+
+    fn event_source(&self) -> Option<Arc<EventSource>> {
+        Some(self.event_source.clone())
     }
 
     fn receive(

@@ -111,7 +111,7 @@ async fn a_source_has_an_arn_and_its_errors_hide_receipt_handles(endpoint: &str)
     send(endpoint, &queue, json!({ "MessageBody": "hello" })).await;
     let got = receive_one(source.as_ref(), LEASE).await;
 
-    let arn = source.lambda_source().and_then(|queue| queue.arn.clone()).expect("an ARN");
+    let arn = source.event_source().and_then(|it| it.as_sqs()?.arn.clone()).expect("an ARN");
     assert!(arn.starts_with("arn:aws:sqs:") && arn.ends_with(&queue), "{arn}");
     ack(source.as_ref(), &got).await;
 

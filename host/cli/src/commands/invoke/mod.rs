@@ -140,7 +140,7 @@ pub(super) fn invocation(saved: SavedMessage, keep_rejection: bool) -> Invocatio
         message: for_handler(&Arc::new(message), &source, keep_rejection),
         source: source.into(),
         subscription: "invoke".into(),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata,
         may_start_late: false,
         effects: Effects::default(),

@@ -104,7 +104,7 @@ fn no_message() -> Invocation {
         source: "".into(),
         subscription: "".into(),
         count: Count(0),
-        lambda_source: None,
+        event_source: None,
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use pumphouse_contract::lambda::LambdaSource;
+use pumphouse_contract::event_source::{EventSource, SqsQueue};
 use pumphouse_contract::ports::{Handler as _, Invocation};
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{
@@ -368,9 +368,9 @@ async fn a_function_for_lambda_gets_its_queue_and_a_receipt_handle_from_the_host
     let handler = common::shared().load(spec).await.unwrap();
     let arn = "arn:aws:sqs:eu-west-1:123456789012:orders";
 
-    let queue = LambdaSource { arn: Some(arn.into()), ..LambdaSource::default() };
+    let queue = EventSource::Sqs(SqsQueue { arn: Some(arn.into()), ..SqsQueue::default() });
     let invocation =
-        Invocation { lambda_source: Some(queue.into()), ..common::invocation("quotes", "") };
+        Invocation { event_source: Some(queue.into()), ..common::invocation("quotes", "") };
     let fault = handler.version().call(invocation).await.result.unwrap_err();
     assert!(fault.detail.contains(&format!("{arn} eu-west-1 pumphouse-receipt-")), "{fault:?}");
 }

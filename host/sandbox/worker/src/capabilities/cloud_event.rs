@@ -1,16 +1,22 @@
-//! The event of Cloud Run functions for Pub/Sub. See docs/adr/0104.
+//! The event of Cloud Run functions for Pub/Sub (ADR 104).
 
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use pumphouse_contract::copy::{is_dead_letter, names};
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::trace::{TRACEPARENT, TRACESTATE};
+use pumphouse_contract::{Message, Timestamp};
 use serde_json::{Value, json};
 use wasmtime::component::Linker;
 
-use super::lambda::record::{message_attributes, published_at};
+use super::event_fields::{message_attributes, published_at, short_source_name};
 use super::{Capability, Versions};
-use crate::guest::Guest;
+use crate::guest::{EventFormat, Guest};
+
+const STAND_IN_PROJECT: &str = "pumphouse";
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:google/events"],
@@ -24,6 +30,7 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
         "cloud-event",
         |mut store, (): ()| {
             let guest = store.data_mut().count_host_call();
+            guest.event_format = Some(EventFormat::Google);
             Ok((cloud_event(&guest.invocation).to_string(),))
         },
     )
@@ -31,33 +38,217 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
 
 fn cloud_event(call: &Invocation) -> Value {
     let message = &call.message;
-    let time = published_at(message).rfc3339();
-    let attributes: BTreeMap<_, _> =
-        message_attributes(call).into_iter().map(|(name, it)| (name, it.value)).collect();
+    let (id, time) = original_id_and_time(message);
+    let time = time.rfc3339();
+    let (topic, subscription) = topic_and_subscription(call);
+    let attributes = sender_attributes(call);
 
-    let mut fields = json!({
-        "messageId": message.id,
-        "message_id": message.id,
-        "publishTime": time,
-        "publish_time": time,
-    });
+    // Google sends both spellings, and omits empty fields.
+    let mut fields = BTreeMap::from([
+        ("messageId", json!(id)),
+        ("message_id", json!(id)),
+        ("publishTime", json!(time)),
+        ("publish_time", json!(time)),
+    ]);
     if !message.body.is_empty() {
-        fields["data"] = json!(BASE64.encode(&message.body));
+        fields.insert("data", BASE64.encode(&message.body).into());
     }
     if !attributes.is_empty() {
-        fields["attributes"] = json!(attributes);
+        fields.insert("attributes", json!(attributes));
+    }
+    if let Some(key) = &message.ordering_key {
+        fields.insert("orderingKey", json!(key));
     }
 
     json!({
         "specversion": "1.0",
         "type": "google.cloud.pubsub.topic.v1.messagePublished",
-        "source": format!("//pubsub.googleapis.com/projects/pumphouse/topics/{}", call.source),
-        "id": message.id,
+        "source": format!("//pubsub.googleapis.com/{topic}"),
+        "id": id,
         "time": time,
         "datacontenttype": "application/json",
         "data": {
             "message": fields,
-            "subscription": format!("projects/pumphouse/subscriptions/{}", call.source),
+            "subscription": subscription,
+            "deliveryAttempt": call.count.deliveries(),
         },
     })
+}
+
+/// False for a dead letter, because a function that reads those needs all their metadata.
+fn is_redriven(message: &Message) -> bool {
+    message.headers.get(names::REDRIVEN_FROM).is_some() && !is_dead_letter(&message.headers)
+}
+
+/// Functions use the id to make their work safe to repeat, so a redrive must not change it.
+fn original_id_and_time(message: &Message) -> (&str, Timestamp) {
+    if !is_redriven(message) {
+        return (message.id.as_str(), published_at(message));
+    }
+
+    let id = message.headers.text(names::FIRST_MESSAGE_ID).unwrap_or(&message.id);
+    let time = message.headers.text(names::FIRST_PUBLISHED_AT).and_then(Timestamp::parse);
+    (id, time.unwrap_or_else(|| published_at(message)))
+}
+
+fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
+    let mut attributes: BTreeMap<&str, String> =
+        message_attributes(call).into_iter().map(|(name, it)| (name, it.value)).collect();
+
+    if is_redriven(&call.message) {
+        for name in [names::REDRIVEN_FROM, names::FIRST_MESSAGE_ID, names::FIRST_PUBLISHED_AT] {
+            attributes.remove(name);
+        }
+    }
+
+    // The Pub/Sub source copies the trace context of Google's clients to its W3C names.
+    for (original, copy) in
+        [("googclient_traceparent", TRACEPARENT), ("googclient_tracestate", TRACESTATE)]
+    {
+        if attributes.get(original) == attributes.get(copy) {
+            attributes.remove(copy);
+        }
+    }
+    attributes
+}
+
+/// Returns full names. Stand-ins have the same form, because functions split them.
+fn topic_and_subscription(call: &Invocation) -> (String, String) {
+    match call.event_source.as_deref() {
+        Some(EventSource::Pubsub { subscription, topic: Some(topic) }) => {
+            (topic.clone(), subscription.clone())
+        }
+        Some(EventSource::Pubsub { subscription, topic: None }) => {
+            (subscription.replacen("/subscriptions/", "/topics/", 1), subscription.clone())
+        }
+        Some(EventSource::Sqs(_)) | None => {
+            // A message from a file may have no source.
+            let name =
+                if call.source.is_empty() { &*call.subscription } else { short_source_name(call) };
+            (
+                format!("projects/{STAND_IN_PROJECT}/topics/{name}"),
+                format!("projects/{STAND_IN_PROJECT}/subscriptions/{name}"),
+            )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bytes::Bytes;
+    use pumphouse_contract::HeaderValue;
+
+    use super::*;
+    use crate::capabilities::event_fields::tests::call_with;
+
+    const SUBSCRIPTION: &str = "projects/shop/subscriptions/work";
+
+    fn on_pubsub(topic: Option<&str>) -> Invocation {
+        let topic = topic.map(str::to_owned);
+        let source = EventSource::Pubsub { subscription: SUBSCRIPTION.to_owned(), topic };
+        Invocation { event_source: Some(source.into()), ..call_with(&[("Type", "order".into())]) }
+    }
+
+    #[test]
+    fn an_event_has_every_field_of_googles_schema() {
+        let time = "1970-01-01T00:00:01.500Z";
+        let expected = json!({
+            "specversion": "1.0",
+            "type": "google.cloud.pubsub.topic.v1.messagePublished",
+            "source": "//pubsub.googleapis.com/projects/other/topics/events",
+            "id": "m-1",
+            "time": time,
+            "datacontenttype": "application/json",
+            "data": {
+                "message": {
+                    "data": "dGVzdA==",
+                    "attributes": { "Type": "order", "content-type": "text/plain" },
+                    "messageId": "m-1",
+                    "message_id": "m-1",
+                    "publishTime": time,
+                    "publish_time": time,
+                    "orderingKey": "customer",
+                },
+                "subscription": SUBSCRIPTION,
+                "deliveryAttempt": 3,
+            },
+        });
+        assert_eq!(cloud_event(&on_pubsub(Some("projects/other/topics/events"))), expected);
+    }
+
+    #[test]
+    fn empty_fields_are_omitted() {
+        let event = cloud_event(&Invocation { message: Arc::default(), ..call_with(&[]) });
+        let fields = event["data"]["message"].as_object().unwrap();
+        for name in ["data", "attributes", "orderingKey"] {
+            assert!(!fields.contains_key(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn bytes_and_numbers_become_strings() {
+        let mut call = call_with(&[
+            ("count", HeaderValue::Number("7".into())),
+            ("raw", HeaderValue::Binary(Bytes::from_static(b"x"))),
+        ]);
+        Arc::make_mut(&mut call.message).body = Bytes::from_static(b"\xff\0");
+
+        let event = cloud_event(&call);
+        let message = &event["data"]["message"];
+        assert_eq!(message["data"], "/wA=");
+        assert_eq!(message["attributes"]["count"], "7");
+        assert_eq!(message["attributes"]["raw"], "eA==");
+    }
+
+    #[test]
+    fn unknown_names_get_stand_ins() {
+        assert_eq!(topic_and_subscription(&on_pubsub(None)).0, "projects/shop/topics/work");
+
+        for (source, name) in [("a", "a"), ("https://sqs.example.com/1/b", "b"), ("", "orders")] {
+            let call = Invocation { source: source.into(), ..call_with(&[]) };
+            let (topic, subscription) = topic_and_subscription(&call);
+            assert_eq!(topic, format!("projects/pumphouse/topics/{name}"));
+            assert_eq!(subscription, format!("projects/pumphouse/subscriptions/{name}"));
+        }
+    }
+
+    #[test]
+    fn a_redriven_message_has_the_event_of_its_original() {
+        let mut call = call_with(&[
+            (names::REDRIVEN_FROM, "m-2".into()),
+            (names::FIRST_MESSAGE_ID, "m-1".into()),
+            (names::FIRST_PUBLISHED_AT, "1970-01-01T00:00:01.500Z".into()),
+        ]);
+        let message = Arc::make_mut(&mut call.message);
+        message.id = "m-3".into();
+        message.published_at = Some(Timestamp(9_000));
+
+        assert_eq!(cloud_event(&call), cloud_event(&call_with(&[])));
+    }
+
+    #[test]
+    fn a_dead_letter_keeps_its_id_and_its_metadata() {
+        let call = call_with(&[
+            (names::REJECTION_REASON, "None".into()),
+            (names::REDRIVEN_FROM, "m-0".into()),
+            (names::FIRST_MESSAGE_ID, "m-0".into()),
+        ]);
+        assert_eq!(cloud_event(&call)["id"], "m-1");
+        assert!(sender_attributes(&call).contains_key(names::REDRIVEN_FROM));
+    }
+
+    #[test]
+    fn only_our_copy_of_a_trace_context_is_removed() {
+        for (value, is_kept) in [("00-a-b-01", false), ("00-c-d-01", true)] {
+            let call = call_with(&[
+                ("googclient_traceparent", "00-a-b-01".into()),
+                (TRACEPARENT, value.into()),
+            ]);
+            let attributes = sender_attributes(&call);
+            assert_eq!(attributes.contains_key(TRACEPARENT), is_kept);
+            assert!(attributes.contains_key("googclient_traceparent"));
+        }
+    }
 }

@@ -6,6 +6,7 @@
 mod all;
 mod cloud_event;
 mod config;
+mod event_fields;
 mod filesystem;
 mod http;
 mod lambda;

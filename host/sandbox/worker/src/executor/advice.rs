@@ -9,7 +9,7 @@ use pumphouse_contract::{Fault, FaultKind, MissingGrant};
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::{VersionGrants, VersionSpec};
 
-use crate::guest::MissingValue;
+use crate::guest::{EventFormat, MissingValue};
 
 const MAX_NAMES_BYTES: usize = 200;
 
@@ -80,6 +80,37 @@ const MISSING_SNS_RECORD: [&str; 9] = [
 ];
 const SET_SNS_TRIGGER: &str =
     "if this is a Lambda function for SNS, its configuration needs `lambda_trigger = \"sns\"`";
+
+/// Parts of the errors of a Cloud Run function that gets Lambda's event.
+const MISSING_GOOGLE_EVENT: [&str; 7] = [
+    // Python
+    "KeyError: 'data'",
+    "KeyError: 'attributes'",
+    "'dict' object has no attribute 'data'",
+    "has no attribute 'event_id'",
+    "has no attribute 'event_type'",
+    // JavaScript, for `event.data.message` and `Buffer.from(event.data, "base64")`
+    "property 'message' of undefined",
+    "Array-like Object. Received type undefined",
+];
+const USE_GOOGLE_ENTRY: &str =
+    "if this is a Cloud Run function, build it with `--entry FUNCTION`, without a module";
+
+/// Parts of the errors of a Lambda function that gets Google's event.
+const MISSING_LAMBDA_EVENT: [&str; 8] = [
+    // Python
+    "KeyError: 'Records'",
+    "has no attribute 'aws_request_id'",
+    "has no attribute 'function_name'",
+    "has no attribute 'get_remaining_time_in_millis'",
+    // JavaScript, whose errors don't name `Records`
+    "property 'Symbol.iterator' of undefined",
+    "property '0' of undefined",
+    "property 'forEach' of undefined",
+    "property 'map' of undefined",
+];
+const USE_LAMBDA_ENTRY: &str =
+    "if this is a Lambda function, build it with `--entry MODULE.FUNCTION`";
 
 pub(super) fn add_advice(
     mut fault: Fault,
@@ -162,6 +193,19 @@ fn advise_trigger(text: &str, spec: &VersionSpec) -> Option<String> {
     (expects_sns && spec.lambda_trigger != LambdaTrigger::Sns).then(|| SET_SNS_TRIGGER.to_owned())
 }
 
+/// Adds advice if a function seems to expect the other service's event.
+pub(super) fn add_event_advice(mut fault: Fault, received: Option<EventFormat>) -> Fault {
+    let (errors, advice) = match received {
+        Some(EventFormat::Lambda) => (MISSING_GOOGLE_EVENT.as_slice(), USE_GOOGLE_ENTRY),
+        Some(EventFormat::Google) => (MISSING_LAMBDA_EVENT.as_slice(), USE_LAMBDA_ENTRY),
+        None => return fault,
+    };
+    if errors.iter().any(|error| fault.detail.contains(error)) {
+        fault.detail = format!("{}; {advice}", fault.detail);
+    }
+    fault
+}
+
 /// Lists both secrets and settings, because they are easy to confuse.
 fn granted_names(grants: &VersionGrants) -> Option<String> {
     let secrets = grants.secrets.keys().map(|name| format!("secrets.{name}"));
@@ -214,6 +258,23 @@ mod tests {
 
             spec.lambda_trigger = LambdaTrigger::Sns;
             assert_eq!(add_advice(fault.clone(), &spec, None), fault);
+        }
+    }
+
+    #[test]
+    fn only_a_function_with_the_other_event_gets_advice_about_its_entry_point() {
+        use EventFormat::{Google, Lambda};
+
+        for (text, wrong, right, advice) in [
+            ("KeyError: 'data' (main.py:3)", Lambda, Google, USE_GOOGLE_ENTRY),
+            ("cannot read property 'message' of undefined", Lambda, Google, USE_GOOGLE_ENTRY),
+            ("KeyError: 'Records' (main.py:3)", Google, Lambda, USE_LAMBDA_ENTRY),
+            ("cannot read property 'map' of undefined", Google, Lambda, USE_LAMBDA_ENTRY),
+        ] {
+            let detail = |event| add_event_advice(Fault::new(FaultKind::Error, text), event).detail;
+            assert_eq!(detail(Some(wrong)), format!("{text}; {advice}"));
+            assert_eq!(detail(Some(right)), text);
+            assert_eq!(detail(None), text);
         }
     }
 

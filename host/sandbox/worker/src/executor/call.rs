@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome};
 use pumphouse_protocol::{Answer, Bounded, FaultData, Purpose};
 
-use super::advice::{add_advice, add_refusal};
+use super::advice::{add_advice, add_event_advice, add_refusal};
 use super::allowance::MemoryWait;
 use super::faults::FaultContext;
 use super::{Code, GuestCall, Instance};
@@ -93,6 +93,7 @@ fn report(
                 fault.missing_grant = Some(MissingGrant::Other);
             }
             let fault = add_advice(fault, spec, guest.missing_value.as_ref());
+            let fault = add_event_advice(fault, guest.event_format);
             let fault = add_refusal(fault, guest.tcp.last_refusal());
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }),

@@ -2,6 +2,7 @@
 
 pub(crate) mod bindings;
 pub(crate) mod environment;
+mod event_format;
 mod identity;
 mod limiter;
 mod log;
@@ -11,6 +12,7 @@ mod requests;
 mod services;
 mod state;
 
+pub(crate) use event_format::EventFormat;
 pub(crate) use identity::{Identity, TokenSource};
 pub(crate) use limiter::DeniedGrowth;
 pub(crate) use log::{GuestLog, LogSink, Stream};

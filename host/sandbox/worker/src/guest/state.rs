@@ -12,6 +12,7 @@ use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};
 use wasmtime_wasi::WasiCtx;
 
+use super::event_format::EventFormat;
 use super::limiter::Limiter;
 use super::log::{GuestLog, LogSink};
 use super::missing_value::MissingValue;
@@ -73,6 +74,8 @@ pub(crate) struct Guest {
     pub(crate) hold: Option<Duration>,
     /// The last value that the guest didn't find in this call.
     pub(crate) missing_value: Option<MissingValue>,
+    /// The event that the guest has asked for in this call.
+    pub(crate) event_format: Option<EventFormat>,
 }
 
 impl Guest {
@@ -106,6 +109,7 @@ impl Guest {
             invocation: invocation.clone(),
             hold: None,
             missing_value: None,
+            event_format: None,
         }
     }
 
@@ -124,6 +128,7 @@ impl Guest {
         self.invocation = invocation.clone();
         self.hold = None;
         self.missing_value = None;
+        self.event_format = None;
         self.tcp_dialer = tcp_dialer;
         self.tcp.begin_call();
         self.limiter.reset();

@@ -245,7 +245,7 @@ mod tests {
             source: "orders".into(),
             subscription: "orders".into(),
             count: Count(2),
-            lambda_source: None,
+            event_source: None,
             lambda_metadata: None,
             may_start_late: true,
             effects: pumphouse_contract::ports::Effects::default(),

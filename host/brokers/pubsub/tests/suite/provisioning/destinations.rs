@@ -1,8 +1,9 @@
 //! Topics to publish to. Without a subscription, published messages are lost.
 
 use google_cloud_pubsub::model::Subscription;
+use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::PublishError;
-use pumphouse_pubsub::{Provision, ProvisionError, SinkSpec, SourceSpec};
+use pumphouse_pubsub::{Mode, Provision, ProvisionError, SinkSpec, SourceSpec};
 
 use super::{clients, seconds, subscription, topic, unique};
 use crate::common::outgoing;
@@ -121,5 +122,21 @@ async fn c_11_a_source_knows_its_topic_if_it_is_configured_or_reported() {
     ] {
         let spec = SourceSpec { topic, ..SourceSpec::new(&name, provision) };
         assert_eq!(pubsub.source(spec).await.expect("a source").topic(), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_source_reports_its_full_names_for_events() {
+    let (pubsub, _) = clients().await;
+    let (name, id) = (unique("work"), unique("events"));
+    for (configured, provision, mode, expected) in [
+        (Some(id.clone()), Provision::Create, Mode::Stream, Some(topic(&id))),
+        (None, Provision::Validate, Mode::Pull, Some(topic(&id))),
+        (None, Provision::Assume, Mode::Stream, None),
+    ] {
+        let spec = SourceSpec { topic: configured, mode, ..SourceSpec::new(&name, provision) };
+        let source = pubsub.source(spec).await.expect("a source");
+        let expected = EventSource::Pubsub { subscription: subscription(&name), topic: expected };
+        assert_eq!(source.event_source().as_deref(), Some(&expected));
     }
 }

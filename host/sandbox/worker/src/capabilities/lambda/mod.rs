@@ -1,7 +1,7 @@
 //! The event and the context of AWS Lambda, for functions that were written for its SQS or SNS
 //! trigger. A required field that the broker doesn't report gets a stand-in value (ADR 72).
 
-pub(super) mod record;
+mod record;
 mod sns;
 mod sqs;
 
@@ -13,7 +13,7 @@ use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION};
 use crate::guest::bindings::pumphouse::handler::lambda;
-use crate::guest::{Guest, Services, environment};
+use crate::guest::{EventFormat, Guest, Services, environment};
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:handler/lambda"],
@@ -24,7 +24,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 impl Guest {
     /// Returns the current message as a record, and the JSON pointer to its body.
-    fn lambda_record(&self) -> Result<(Value, &'static str), String> {
+    fn lambda_record(&mut self) -> Result<(Value, &'static str), String> {
+        self.event_format = Some(EventFormat::Lambda);
         let Services { spec, identity, .. } = self.services();
         let region = environment::region(spec, identity.as_deref()).unwrap_or_default();
 

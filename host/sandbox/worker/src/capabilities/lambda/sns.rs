@@ -9,7 +9,10 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
-use super::record::{Attribute, body_text, message_attributes, published_at};
+use super::record::{body_text, source_queue};
+use crate::capabilities::event_fields::{
+    Attribute, message_attributes, published_at, short_source_name,
+};
 
 // Parsers require valid URLs. No server has this name.
 const STAND_IN_CERTIFICATE: &str = "https://pumphouse.invalid/certificate.pem";
@@ -20,7 +23,7 @@ const STAND_IN_SUBSCRIPTION: &str = "00000000-0000-0000-0000-000000000000";
 pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let message = &call.message;
     let body = body_text(message)?;
-    let raw_queue = call.lambda_source.as_ref().filter(|queue| !queue.is_enveloped);
+    let raw_queue = source_queue(call).filter(|queue| !queue.is_enveloped);
     let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
 
     // The source may never have checked the form of delivery, and that can change while it runs.
@@ -87,10 +90,10 @@ fn topic_of_envelope(body: &str) -> Option<String> {
 
 /// The topic in the configuration, or a stand-in with the source's name.
 fn topic_arn(call: &Invocation, region: &str) -> String {
-    match call.lambda_source.as_ref().and_then(|queue| queue.topic.as_deref()) {
+    match source_queue(call).and_then(|queue| queue.topic.as_deref()) {
         Some(arn) if arn.starts_with("arn:") => arn.to_owned(),
         name => {
-            let source = call.source.rsplit(['/', ':']).next().unwrap_or_default();
+            let source = short_source_name(call);
             format!("arn:pumphouse:sns:{region}::{}", name.unwrap_or(source))
         }
     }
@@ -107,8 +110,8 @@ mod tests {
     use bytes::Bytes;
     use pumphouse_contract::HeaderValue;
 
-    use super::super::record::tests::call_with;
     use super::*;
+    use crate::capabilities::event_fields::tests::call_with;
 
     #[test]
     fn a_record_from_another_broker_has_stand_ins() {

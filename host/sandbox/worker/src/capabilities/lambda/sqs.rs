@@ -8,7 +8,8 @@ use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::AWS_TRACE_HEADER;
 use serde_json::{Value, json};
 
-use super::record::{Attribute, body_text, message_attributes, published_at};
+use super::record::{body_text, source_queue};
+use crate::capabilities::event_fields::{Attribute, message_attributes, published_at};
 
 const STAND_IN_SENDER: &str = "pumphouse";
 
@@ -18,7 +19,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let attributes: BTreeMap<_, _> =
         message_attributes(call).into_iter().map(|(name, it)| (name, to_json(&it))).collect();
 
-    let (arn, region) = match call.lambda_source.as_ref().and_then(|queue| queue.arn.as_ref()) {
+    let (arn, region) = match source_queue(call).and_then(|queue| queue.arn.as_ref()) {
         Some(arn) => (arn.clone(), arn.split(':').nth(3).unwrap_or(region)),
         // The source may be on any broker. Functions usually read only the name at the end.
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
@@ -83,8 +84,8 @@ mod tests {
     use pumphouse_contract::HeaderValue;
     use pumphouse_contract::lambda::LambdaMetadata;
 
-    use super::super::record::tests::call_with;
     use super::*;
+    use crate::capabilities::event_fields::tests::call_with;
 
     #[test]
     fn a_record_from_another_broker_has_stand_ins_that_no_header_replaces() {

@@ -1,5 +1,7 @@
 //! Reads messages from files, and encodes them for the admin API.
 
+mod google;
+
 use std::path::Path;
 use std::sync::Arc;
 
@@ -91,7 +93,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<SavedMessage>> {
 }
 
 /// Parses a sequence of JSON documents. Each is a message or a list of messages, in our format or
-/// that of SQS or Lambda.
+/// that of SQS, Lambda or Cloud Run functions.
 fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
     let mut messages = Vec::new();
     loop {
@@ -112,6 +114,8 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
         } else if json.get("messages").is_some() {
             let list: MessageList = from_slice(text)?;
             messages.extend(list.messages.into_iter().map(SavedMessage::from_json));
+        } else if let Some(message) = google::parse_event(&json)? {
+            messages.push(SavedMessage::from_json(message));
         } else {
             messages.push(SavedMessage::from_json(from_slice(text)?));
         }
@@ -138,6 +142,7 @@ pub(crate) fn to_request(message: &Message) -> Result<JsonMessage> {
 #[cfg(test)]
 mod tests {
     use pumphouse_contract::Timestamp;
+    use serde_json::json;
 
     use super::*;
 
@@ -203,7 +208,6 @@ mod tests {
     #[test]
     #[cfg(feature = "sqs")]
     fn a_dead_letter_from_the_aws_command_line_becomes_its_original() {
-        use serde_json::json;
         let metadata = json!({
             "rejectionReason": "None", "deliveryCount": "3", "originalMessageId": "m-1", "originalTopic": "orders",
         });
@@ -224,12 +228,70 @@ mod tests {
     }
 
     #[test]
+    fn a_test_event_of_google_becomes_its_message() {
+        let expected = order(&[("type", "order")]);
+        let time = expected.message.published_at.unwrap().rfc3339();
+        let topic = "projects/shop/topics/orders";
+        let short =
+            json!({ "data": "/wA=", "attributes": { "type": "order" }, "orderingKey": "k" });
+        let mut full = short.clone();
+        full["messageId"] = json!("m-1");
+        full["message_id"] = json!("m-1");
+        full["publishTime"] = json!(time);
+
+        let push = json!({ "message": full, "subscription": "s", "deliveryAttempt": 3 });
+        let cloud_event = json!({
+            "type": "google.cloud.pubsub.topic.v1.messagePublished",
+            "source": format!("//pubsub.googleapis.com/{topic}"),
+            "id": "m-1", "time": time, "data": { "message": short },
+        });
+        let context = json!({
+            "eventType": "google.pubsub.topic.publish",
+            "eventId": "m-1", "timestamp": time, "resource": { "name": topic },
+        });
+        let oldest = json!({
+            "eventType": "providers/cloud.pubsub/eventTypes/topic.publish",
+            "eventId": "m-1", "timestamp": time, "resource": topic, "data": short,
+        });
+
+        for (event, source, count) in [
+            (cloud_event, "orders", 0),
+            (json!({ "context": context, "data": short }), "orders", 0),
+            (oldest, "orders", 0),
+            (json!({ "data": push }), "", 2),
+            (push, "", 2),
+            (full, "", 0),
+        ] {
+            let saved = parse(event.to_string().as_bytes()).unwrap().remove(0);
+            assert_eq!(saved.message, expected.message, "{event}");
+            assert_eq!((saved.source.as_str(), saved.count), (source, Count(count)), "{event}");
+        }
+    }
+
+    #[test]
+    fn an_ordinary_body_is_not_mistaken_for_a_test_event_of_google() {
+        for body in [
+            r#"{"message": "test"}"#,
+            r#"{"message": {"text": "test"}}"#,
+            r#"{"message": {"data": "test"}, "user": 1}"#,
+            r#"{"data": {"order": 1}}"#,
+            r#"{"data": "test", "order": 1}"#,
+            r#"{"type": "order.placed", "data": {"data": "test"}}"#,
+        ] {
+            let error = parse(body.as_bytes()).unwrap_err().to_string();
+            assert!(error.contains("unknown field"), "{body}: {error}");
+        }
+    }
+
+    #[test]
     fn an_error_says_what_is_wrong_with_a_message() {
         for (text, part) in [
             ("[]", "object"),
             (r#"{"headers": 1}"#, "headers such as"),
             (r#"{"published_at": "today"}"#, "published_at"),
             (r#"{"body": "", "body_base64": ""}"#, "both"),
+            (r#"{"message": {"data": "plain text"}}"#, "must be base64"),
+            (r#"{"message": {"attributes": {"count": 1}}}"#, "must be strings"),
         ] {
             let error = parse(text.as_bytes()).unwrap_err().to_string();
             assert!(error.contains(part), "{error}");

@@ -1,0 +1,123 @@
+//! What the events of AWS Lambda and Cloud Run functions have in common.
+
+use std::collections::BTreeMap;
+use std::time::UNIX_EPOCH;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use pumphouse_contract::lambda::TYPES_HEADER;
+use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::{HeaderValue, Message, Timestamp, is_content_type};
+
+/// The attribute that a source turns into a message's media type.
+const CONTENT_TYPE: &str = "content-type";
+
+pub(super) struct Attribute {
+    /// `String`, `Number` or `Binary`, optionally with a dot and a custom label.
+    pub(super) data_type: String,
+    /// Bytes are in base64.
+    pub(super) value: String,
+}
+
+impl Attribute {
+    fn new(value: &HeaderValue, custom_type: Option<&str>) -> Self {
+        let (data_type, value) = match value {
+            HeaderValue::Text(text) => ("String", text.clone()),
+            HeaderValue::Number(digits) => ("Number", digits.clone()),
+            HeaderValue::Binary(bytes) => ("Binary", BASE64.encode(bytes)),
+        };
+
+        // A sender can set the header too, so a custom type must fit the value.
+        let fits = |custom_type: &&str| custom_type.split('.').next() == Some(data_type);
+        Self { data_type: custom_type.filter(fits).unwrap_or(data_type).to_owned(), value }
+    }
+
+    pub(super) fn is_binary(&self) -> bool {
+        self.data_type.starts_with("Binary")
+    }
+}
+
+/// The message's attributes as its sender set them.
+pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute> {
+    let Message { headers, content_type, .. } = &*call.message;
+    let custom_types: Option<BTreeMap<String, String>> =
+        headers.text(TYPES_HEADER).and_then(|text| serde_json::from_str(text).ok());
+    let custom_type = |name| Some(custom_types.as_ref()?.get(name)?.as_str());
+
+    let mut attributes: BTreeMap<_, _> = headers
+        .iter()
+        .filter(|(name, _)| custom_types.is_none() || *name != TYPES_HEADER)
+        .map(|(name, value)| (name, Attribute::new(value, custom_type(name))))
+        .collect();
+    for name in call.lambda_metadata.iter().flat_map(|metadata| &metadata.added_headers) {
+        attributes.remove(name.as_str());
+    }
+
+    // A media type with another spelling, such as `Content-Type`, is still among the headers.
+    if let Some(text) = content_type
+        && !attributes.iter().any(|(name, it)| is_content_type(name) && it.value == *text)
+    {
+        attributes.insert(CONTENT_TYPE, Attribute::new(&text.as_str().into(), None));
+    }
+    attributes
+}
+
+/// The source's name without the rest of its URL or ARN, for stand-ins.
+pub(super) fn short_source_name(call: &Invocation) -> &str {
+    call.source.rsplit(['/', ':']).next().unwrap_or_default()
+}
+
+/// The stand-in is the current time, because a function may skip messages that look old.
+pub(super) fn published_at(message: &Message) -> Timestamp {
+    message.published_at.unwrap_or_else(|| {
+        let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
+        Timestamp(since_epoch.as_millis().try_into().unwrap_or_default())
+    })
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use pumphouse_contract::Count;
+    use pumphouse_contract::ports::Effects;
+
+    use super::*;
+
+    /// The third delivery of a message on another broker than SQS or Pub/Sub.
+    pub(crate) fn call_with(headers: &[(&str, HeaderValue)]) -> Invocation {
+        let message = Message {
+            id: "m-1".into(),
+            headers: headers.iter().cloned().collect(),
+            content_type: Some("text/plain".into()),
+            ordering_key: Some("customer".into()),
+            published_at: Some(Timestamp(1_500)),
+            body: "test".into(),
+        };
+        Invocation {
+            message: message.into(),
+            source: "orders".into(),
+            subscription: "orders".into(),
+            count: Count(2),
+            event_source: None,
+            lambda_metadata: None,
+            may_start_late: true,
+            effects: Effects::default(),
+        }
+    }
+
+    #[test]
+    fn attributes_have_their_custom_types_and_the_media_type_once() {
+        let call = call_with(&[
+            ("Content-Type", "text/plain".into()),
+            ("count", HeaderValue::Number("7".into())),
+            ("text", "seven".into()),
+            (TYPES_HEADER, r#"{"count":"Number.int","text":"Binary.png"}"#.into()),
+        ]);
+
+        let attributes = message_attributes(&call);
+        let types: Vec<_> = attributes.iter().map(|(name, it)| (*name, &*it.data_type)).collect();
+        assert_eq!(
+            types,
+            [("Content-Type", "String"), ("count", "Number.int"), ("text", "String")]
+        );
+    }
+}
