@@ -17,6 +17,7 @@ import { socketCases } from "./probe/socket-cases.js";
 import { useSockets } from "./probe/sockets.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
+export { background } from "./probe/google.js";
 export { handler } from "./probe/lambda.js";
 
 if (process.env.IMPORT_ERROR) throw new Error(process.env.IMPORT_ERROR); // place: load

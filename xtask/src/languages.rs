@@ -106,16 +106,22 @@ fn go(component: &Path) -> Result<()> {
     build_project(&root().join("guests/go/orders"), component)
 }
 
-/// Builds the probe twice, for its two entries. The components have the same code.
+/// Builds the probe for each of its entries. The components have the same code.
 fn javascript(component: &Path) -> Result<()> {
     let project = folder().join("js");
     for part in ["orders", "probe", "probe.js", "s3", "webhook"] {
         copy(&root().join("guests/javascript").join(part), &project.join(part))?;
     }
 
-    let lambda = folder().join("lambda-javascript.wasm");
-    for (entry, output) in [("probe.handler", &*lambda), ("probe.handle", component)] {
-        check(build_command(&project, output).args(["--entry", entry]))?;
+    fs::write(project.join("package.json"), r#"{ "main": "probe.js" }"#)?;
+
+    for (entry, output) in [
+        ("probe.handler", folder().join("lambda-javascript.wasm")),
+        ("on-message", folder().join("cloud-event-javascript.wasm")),
+        ("background", folder().join("background-javascript.wasm")),
+        ("probe.handle", component.to_owned()),
+    ] {
+        check(build_command(&project, &output).args(["--entry", entry]))?;
     }
     Ok(())
 }

@@ -4,26 +4,34 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
+import { FRAMEWORK, refuseHttp } from "../runtime/google/framework.js";
 import { BuildError, explainFailure } from "./errors.js";
+import { readManifest } from "./install.js";
 
 const MODULES = ["", "src/"].flatMap((folder) => ["handler", "index", "app", "lambda"].map((name) => folder + name));
 const ENDINGS = [".ts", ".mts", ".cts", ".js", ".mjs", ".cjs"];
 const LAMBDA_FUNCTIONS = ["handler", "lambdaHandler"];
 const FUNCTIONS = ["handle", ...LAMBDA_FUNCTIONS];
 
-/** Returns the file, relative to the project, and the name of the function. */
+/** Returns the file, relative to the project, and the function's name. A Cloud Run function also has a `signature`. */
 export async function findEntry(project, entry) {
+  if (/^[\w$-]+$/.test(entry ?? "")) return findCloudRunFunction(project, entry);
+
   // Splits `src/index.handler` at its last dot.
   const [, module, name] = /^(.+)\.([^./]+)$/.exec(entry ?? "") ?? [];
   if (entry && (!module || ENDINGS.includes(`.${name}`)))
     throw new BuildError(
-      `invalid entry point "${entry}"; expected a file without its ending and a function, such as src/index.handler`,
+      `invalid entry point "${entry}"; expected a file without its ending and a function, such as src/index.handler, or the name of a Cloud Run function`,
     );
 
   const files = (entry ? [module] : MODULES).flatMap((module) => ENDINGS.map((ending) => module + ending));
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));
   for (const file of existing) {
     const { isExported, mayBeExported } = await exportsOf(project, file);
+    if (entry || !FUNCTIONS.some(isExported)) {
+      const registered = chooseRegistered(file, await readOwnCode(project, file), name);
+      if (registered) return registered;
+    }
     // For a name that the user gave, a possible export is enough. Otherwise we prefer a certain export, and then accept
     // a possible one only under a Lambda name. In CommonJS, any use of the word "handle" would count as possible.
     const found = entry
@@ -36,9 +44,66 @@ export async function findEntry(project, entry) {
     throw new BuildError(
       existing[0] ? `${existing[0]} doesn't export "${name}"` : `there is no ${module}.js or ${module}.ts`,
     );
+
+  const main = findMain(project);
+  const registered = main && chooseRegistered(main, await readOwnCode(project, main));
+  if (registered) return registered;
   throw new BuildError(
-    'found no function "handle" in handler.js, and no "handler" in index.js; export one, or name yours once, as in `pumphouse build --entry src/orders.consume`',
+    'found no function "handle" in handler.js, and no "handler" in index.js; export one, or name yours once, as in `pumphouse build --entry src/orders.consume`, or `--entry helloPubSub` for a Cloud Run function',
   );
+}
+
+async function findCloudRunFunction(project, name) {
+  const advice = `for a Lambda function, name its file too, as in \`--entry src/orders.${name}\``;
+  const file = findMain(project);
+  if (!file) throw new BuildError(`found no index.js, function.js or \`main\` of package.json; ${advice}`);
+
+  const code = await readOwnCode(project, file);
+  const registered = chooseRegistered(file, code, name);
+  if (registered) return registered;
+  // The code may compute the name that it registers. Then only the runtime can tell.
+  if (code && !code.includes(name) && !/\bcloudEvent\d*\)?\(\s*[\w`]/.test(code))
+    throw new BuildError(`${file} neither registers nor exports "${name}"; ${advice}`);
+  return { file, name, signature: "event" };
+}
+
+/** Returns the file that Google would load. We prefer its TypeScript source, because a compiled file may be stale. */
+function findMain(project) {
+  const main = path.normalize(readManifest(project).main || "index.js");
+  const module = main.replace(/\.[cm]?[jt]s$/, "");
+  const source = module.replace(/^(build|dist|lib|out)\//, "");
+  const withEndings = (modules, endings) => modules.flatMap((name) => endings.map((ending) => name + ending));
+  const files = [
+    ...withEndings([module, `src/${source}`, source], [".ts", ".mts", ".cts"]),
+    main,
+    ...withEndings([module, `${module}/index`, "index", "function", "src/index"], ENDINGS),
+  ];
+  const isFile = (file) => fs.existsSync(file) && fs.statSync(file).isFile();
+  return files.find((file) => isFile(path.join(project, file)));
+}
+
+/** Returns a file's code with that of the project's files that it imports. If that fails, a later step explains why. */
+async function readOwnCode(project, file) {
+  const options = { bundle: true, packages: "external", format: "esm", write: false, logLevel: "silent" };
+  const built = await build({ ...options, absWorkingDir: project, entryPoints: [`./${file}`] }).catch(() => {});
+  return built?.outputFiles[0].text ?? "";
+}
+
+/** Looks for `functions.cloudEvent("name", …)`. Without a name, it must be the only one. */
+function chooseRegistered(file, code, name) {
+  if (!code.includes(FRAMEWORK)) return undefined;
+  const list = (call) => {
+    const calls = code.matchAll(String.raw`\b${call}\d*\)?\(\s*["\`]([\w-]+)["\`],`);
+    const names = Array.from(calls, (found) => found[1]);
+    return [...new Set(names)].filter((other) => !name || other === name);
+  };
+
+  const [names, [http]] = [list("cloudEvent"), list("http")];
+  if (names.length > 1)
+    throw new BuildError(`${file} registers ${names.join(", ")}; choose one, as in \`--entry ${names[0]}\``);
+  if (names.length === 1) return { file, name: names[0], signature: "cloudevent" };
+  if (http) throw new BuildError(refuseHttp(http));
+  return undefined;
 }
 
 /**

@@ -5,6 +5,7 @@ import path from "node:path";
 
 import { transform } from "esbuild";
 
+import { FRAMEWORK } from "../runtime/google/framework.js";
 import { describe, explainFailure } from "./errors.js";
 import { installProvided, providedModules, readTsconfig } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
@@ -85,14 +86,14 @@ function markDestructuring(code, sourceMap) {
 }
 
 /**
- * The bundle is a script that passes one function to `__define_handler`. `load` in runtime/main.js calls that function,
- * which runs the project's modules and passes the handler to `__export_handler`.
+ * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in runtime/main.js
+ * calls that function, which runs the project's modules and passes the handler to `__export_handler`.
  */
-function bundle(project, work, { file, name }, imports) {
+function bundle(project, work, { file, name, signature }, imports) {
   // With `entry.default` instead of `Reflect.get`, esbuild would warn about an ES module that has no default export.
   const contents = `import * as entry from ${JSON.stringify(`./${file}`)};
     const name = ${JSON.stringify(name)};
-    __export_handler(name, entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
+    __export_handler(entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
 
   return buildWithComputedImports({
     ...likeNode(project, work),
@@ -101,7 +102,7 @@ function bundle(project, work, { file, name }, imports) {
     format: "esm",
     sourcemap: "inline",
     banner: { js: "__define_handler(async function (require, __export_handler) {" },
-    footer: { js: "});" },
+    footer: { js: `}, ${JSON.stringify({ name, signature })});` },
     plugins: [failingImports(), externalImports(project, imports), filePaths(project)],
   }).catch(explainFailure);
 }
@@ -133,7 +134,7 @@ const externalImports = (project, { libraries, missing }) => ({
         // An "external-module" has one import, the placeholder in `export * from "exports"` below. We resolve it to
         // the same library in the namespace "external".
         if (namespace === "external-module") return { path: importer, namespace: "external" };
-        if (name === "pumphouse" || name === "pg" || isBuiltin(name))
+        if (name === "pumphouse" || name === "pg" || name === FRAMEWORK || isBuiltin(name))
           return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
 
         const found = await builder.resolve(name, { kind, importer, resolveDir, pluginData: "inner" });

@@ -5,6 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { FRAMEWORK } from "../runtime/google/framework.js";
 import { BuildError } from "./errors.js";
 
 /** The folder of build.js. */
@@ -105,6 +106,8 @@ function needsDevDependencies(project, names) {
 /** Installs what package.json lists, if something is missing, the list has changed, or the last installation failed. */
 export function installDependencies(project, { withDev = false } = {}) {
   const { dependencies, devDependencies } = readManifest(project);
+  // The runtime replaces it.
+  delete dependencies?.[FRAMEWORK];
   withDev ||= needsDevDependencies(project, Object.keys(devDependencies ?? {}));
   const names = Object.keys({ ...dependencies, ...(withDev && devDependencies) });
   if (names.length === 0) return;

@@ -7,6 +7,12 @@ const PATCHES = [
   // These pools, of Sequelize and Knex, have a timer that closes idle connections. It isn't unfinished work.
   [/\/sequelize-pool\/lib\/Pool\.js$/, "}, this.reapIntervalMillis)", "$&.unref()"],
   [/\/tarn\/dist\/Pool\.js$/, "this.check(), this.reapIntervalMillis)", "$&.unref()"],
+  // esbuild renames this class, and node-fetch recognizes a signal by the name.
+  [
+    /\/abort-controller\/dist\/abort-controller\.js$/,
+    "exports.AbortSignal = AbortSignal;",
+    '$& Object.defineProperty(AbortSignal, "name", { value: "AbortSignal" });',
+  ],
   // Each load of bson allocates 17 MiB for serializing, and an instance may load the snapshot's libraries again. No data
   // stays in that buffer, so all loads can share it.
   [/\/bson\/lib\/bson(\.node)?\.[cm]?js$/, /(?<=buffer = )[\w.]+\(MAXSIZE\)/, '(process[Symbol.for("$&")] ??= $&)'],
@@ -29,14 +35,18 @@ function keepCause(createMiddleware) {
   };
 }
 
-/** A plugin for esbuild. */
-export const patches = {
+/** Returns a plugin for esbuild. Patches of the same file must share the object that matches it. */
+export const patchFiles = (all) => ({
   name: "patches",
   setup(builder) {
-    for (const [filter, before, after] of PATCHES) {
-      builder.onLoad({ filter, namespace: "file" }, ({ path: file }) => ({
-        contents: fs.readFileSync(file, "utf8").replace(before, after),
-      }));
+    for (const filter of new Set(all.map(([filter]) => filter))) {
+      builder.onLoad({ filter, namespace: "file" }, ({ path: file }) => {
+        let contents = fs.readFileSync(file, "utf8");
+        for (const [other, before, after] of all) if (other === filter) contents = contents.replace(before, after);
+        return { contents };
+      });
     }
   },
-};
+});
+
+export const patches = patchFiles(PATCHES);

@@ -5,9 +5,11 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
+import { FRAMEWORK } from "../runtime/google/framework.js";
 import { directRequests, roleAddress } from "./aws-sdk.js";
 import { warnAboutBrokerClients } from "./brokers.js";
 import { BuildError, explainFailure } from "./errors.js";
+import { googleClients } from "./google.js";
 import { likeNode } from "./handler.js";
 import { SDK, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
@@ -132,6 +134,7 @@ async function bundleLibraries(project, work, libraries, requests) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
 
+  const google = googleClients(files, libraries);
   const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
   const options = {
     ...likeNode(project, work),
@@ -148,8 +151,8 @@ async function bundleLibraries(project, work, libraries, requests) {
       __filename: '"/node_modules/index.js"',
       "import.meta.url": '"file:///node_modules/index.js"',
     },
-    external: ["*.node", "cls-hooked", "pg", "pumphouse"],
-    plugins: [serviceModels(files), directRequests, roleAddress, patches, umdImports],
+    external: ["*.node", "cls-hooked", "pg", "pumphouse", FRAMEWORK],
+    plugins: [serviceModels(files), directRequests, roleAddress, ...google, patches, umdImports],
   };
   const { outputFiles, metafile } = await buildLibraries(options, requests);
 

@@ -1,7 +1,8 @@
-// The modules that the runtime provides: Node's, "pumphouse", and replacements for the packages pg and cls-hooked. Each
+// The modules that the runtime provides: Node's, "pumphouse", and replacements for a few packages, such as pg. Each
 // is loaded when it's first imported.
 //
 // In this folder, a name such as "buffer" or "events" means the package for browsers in ../package.json.
+import { FRAMEWORK, framework } from "../runtime/google/framework.js";
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../runtime/pumphouse.js";
 import { Buffer } from "./buffer.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
@@ -23,6 +24,7 @@ const pumphouse = {
 };
 
 const MODULES = {
+  [FRAMEWORK]: () => framework,
   assert: () => require("assert"),
   "assert/strict": () => load("assert").strict,
   async_hooks: () => require("./async_hooks.js"),
@@ -57,6 +59,7 @@ const MODULES = {
   process: () => process,
   pumphouse: () => pumphouse,
   "pumphouse/aws-sdk": () => require("./aws-sdk.js"),
+  "pumphouse/google": () => require("../runtime/google/clients.js"),
   // The package url already brings it.
   punycode: () => require("punycode"),
   querystring: () => require("./querystring.js"),

@@ -29,8 +29,8 @@ export function refuse(what, advice) {
 }
 
 /** Returns a module with the given members, whose other members throw when they are called. */
-export function refuseOthers(name, members = {}) {
-  const advice = name === "net" || name === "tls" ? ONLY_CLIENTS : UNSUPPORTED[name];
+export function refuseOthers(name, members = {}, advice) {
+  advice ??= name === "net" || name === "tls" ? ONLY_CLIENTS : UNSUPPORTED[name];
   // `await` and bundlers look at these to find out what an object is. With a `then`, the module would pass for a
   // promise.
   const isProbe = (key) => typeof key === "symbol" || ["then", "default", "__esModule"].includes(key);

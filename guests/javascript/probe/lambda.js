@@ -1,6 +1,8 @@
 // A function for Lambda. The message's ID says how it answers.
 import { defer, reject } from "pumphouse";
 
+import { background, publishUnawaited } from "./google.js";
+
 const failures = (record) => ({ batchItemFailures: [{ itemIdentifier: record.messageId }] });
 
 const send = () => fetch("http://127.0.0.1:1", { method: "POST", body: "not granted" });
@@ -10,6 +12,7 @@ const connect = () => (connecting ??= send().catch(() => {}));
 const cases = {
   text: async (record) => JSON.stringify(failures(record)),
   unawaited: async () => void send(),
+  "unawaited-publish": publishUnawaited,
   interrupted: () => (connect(), JSON.parse("{")),
   "after-interruption": (_, __, callback) => void connect().then(() => callback(new Error("connected"))),
   returns: async () => ({ batchItemFailures: [] }),
@@ -39,4 +42,7 @@ const cases = {
   "late-error": () => void setTimeout(() => JSON.parse("{"), 5),
 };
 
-export const handler = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);
+const runCase = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);
+
+// With the variable STYLE, the entry point is a Cloud Run function by mistake.
+export const handler = background ?? runCase;

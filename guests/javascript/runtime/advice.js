@@ -8,6 +8,10 @@ const ADVICE = [
   ],
   [/\b(WebSocket|WebAssembly|Worker) is not defined/, "handlers don't have it"],
   [/^unexpected token: 'object'$/, "JSON.parse() got an object; to read a message, use message.json()"],
+  [
+    /Could not load the default credentials|Unable to detect a Project Id in the current environment/,
+    "name a service account in `grants.google_service_account`",
+  ],
   [/^not a function$/, "check its name, and whether an `await` is missing"],
 ];
 

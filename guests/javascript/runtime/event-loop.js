@@ -355,6 +355,22 @@ export function finishRequests() {
 }
 
 /**
+ * Also waits for timers that start from now on, because a client retries a failed request with one. `flush` sends what
+ * clients have buffered.
+ */
+export function finishRequestsAndRetries(flush) {
+  const lastEarlierId = lastTimerId;
+  const isRetry = (timer) => timer.id > lastEarlierId && !timer.repeats && belongsToMessage(timer);
+  const isDone = () => isIdle() || !timers.some(isRetry);
+  for (;;) {
+    finishRequests();
+    flush();
+    if (isDone()) return;
+    runUntil(isDone);
+  }
+}
+
+/**
  * Ends the message's requests and timers, so that their callbacks don't run during another message.
  *
  * Timers with `unref()` stay, and so do those that modules started while they loaded. Caches expire their entries with

@@ -5,6 +5,7 @@
 import host from "pumphouse:handler/lambda@1.0.0";
 
 import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "./event-loop.js";
+import { finishPublishes } from "./google/publishes.js";
 import { Unacceptable, ack, defer } from "./pumphouse.js";
 import { randomUUID } from "./random.js";
 
@@ -39,10 +40,7 @@ export function callLambda(handler, wait) {
     // As on Lambda, we wait until all work is done, even after the callback. We stop early if the callback gets an
     // error, or if it was called and `callbackWaitsForEmptyEventLoop` is false.
     runUntil(() => {
-      // The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers,
-      // so without the second check we would acknowledge the message before its work has run. And only an answer
-      // tells us that an open socket has no more work.
-      if (!answer) return isIdle() && !hasModuleTimers() && !sockets?.hasOpen();
+      if (!answer) return hasRunOutOfWork();
       return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
     });
     // Lambda ignores what a plain function returns, but it may be a report of failures.
@@ -54,17 +52,30 @@ export function callLambda(handler, wait) {
   // Many functions don't await their requests, and get by because Lambda continues them during the next call. We end
   // requests with their message, so they must finish now. Their callbacks may still report a failure.
   finishRequests();
+  finishPublishes();
   if (failure != null) throw failure;
   return toOutcome(answer.value);
 }
 
-function toOutcome(value) {
-  // The result of our own defer() or reject().
-  if ((value?.tag === "defer" || value?.tag === "reject") && "val" in value) return value;
+/**
+ * The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers, so
+ * without the second check we would acknowledge the message before its work has run. And only an answer tells us that
+ * an open socket has no more work.
+ */
+export const hasRunOutOfWork = () => isIdle() && !hasModuleTimers() && !sockets?.hasOpen();
 
+/** Whether it is the result of our own defer() or reject(). */
+export const isOwnOutcome = (value) => (value?.tag === "defer" || value?.tag === "reject") && "val" in value;
+
+export function throwIfGenerator(value) {
   const isGenerator = typeof value?.next === "function" && (value[Symbol.iterator] || value[Symbol.asyncIterator]);
   if (isGenerator)
     throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
+}
+
+function toOutcome(value) {
+  if (isOwnOutcome(value)) return value;
+  throwIfGenerator(value);
   if (!hasFailed(value)) return ack();
 
   // The error that Middy has caught (see ../build/patches.js). After a deferral, all dead letters would look the same.

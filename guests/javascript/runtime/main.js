@@ -14,6 +14,7 @@
 //   "pumphouse"     pumphouse.js, publish.js, sql/ (which also replaces the package pg)
 //   the snapshot    libraries.js, snapshot.js, env-file.js
 //   waiting         promise.js, event-loop.js
+//   Google          google/, for Cloud Run functions and for the clients
 //   sockets         tcp/
 //   errors and log  console.js, stack.js, advice.js
 //   globals         globals.js installs them, from http/, crypto/ and most other files here
@@ -49,6 +50,9 @@ import {
   startMessage,
 } from "./event-loop.js";
 import { readFile } from "./files.js";
+import { registered } from "./google/framework.js";
+import { callFunction, findFunction, setVariables } from "./google/function.js";
+import { finishPublishes, publishes } from "./google/publishes.js";
 import { countUnanswered } from "./http/exchange.js";
 import { callLambda } from "./lambda.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
@@ -63,11 +67,14 @@ let callHandler;
 let hasWarnedAboutUnfinishedWork = false;
 /** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
 let runModules;
+/** The `name` and `signature` from ../build/entry.js. */
+let entry;
 
 /** Called during the build. */
 export function createHandler(libraries) {
+  const define = (...values) => ([runModules, entry] = values);
   // The handler's bundle calls these.
-  Object.assign(globalThis, { __require_external: require, __define_handler: (run) => (runModules = run) });
+  Object.assign(globalThis, { __require_external: require, __define_handler: define });
   preloadLibraries(libraries);
   return { handle };
 }
@@ -92,6 +99,7 @@ function handle(fields) {
     startMessage();
     const outcome = callHandler(fields);
     runShortTimers();
+    if (publishes.size > 0) finishPublishes();
     sockets?.finish(outcome.tag === "ack");
     if (openResources.size > 0 && outcome.tag === "ack") {
       // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
@@ -111,6 +119,8 @@ function handle(fields) {
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
     if (sockets && callHandler && !isAcked) sockets.endWithoutAck();
+    // A publisher that loses its timer or its request never sends again.
+    if (publishes.size > 0) callHandler = undefined;
     endMessage();
     flushOutput();
   }
@@ -141,35 +151,40 @@ function load() {
   // the build, when it was undefined, and this instance has a value for it.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
   startLoading();
+  registered.clear();
+  publishes.clear();
 
-  let name, handler;
+  let handler;
   try {
     // Sets `runModules`. Calling `eval` indirectly runs the code in the global scope, where it can't see our variables.
     (0, eval)(decode(readFile("/.pumphouse/handler.js")));
-    const exportHandler = (...exported) => ([name, handler] = exported);
+    if (entry.signature) setVariables(entry);
+    const exportHandler = (exported) => (handler = exported);
     wait(runModules(require, exportHandler));
   } catch (error) {
     throw toFailure(error);
   }
-  if (typeof handler !== "function") throw new TypeError(`the export "${name}" isn't a function`);
+
+  const cloudRunFunction = findFunction(entry, handler);
+  if (cloudRunFunction) return () => callOrUnload(callFunction, cloudRunFunction);
 
   // An export named `handle` uses our API. An export with any other name is a Lambda function.
-  if (name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
+  if (entry.name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
   // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
-  return () => callOrUnload(handler);
+  return () => callOrUnload(callLambda, handler);
 }
 
 /**
- * Calls a Lambda function. If it fails with unfinished work, the next message loads the modules again.
+ * Calls a Lambda or Cloud Run function. If it fails with unfinished work, the next message loads the modules again.
  *
  * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
  * The promise then stays pending forever. The next call runs `token.then(work)` without returning that promise. A
  * Lambda function that returns no promise succeeds when the event loop is idle. So we would acknowledge the message,
  * although `work` never ran.
  */
-function callOrUnload(handler) {
+function callOrUnload(call, handler) {
   try {
-    return callLambda(handler, wait);
+    return call(handler, wait);
   } catch (error) {
     if (!isIdle() || hasMicrotasks()) callHandler = undefined;
     throw error;

@@ -32,6 +32,9 @@ const ERRORS = {
   undefined: INVALID_TARGET,
 };
 
+const NO_SERVICE_ACCOUNT = ["EACCES", "is not granted; name a service account in `grants.google_service_account`"];
+
+const isForGoogleMetadata = ([name]) => name === "metadata-flavor";
 const isForbidden = ([name]) => name === "proxy-authorization" || name === "proxy-authenticate";
 
 /** The text has no path, which may contain a secret. */
@@ -40,6 +43,7 @@ export function networkError(reason, { method, protocol, host, headers }) {
   if (reason?.tag === "internal-error" && headers.some(isForbidden)) reason = { tag: "forbidden" };
 
   const detail = typeof reason?.val === "string" ? reason.val : reason?.tag;
-  const [code, text] = ERRORS[reason?.tag] ?? ["EPROTO", `failed: ${detail}`];
+  let [code, text] = ERRORS[reason?.tag] ?? ["EPROTO", `failed: ${detail}`];
+  if (code === "EACCES" && headers.some(isForGoogleMetadata)) [code, text] = NO_SERVICE_ACCOUNT;
   return Object.assign(new Error(`${method} ${protocol}//${host} ${text}`), { code });
 }

@@ -63,6 +63,17 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.starts_with("created orders.wasm"), "{printed}");
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
+    // A Cloud Run function needs no entry point if it is the only one.
+    for (code, expected) in [
+        ("cloudEvent('a', (event) => console.log(event.type));", "messagePublished"),
+        ("cloudEvent('a', () => {}); cloudEvent(`b`, () => {});", "registers a, b; choose one"),
+        ("http('a', () => {});", "error: \"a\" is an HTTP function"),
+    ] {
+        let import = "import { cloudEvent, http } from '@google-cloud/functions-framework';";
+        let printed = rebuild(&format!("{import} {code}"));
+        assert!(printed.contains(expected), "{printed}");
+    }
+
     let printed = rebuild("export { exec as handler } from 'node:child_process';");
     assert!(printed.starts_with("error: node:child_process isn't supported; "), "{printed}");
 

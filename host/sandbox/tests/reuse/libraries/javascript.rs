@@ -343,6 +343,7 @@ async fn a_function_for_lambda_answers_by_returning_or_calling_back() {
         ("callback-error", "Error: late"),
         ("late-error", "SyntaxError"),
         ("unawaited", "TypeError: fetch failed"),
+        ("unawaited-publish", "Error: no such topic"),
         ("unawaited-callback", "Error: not sent"),
         ("generator", "TypeError: the function returned a generator"),
         ("async-generator", "TypeError: the function returned a generator"),
@@ -373,6 +374,82 @@ async fn a_function_for_lambda_gets_its_queue_and_a_receipt_handle_from_the_host
         Invocation { event_source: Some(queue.into()), ..common::invocation("quotes", "") };
     let fault = handler.version().call(invocation).await.result.unwrap_err();
     assert!(fault.detail.contains(&format!("{arn} eu-west-1 pumphouse-receipt-")), "{fault:?}");
+}
+
+/// `style` chooses a function in `probe/google.js`.
+fn cloud_run_spec(kind: &str, style: &str) -> HandlerSpec {
+    let component = built(&format!("{kind}-javascript.wasm"));
+    HandlerSpec {
+        limits: common::deadline_ms(60_000),
+        grants: Grants {
+            config: Some([("STYLE".into(), style.into())].into()),
+            ..Grants::default()
+        },
+        ..languages::spec(&format!("js-{kind}-{style}"), &component)
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_cloud_run_function_is_acked_only_after_its_work() {
+    let handler = common::shared().load(cloud_run_spec("cloud-event", "plain")).await.unwrap();
+    let call = async |id| handler.version().call(common::invocation(id, "order")).await;
+
+    assert_eq!(description(&call("event").await), "on-message cloudevent order");
+    for (id, start) in [
+        ("late-error", "SyntaxError"),
+        ("generator", "TypeError: the function returned a generator"),
+        ("unawaited-publish", "Error: no such topic"),
+        ("unawaited-retry", "SyntaxError"),
+        ("interrupted", "Error: interrupted"),
+    ] {
+        let fault = call(id).await.result.unwrap_err();
+        assert!(fault.detail.starts_with(start), "{id}: {fault:?}");
+    }
+    for id in ["publishes", "returns"] {
+        assert_eq!(call(id).await.result, Ok(Outcome::Ack), "{id}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_exported_cloud_run_function_gets_the_event_that_it_reads() {
+    for (style, expected) in
+        [("plain", "background event order 7 google.pubsub.topic.publish"), ("cloudevent", "order")]
+    {
+        let handler = common::shared().load(cloud_run_spec("background", style)).await.unwrap();
+        let report = handler.version().call(common::invocation("7", "order")).await;
+        assert_eq!(description(&report), expected);
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_cloud_run_function_with_a_callback_must_call_it() {
+    let handler = common::shared().load(cloud_run_spec("background", "callback")).await.unwrap();
+    let call = async |id| handler.version().call(common::invocation(id, "order")).await.result;
+
+    assert_eq!(call("succeeds").await, Ok(Outcome::Ack));
+    for (id, text) in [("fails", "Error: late"), ("never", "never called its callback")] {
+        let fault = call(id).await.unwrap_err();
+        assert!(fault.detail.contains(text), "{fault:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn lambda_and_cloud_run_functions_are_not_called_with_the_wrong_event() {
+    for (kind, style, advice) in [
+        ("lambda", "plain", "`--entry handler`"),
+        ("background", "lambda", "`--entry index.background`"),
+        ("background", "destructured", "`--entry index.background`"),
+        ("background", "http", "is an HTTP function"),
+    ] {
+        let handler = common::shared().load(cloud_run_spec(kind, style)).await.unwrap();
+        let report = handler.version().call(common::invocation("7", "order")).await;
+        let fault = report.result.unwrap_err();
+        assert!(fault.detail.contains(advice), "{style}: {fault:?}");
+    }
 }
 
 #[tokio::test]

@@ -1,0 +1,42 @@
+// Cloud Run functions. The message's ID says what they do, and the variable STYLE how the older one is written.
+import { cloudEvent } from "@google-cloud/functions-framework";
+import { Queue } from "@google-cloud/pubsub/build/src/publisher/message-queues.js";
+import { reject } from "pumphouse";
+
+const { FUNCTION_TARGET, FUNCTION_SIGNATURE_TYPE, STYLE } = process.env;
+const report = (...values) => reject([FUNCTION_TARGET, FUNCTION_SIGNATURE_TYPE, ...values].join(" "));
+
+const queue = new Queue();
+const publish = (text) => new Promise((done, fail) => queue.add(text, (error) => (error ? fail(error) : done())));
+export const publishUnawaited = async () => void publish("refused");
+
+const failLater = () => void setTimeout(() => JSON.parse("{"), 5);
+
+const cases = {
+  event: ({ data }) => report(atob(data.message.data)),
+  returns: async () => ({ batchItemFailures: [{}] }),
+  "late-error": failLater,
+  *generator() {},
+  publishes: async () => void publish("accepted"),
+  "unawaited-publish": publishUnawaited,
+  "unawaited-retry": async () => void publish("accepted").then(failLater),
+  interrupted() {
+    publish("refused");
+    throw new Error("interrupted");
+  },
+};
+
+cloudEvent("on-message", (event) => cases[event.id](event));
+
+const styles = {
+  plain: async (message, context) => report(atob(message.data), context.eventId, context.eventType),
+  cloudevent: async (event) => reject(atob(event.data.message.data)),
+  callback(_, { eventId }, callback) {
+    if (eventId !== "never") setTimeout(callback, 5, eventId === "fails" && new Error("late"));
+  },
+  lambda: async (event) => event.Records?.forEach(console.log),
+  destructured: async ({ Records = [] }) => Records.forEach(console.log),
+  http: (request, response) => response.status(204).end(),
+};
+
+export const background = styles[STYLE];
