@@ -51,6 +51,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
+      - uses: google-github-actions/setup-gcloud@v2
+        with:
+          version: 528.0.0
+          install_components: cloud-firestore-emulator
       - run: cargo xtask libraries
       - uses: actions/upload-artifact@v4
         with:

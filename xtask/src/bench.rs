@@ -33,7 +33,7 @@ fn everyday(arguments: &[&str]) -> Result<()> {
             run::run(build.args([
                 "--no-default-features",
                 "--features",
-                "sqs,pgmq,rabbitmq,kafka",
+                "sqs,pubsub,pgmq,rabbitmq,kafka",
             ]))?;
             run::target().join("release/pumphouse")
         }

@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 
 use crate::tools::{
-    BROWSER, C, GO, JAVASCRIPT, KAFKA, MOTO, NAMESPACES, OPENAPI, PGMQ_TOOLS, POSTGRES, PROMTOOL,
-    PUBSUB, PYTHON, RABBITMQ, REDIS_AND_SMTP, ROCKETMQ, SQS, Tool,
+    BROWSER, C, GO, GOOGLE, JAVASCRIPT, KAFKA, MOTO, NAMESPACES, OPENAPI, PGMQ_TOOLS, POSTGRES,
+    PROMTOOL, PUBSUB, PYTHON, RABBITMQ, REDIS_AND_SMTP, ROCKETMQ, SQS, Tool,
 };
 
 /// The tests that need only Rust and a C compiler.
@@ -22,7 +22,7 @@ pub(crate) struct Group {
 pub(crate) const ALL: &[Group] = &[
     Group { name: QUICK, tools: &[] },
     Group { name: "sqs", tools: &[&SQS, &MOTO, &POSTGRES] },
-    Group { name: "pubsub", tools: &[&PUBSUB, &POSTGRES] },
+    Group { name: "pubsub", tools: &[&PUBSUB, &GOOGLE, &POSTGRES] },
     Group { name: "rocketmq", tools: &[&ROCKETMQ, &POSTGRES] },
     Group { name: "rabbitmq", tools: &[&RABBITMQ, &POSTGRES] },
     Group { name: "kafka", tools: &[&KAFKA, &POSTGRES] },

@@ -93,6 +93,12 @@ pub(crate) const PGMQ_TOOLS: Tool = Tool {
 pub(crate) const MOTO: Tool =
     Tool { name: "moto", advice: PYTHON_ADVICE, install: || servers(&["moto"]) };
 
+pub(crate) const GOOGLE: Tool = Tool {
+    name: "the stand-in for Google",
+    advice: PYTHON_ADVICE,
+    install: || servers(&["google"]),
+};
+
 pub(crate) const REDIS_AND_SMTP: Tool = Tool {
     name: "Redis and the SMTP server",
     advice: "install micromamba, which gets Redis from conda-forge, and Python 3.10 or later with pip",

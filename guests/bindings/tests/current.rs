@@ -34,6 +34,9 @@ fn the_bindings_of_the_test_handlers_are_current() {
     ] {
         check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
     }
+
+    let paths = ["../wit/google/google.wit", "testing/random/wit/world.wit"];
+    check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
 }
 
 #[test]

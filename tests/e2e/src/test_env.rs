@@ -104,6 +104,13 @@ impl TestEnv {
         self.environment.push((name.to_owned(), value.to_owned()));
     }
 
+    /// Sets several variables, like [`TestEnv::set_var`].
+    pub fn set_vars(&mut self, variables: &[(&str, String)]) {
+        for (name, value) in variables {
+            self.set_var(name, value);
+        }
+    }
+
     /// A path in the test's folder.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {

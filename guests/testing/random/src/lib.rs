@@ -8,6 +8,7 @@
 #[rustfmt::skip]
 #[path = "../../requests/src/bindings.rs"]
 mod bindings;
+mod google;
 mod protocol;
 mod socket;
 
@@ -41,6 +42,9 @@ fn handle(message: Message) -> Result<Outcome> {
     let text = serde_json::to_string(&call)?;
     log::line(log::Level::Info, "began", &text);
 
+    if env::var("HAS_SERVICE_ACCOUNT").is_ok() {
+        google::check_token(&call.handler)?;
+    }
     if env::var("HAS_MANUAL_TRANSACTIONS").is_ok() {
         begin_and_write(&body, &text)?;
         if call.failure != Some(Failure::Commit) {
@@ -91,6 +95,9 @@ fn handle(message: Message) -> Result<Outcome> {
 }
 
 fn read_body(message: &Message) -> Result<Body> {
+    if env::var("READS_CLOUD_EVENT").is_ok() {
+        return Ok(serde_json::from_slice(&google::read_data()?)?);
+    }
     if env::var("HAS_SNS_TRIGGER").is_err() {
         return Ok(serde_json::from_slice(&message.body)?);
     }

@@ -10,6 +10,7 @@ mod backlog;
 mod contestant;
 mod delay;
 mod embedded;
+mod google;
 mod new_host;
 mod packets;
 mod page;
@@ -109,6 +110,7 @@ fn measure(
         Test::Delay(broker) => delay::measure(setup, servers, broker, changes),
         Test::NewHost => new_host::measure(setup, servers, changes),
         Test::Tenants => tenants::measure(setup, servers, changes),
+        Test::Google => google::measure(setup),
         Test::Embedded => embedded::throughput(&Options::new(setup)?, changes),
         Test::FirstMessage => embedded::first_message(&Options::new(setup)?, changes),
         Test::Backlog(kind) => backlog::measure(kind, setup.is_quick),

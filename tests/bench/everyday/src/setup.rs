@@ -128,6 +128,18 @@ impl Setup {
         component
     }
 
+    /// Builds the example for Google, and installs its plain worker. Returns the component, and the
+    /// start of the worker's command.
+    pub(crate) fn google_example(&self) -> Result<(PathBuf, Command)> {
+        let name = "pubsub-function";
+        let project = self.current.folder.join(name);
+        copy_folder(&repository().join("guests/python/examples").join(name), &project)?;
+
+        let mut worker = self.python_worker("google", &project.join("requirements.txt"))?;
+        worker.arg(project);
+        Ok((self.build(&self.current, name, name)?, worker))
+    }
+
     fn build(&self, program: &Program, project: &str, name: &str) -> Result<PathBuf> {
         let component = program.folder.join(format!("{name}.wasm"));
         let mut build = Command::new(&program.path);
@@ -153,18 +165,9 @@ impl Setup {
     pub(crate) fn worker(&self, Entrant { runner, handler, load }: Entrant) -> Result<Command> {
         let mut command;
         if handler.language == Language::Python {
-            let folder = self.folder.join("workers/python");
-            let python = folder.join("venv/bin/python");
-            let mut venv = Command::new("python3");
-            self.run_once("venv", venv.args(["-m", "venv", "venv"]).current_dir(&folder))?;
-            let mut pip = Command::new(&python);
             // The file's relative paths don't work in its copy.
             let requirements = sources().join("workers/python/requirements.txt");
-            pip.args(["-m", "pip", "install", "-r"]).arg(requirements);
-            self.run_once("pip", &mut pip)?;
-
-            command = Command::new(python);
-            command.arg(folder.join("worker.py"));
+            command = self.python_worker("python", &requirements)?;
         } else if runner == Runner::Workerd {
             let folder = self.folder.join("workers/workerd");
             self.install_packages("npm-workerd", &folder)?;
@@ -180,6 +183,22 @@ impl Setup {
         }
 
         command.arg(self.project(handler));
+        Ok(command)
+    }
+
+    fn python_worker(&self, name: &str, requirements: &Path) -> Result<Command> {
+        let folder = self.folder.join("workers").join(name);
+        let mut venv = Command::new("python3");
+        venv.args(["-m", "venv", "venv"]).current_dir(&folder);
+        self.run_once(&format!("venv-{name}"), &mut venv)?;
+
+        let python = folder.join("venv/bin/python");
+        let mut pip = Command::new(&python);
+        pip.args(["-m", "pip", "install", "-r"]).arg(requirements);
+        self.run_once(&format!("pip-{name}"), &mut pip)?;
+
+        let mut command = Command::new(python);
+        command.arg(folder.join("worker.py"));
         Ok(command)
     }
 

@@ -2,6 +2,8 @@
 
 mod elasticmq;
 mod fauxqs;
+mod firestore;
+mod google;
 mod kafka;
 mod moto;
 mod pgmq_client;
@@ -13,6 +15,8 @@ mod services;
 
 pub use elasticmq::ElasticMq;
 pub use fauxqs::Fauxqs;
+pub use firestore::FirestoreEmulator;
+pub use google::Google;
 pub use kafka::{Kafka, KafkaRecord};
 pub use moto::Moto;
 pub use pgmq_client::run_pgmq_client;
@@ -37,6 +41,7 @@ pub const SERVERS: &[ServerKind] = &[
     postgres::pgbouncer::KIND,
     pgmq_client::KIND,
     moto::KIND,
+    google::KIND,
     services::REDIS_KIND,
     services::MYSQL_KIND,
     services::MONGODB_KIND,

@@ -12,6 +12,7 @@
 )]
 
 mod common;
+mod google;
 mod hosts;
 mod kafka;
 mod lambda;
@@ -32,6 +33,7 @@ fn main() -> std::process::ExitCode {
     pumphouse_e2e::run_all(
         8,
         &[
+            google::TESTS,
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),

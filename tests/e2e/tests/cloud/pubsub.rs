@@ -29,7 +29,7 @@ pumphouse_e2e::tests! {
     changes_at_the_broker_become_problems_and_copies_name_their_topic,
 }
 
-static SERVER: LazyLock<PubsubEmulator> =
+pub(crate) static SERVER: LazyLock<PubsubEmulator> =
     LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
 
 /// Pub/Sub counts deliveries only if a subscription has a dead-letter policy.

@@ -29,6 +29,9 @@ pub(crate) struct Library {
     /// Whether the job runs again with `lambda_trigger = "sns"`.
     #[serde(default)]
     pub(crate) repeats_for_sns: bool,
+    /// Whether a mail must arrive at the SMTP server.
+    #[serde(default)]
+    pub(crate) sends_mail: bool,
     /// Some fields of a message that the job must publish, as `pumphouse peek` shows them.
     pub(crate) publishes: Option<Map<String, Value>>,
     /// A part of the last dead letter's error, if each call of the job must fail.

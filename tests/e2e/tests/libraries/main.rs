@@ -12,6 +12,7 @@
 )]
 
 mod failures;
+mod google;
 mod list;
 mod own_commits;
 mod project;
@@ -58,7 +59,11 @@ fn trials(language: &Arc<Language>, runs_all: bool) -> Vec<Trial> {
     for name in projects.into_iter().filter(|name| runs_all || *name == COMMON) {
         let (language, name) = (language.clone(), name.clone());
         let title = format!("{}::{name}", language.folder);
-        trials.push(trial(title, move || project::do_jobs(&language, &name)));
+        trials.push(trial(title, move || match name.strip_prefix("google-") {
+            Some("events") => google::parse_events(&language.path(&name)),
+            Some(_) => google::compare_requests(&language.path(&name)),
+            None => project::do_jobs(&language, &name),
+        }));
     }
 
     for library in language.libraries.iter().filter(|it| runs_all && it.refused.is_some()) {

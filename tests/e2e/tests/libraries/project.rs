@@ -12,7 +12,7 @@ use crate::list::{Language, Library};
 use crate::{COMMON, failures, own_commits, sockets, sql_js};
 
 /// For downloading, building or compiling on a busy machine.
-const TIMEOUT: Duration = Duration::from_secs(20 * 60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Publishes the name of each library. The handler must acknowledge all of them.
 pub(crate) fn do_jobs(language: &Language, project: &str) {
@@ -46,16 +46,14 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     for library in libraries.clone() {
         failures::check(&env, &host, library);
     }
-    for fields in libraries.filter_map(|library| library.publishes.as_ref()) {
+    for fields in libraries.clone().filter_map(|library| library.publishes.as_ref()) {
         let published = env.peek("published");
         let matches = |message: &Value| fields.iter().all(|(name, value)| message[name] == *value);
         assert!(published.iter().any(matches), "{fields:?} isn't in {published:#?}");
     }
 
-    if let Some(servers) = &servers
-        && project != "sockets-postgresql"
-    {
-        servers.expect_mail();
+    if libraries.clone().any(|library| library.sends_mail) {
+        servers.as_ref().expect("a project with sockets").expect_mail();
     }
     if (language.folder, project) == ("javascript", COMMON) {
         sql_js::only_complete_calls_count(&env, &host);
@@ -77,16 +75,20 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
 fn start_and_run(env: &TestEnv, names: &[Value]) -> Host {
     let host = env.start();
     env.publish_all("jobs", &[], names);
+    expect_acks(env, &host, names.len());
+    host
+}
+
+pub(crate) fn expect_acks(env: &TestEnv, host: &Host, messages: usize) {
     host.wait_until(TIMEOUT, "all answers", || {
         let status = host.status_of("subscriptions", "jobs");
         let count = |name: &str| status[name].as_u64().expect("a count") as usize;
-        count("handled") + count("rejected") >= names.len()
+        count("handled") + count("rejected") >= messages
     });
     host.wait_until_settled(TIMEOUT);
 
     let failed = env.peek("failed");
     assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
-    host
 }
 
 /// Returns the URL for an ordinary role, because the host refuses the administrator.
@@ -131,7 +133,7 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
     assert!(output.code == 1 && output.stderr.contains(expected), "{output:#?}");
 }
 
-fn build(env: &TestEnv, folder: &Path) -> Output {
+pub(crate) fn build(env: &TestEnv, folder: &Path) -> Output {
     let mut build = env.pumphouse(&["build", "--output"]);
     build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
     build.env("XDG_CACHE_HOME", shared_user_cache());

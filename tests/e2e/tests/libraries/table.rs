@@ -16,6 +16,8 @@ a sample of public SQS consumers imported most.
 A library counts as working if it did the job below in a running host. Requests went to
 [moto](https://github.com/getmoto/moto), which checked their signatures, or to httpbin.
 Clients with sockets used real servers.
+Nothing has run against Google. Its clients used emulators for Storage, Pub/Sub and Firestore, and stubs for the rest.
+Their requests equalled those of the same function outside the sandbox, over REST.
 `cargo xtask libraries` runs all jobs and writes this page.
 ";
 

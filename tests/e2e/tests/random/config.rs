@@ -130,6 +130,14 @@ impl File<'_> {
         if self.plan.features.has_sns_trigger {
             self.add("lambda_trigger = 'sns'\ngrants.settings.HAS_SNS_TRIGGER = 'yes'");
         }
+        if self.plan.features.reads_cloud_event {
+            self.add("grants.settings.READS_CLOUD_EVENT = 'yes'");
+        }
+        if self.plan.features.has_service_accounts {
+            let account = format!("{handler}-handler@acme-shop.iam.gserviceaccount.com");
+            self.add(format!("grants.google_service_account = '{account}'"));
+            self.add("grants.settings.HAS_SERVICE_ACCOUNT = 'yes'");
+        }
         self.add(format!("grants.settings.HANDLER = '{handler}'"));
         self.add(format!("grants.settings.CURRENT_NAME = '{}'", self.revision.name_of(handler)));
         self.add(format!("grants.settings.HOST = '{}'", self.host));

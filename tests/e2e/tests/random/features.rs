@@ -44,6 +44,10 @@ pub(crate) struct Features {
     pub(crate) has_socket: bool,
     /// Whether the handlers read their messages from Lambda's event for SNS.
     pub(crate) has_sns_trigger: bool,
+    /// Whether they read them from Google's CloudEvent instead.
+    pub(crate) reads_cloud_event: bool,
+    /// Whether each handler has a Google service account. Only on Pub/Sub.
+    pub(crate) has_service_accounts: bool,
     /// Whether the tenants deploy their handlers. Otherwise, these are files.
     pub(crate) takes_uploads: bool,
     pub(crate) retry_limit: RetryLimit,
@@ -120,6 +124,8 @@ impl Features {
             deletes: is_sqs && random.random_bool(0.3),
             has_socket: false,
             has_sns_trigger: false,
+            reads_cloud_event: false,
+            has_service_accounts: false,
             takes_uploads: (hosts == 1 || shares_store) && random.random_bool(0.5),
             retry_limit,
             rejects_faults: random.random_bool(0.2),
@@ -196,6 +202,8 @@ impl Features {
             (self.deletes, "deletes"),
             (self.has_socket, "socket"),
             (self.has_sns_trigger, "sns-trigger"),
+            (self.reads_cloud_event, "cloud-event"),
+            (self.has_service_accounts, "service-accounts"),
             (self.takes_uploads, "uploads"),
             (self.rejects_faults, "rejects-faults"),
             (self.has_invalid_queue, "invalid-queue"),

@@ -44,7 +44,7 @@ const FIXED_RUNS: [&str; 13] = [
     "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     "sqs,isolation,hosts=2,shared-store,reset-tenant",
     "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
-    "pubsub,isolation,hosts=2,stream,existing-queues,publishes,kill,stop",
+    "pubsub,isolation,hosts=2,stream,existing-queues,cloud-event,service-accounts,publishes,kill,stop",
     "rocketmq,isolation,hosts=1,handlers=1,ordered,existing-queues,key=id,stop,pause,rotate-secret",
     "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
     "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts,alarm,rehearse",

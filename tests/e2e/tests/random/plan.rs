@@ -56,8 +56,17 @@ impl Plan {
             rounds.insert(0, vec![&RESTART_HOSTS]);
         }
         let has_socket = random.random_bool(0.5);
+        let reads_cloud_event = random.random_bool(0.5) && !has_sns_trigger;
+        let has_service_accounts = random.random_bool(0.5) && features.is_on("pubsub");
 
-        let features = Features { has_socket, has_sns_trigger, has_existing_queues, ..features };
+        let features = Features {
+            has_socket,
+            has_sns_trigger,
+            reads_cloud_event,
+            has_service_accounts,
+            has_existing_queues,
+            ..features
+        };
         Self { seed, messages, rounds, features }
     }
 

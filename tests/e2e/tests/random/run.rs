@@ -2,17 +2,19 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::thread;
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pumphouse_e2e::{Output, root};
+use pumphouse_test_brokers::Google;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
 use crate::brokers::{Broker, Queue};
-use crate::common::{RECOVERY_TIMEOUT, happens_within, sleep_ms};
+use crate::common::{RECOVERY_TIMEOUT, block_on, happens_within, sleep_ms};
 use crate::config::{self, Revision};
 use crate::databases::Databases;
 use crate::features::Features;
@@ -27,6 +29,9 @@ const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
 /// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
+
+/// All runs share the server. It ends with the process.
+static GOOGLE: LazyLock<Google> = LazyLock::new(|| block_on(Google::start(&[])).unwrap());
 
 pub(crate) struct Run<'a> {
     pub(crate) plan: &'a Plan,
@@ -50,7 +55,10 @@ impl<'a> Run<'a> {
         let shutdown_seconds = [1, 2, 6][plan.seed as usize % 3];
         let machines = (0..features.hosts)
             .map(|it| Machine::new(it, store_url, shutdown_seconds, features.has_workers));
-        let machines: Vec<Machine> = machines.collect();
+        let mut machines: Vec<Machine> = machines.collect();
+        if features.has_service_accounts {
+            machines.iter_mut().for_each(|machine| machine.env.set_vars(&GOOGLE.variables()));
+        }
         if plan.has("reset-tenant") {
             machines.iter().for_each(|machine| machine.env.use_separate_compile_cache());
         }

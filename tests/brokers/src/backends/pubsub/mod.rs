@@ -1,4 +1,4 @@
-mod sdk;
+pub(super) mod sdk;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -53,7 +53,7 @@ pub(crate) fn existing(script: PathBuf) -> Result<PathBuf, Error> {
     Err(Error::MissingEmulator { location: script.display().to_string() })
 }
 
-fn sdks() -> impl Iterator<Item = PathBuf> {
+pub(crate) fn sdks() -> impl Iterator<Item = PathBuf> {
     let home = env::home_dir().unwrap_or_default();
     SDK_FOLDERS.iter().map(move |location| home.join(location)).chain(sdk_of_gcloud())
 }
