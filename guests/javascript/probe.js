@@ -8,7 +8,7 @@ import { useCrypto } from "./probe/crypto.js";
 import { useGlobals } from "./probe/globals.js";
 import { occupyHandles, useHandles } from "./probe/handles.js";
 import { useHttp } from "./probe/http.js";
-import { libraries } from "./probe/libraries.js";
+import { assignUndeclared, libraries } from "./probe/libraries.js";
 import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
 import { readNotes, sendBadHeaders, sendOnly } from "./probe/requests.js";
@@ -40,6 +40,7 @@ const cases = {
   ...socketCases,
   unsupported: async () => reject(await useUnsupported()),
   libraries: () => reject(JSON.stringify(libraries)),
+  strict: () => assignUndeclared(),
   sharing: () => (checkSharing(), ack()),
   count: () => reject(++calls),
   cache() {

@@ -13,6 +13,18 @@ const PATCHES = [
     "exports.AbortSignal = AbortSignal;",
     '$& Object.defineProperty(AbortSignal, "name", { value: "AbortSignal" });',
   ],
+  // Versions 2 and 3 of node-redis have only callbacks. ../runtime/tcp/commands.js needs a promise to see a queued command.
+  [
+    /\/node_modules\/redis\/index\.js$/,
+    "self.offline_queue.push(command_obj);",
+    '$& new Promise((resolve) => self.setMaxListeners(0).once("ready", resolve));',
+  ],
+  // MongoDB's monitor always has a pending promise, which isn't a command of the message that has connected.
+  [
+    /\/mongodb\/lib\/sdam\/monitor\.js$/,
+    /(class MonitorInterval \{[^]*?this\.fn = )fn;/,
+    'const __run = require("async_hooks").AsyncLocalStorage.snapshot(); $1(done) => __run(fn, done);',
+  ],
   // Each load of bson allocates 17 MiB for serializing, and an instance may load the snapshot's libraries again. No data
   // stays in that buffer, so all loads can share it.
   [/\/bson\/lib\/bson(\.node)?\.[cm]?js$/, /(?<=buffer = )[\w.]+\(MAXSIZE\)/, '(process[Symbol.for("$&")] ??= $&)'],

@@ -52,6 +52,10 @@ const DECODERS = {
 
 const nameOf = (encoding) => (typeof encoding === "string" && encoding !== "" ? encoding.toLowerCase() : "utf8");
 
+const NOT_ASCII = /[^\0-\x7f]/;
+/** For long text, the host is faster than the regular expression. */
+const isShortAscii = (text) => text.length <= 32 && NOT_ASCII.exec(text) === null;
+
 /** Turns this very Uint8Array into a Buffer, without copying it. */
 export const asBuffer = (bytes) => Object.setPrototypeOf(bytes, Buffer.prototype);
 
@@ -64,6 +68,7 @@ Buffer.from = function (value, encoding, length) {
 };
 
 Buffer.byteLength = function (value, encoding) {
+  if (encoding === undefined && typeof value === "string" && isShortAscii(value)) return value.length;
   const encoder = typeof value === "string" && ENCODERS[nameOf(encoding)];
   return encoder ? encoder(value).length : byteLength(value, encoding);
 };

@@ -1,5 +1,8 @@
 // node:diagnostics_channel, where libraries report what they do, and monitoring agents listen.
 
+/** Clients ask for subscribers before each command, and most handlers never have one. */
+let hasEverSubscribed = false;
+
 class Channel {
   #subscribers = new Set();
   /** For each AsyncLocalStorage, the function that makes its value from a message. */
@@ -10,6 +13,7 @@ class Channel {
   }
 
   subscribe(callback) {
+    hasEverSubscribed = true;
     this.#subscribers.add(callback);
   }
 
@@ -22,6 +26,7 @@ class Channel {
   }
 
   bindStore(store, transform = (message) => message) {
+    hasEverSubscribed = true;
     this.#stores.set(store, transform);
   }
 
@@ -62,7 +67,7 @@ class TracingChannel {
   }
 
   get hasSubscribers() {
-    return EVENTS.some((event) => this[event].hasSubscribers);
+    return hasEverSubscribed && EVENTS.some((event) => this[event].hasSubscribers);
   }
 
   subscribe(callbacks) {

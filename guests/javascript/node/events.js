@@ -3,6 +3,16 @@ import EventEmitter from "events";
 
 const { once } = EventEmitter;
 
+// The package copies the arguments in a loop, which is slow. Most events have one listener or none.
+const { emit } = EventEmitter.prototype;
+EventEmitter.prototype.emit = function (name, ...values) {
+  const listener = this._events?.[name];
+  if (listener === undefined && name !== "error") return false;
+  if (typeof listener !== "function") return emit.call(this, name, ...values);
+  Reflect.apply(listener, this, values);
+  return true;
+};
+
 export function abortError(signal) {
   return Object.assign(new Error("The operation was aborted", { cause: signal.reason }), {
     name: "AbortError",

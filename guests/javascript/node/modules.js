@@ -19,7 +19,8 @@ const pumphouse = {
     return (publish ??= require("../runtime/publish.js").publish);
   },
   get sql() {
-    return (pool ??= new (load("pg").Pool)());
+    // The runtime owns this pool, so it stays usable after `end()`.
+    return (pool ??= Object.defineProperty(new (load("pg").Pool)(), "ending", { get: () => false, set() {} }));
   },
 };
 

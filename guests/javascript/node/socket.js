@@ -1,7 +1,8 @@
 // The class `Socket` of node:net: a stream around a connection of ../runtime/tcp/. tls.js extends it.
 import { setTimeout } from "../runtime/event-loop.js";
 import { Connection } from "../runtime/tcp/connection.js";
-import { asBuffer } from "./buffer.js";
+import { encode } from "../runtime/text.js";
+import { Buffer, asBuffer } from "./buffer.js";
 import Stream from "./stream.js";
 import { unsupportedError } from "./unsupported.js";
 
@@ -107,11 +108,8 @@ export class Socket extends Stream.Duplex {
         this.#noteActivity();
         this[ON_CONNECT]();
       },
-      onData: (bytes) => {
-        this.bytesRead += bytes.length;
-        this.#noteActivity();
-        return this.push(asBuffer(bytes));
-      },
+      onData: (bytes) => this.#deliver(asBuffer(bytes)),
+      isReading: () => this.listenerCount("data") > 0 || this.listenerCount("readable") > 0,
       onEnd: () => this.#endInput(),
       onError: (error) => this.destroy(error),
     };
@@ -124,6 +122,17 @@ export class Socket extends Stream.Duplex {
   [ON_CONNECT]() {
     this.emit("connect");
     this.emit("ready");
+  }
+
+  /** Bypasses the stream's buffer if `push` would only emit the bytes, because its bookkeeping is slow. */
+  #deliver(bytes) {
+    this.bytesRead += bytes.length;
+    this.#noteActivity();
+    const state = this._readableState;
+    const isDirect =
+      state.flowing && state.dataEmitted && state.length === 0 && !state.decoder && !state.awaitDrainWriters;
+    if (isDirect && this.emit("data", bytes)) return true;
+    return this.push(bytes);
   }
 
   #endInput() {
@@ -146,6 +155,22 @@ export class Socket extends Stream.Duplex {
 
   _read() {
     this.#connection?.resume();
+  }
+
+  /** Bypasses the stream's buffer if that is empty, and the write is small and has no options. */
+  write(chunk, encoding, done) {
+    const state = this._writableState;
+    const isBusy = !this.#connection || state.length > 0 || state.writing || state.corked > 0 || state.ending;
+    if (isBusy || encoding || done || this._write !== ownWrite) return super.write(chunk, encoding, done);
+
+    const bytes = typeof chunk === "string" && state.defaultEncoding === "utf8" ? asBuffer(encode(chunk)) : chunk;
+    if (!(bytes instanceof Buffer) || bytes.length >= state.highWaterMark) return super.write(bytes);
+
+    const count = this.#connection.tryWrite(bytes);
+    this.bytesWritten += count;
+    this.#noteActivity();
+    if (count === bytes.length) return true;
+    return super.write(bytes.subarray(count));
   }
 
   _write(bytes, encoding, done) {
@@ -243,5 +268,7 @@ export class Socket extends Stream.Duplex {
     return {};
   }
 }
+
+const ownWrite = Socket.prototype._write;
 
 const closedError = () => Object.assign(new Error("Socket is closed"), { code: "ERR_SOCKET_CLOSED" });

@@ -5,4 +5,6 @@ import { loadedAt } from "reads-clock";
 import { region } from "reads-variable";
 import { inner } from "wraps-require";
 
+export { assignUndeclared } from "wraps-require";
+
 export const libraries = { id, loadedAt, region, inner, acceptsRoleAddress: accepts("169.254.170.2") };

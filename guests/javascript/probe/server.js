@@ -65,8 +65,17 @@ async function answer(request, response) {
 }
 
 const servers = [0, 1].map(() => createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"));
-const echo = (socket) => socket.on("error", () => {}).on("data", (bytes) => (String(bytes) === "quit" ? socket.end() : socket.write(bytes)));
-servers.push(net.createServer(echo).listen(0, "127.0.0.1"));
+function echo(socket) {
+  socket.on("error", () => {}).on("data", (bytes) => {
+    const text = String(bytes);
+    if (text === "quit") socket.end();
+    else if (text === "slow") setTimeout(() => socket.write(bytes), 1500);
+    else if (text === "split") socket.write("sp", () => setTimeout(() => socket.write("lit"), 1500));
+    else if (text !== "ignored") socket.write(bytes);
+  });
+}
+const greet = (socket) => (echo(socket), socket.write("hello"));
+servers.push(...[echo, greet].map((serve) => net.createServer(serve).listen(0, "127.0.0.1")));
 await Promise.all(servers.map((server) => once(server, "listening")));
 console.log(servers.map((server) => server.address().port).join(" "));
 process.stdin.on("end", () => process.exit()).resume();

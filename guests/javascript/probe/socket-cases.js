@@ -9,9 +9,16 @@ let socket, leftover;
 let connectCount = 0;
 let received = "";
 
+const { promise: nextMessage, resolve: startNextMessage } = Promise.withResolvers();
+const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+/** Like a client's command. */
+const send = (text) => new Promise((resolve) => socket.on("data", () => received.endsWith(text) && resolve()).write(text));
+
 function connect() {
   connectCount++;
   socket = net.connect(process.env.ECHO_PORT, "127.0.0.1").on("data", (bytes) => (received += bytes));
+  socket.on("error", (error) => (received += `(${error.code})`));
 }
 
 export const socketCases = {
@@ -20,6 +27,32 @@ export const socketCases = {
     if (!socket || socket.destroyed) connect();
     socket.write(message.text());
     return ack();
+  },
+  async "socket-command"(message) {
+    await sleep(2);
+    send(message.text());
+    return ack();
+  },
+  async "socket-time-out"(message) {
+    await Promise.race([send(message.text()).then(String), sleep(10)]);
+    return ack();
+  },
+  /** Like `sendMail` with a callback. */
+  "socket-dialogue"(message) {
+    const mail = net.connect(process.env.GREETING_PORT, "127.0.0.1").on("data", (bytes) => (received += bytes));
+    mail.once("data", () => mail.write(message.text()));
+    return ack();
+  },
+  /** Like a client with a promise for its queued command. */
+  "socket-queue"() {
+    const reconnected = once(socket, "close").then(() => sleep(2500)).then(connect);
+    reconnected.then(() => send("queued"));
+    socket.write("quit");
+    return ack();
+  },
+  "socket-queue-and-reject"() {
+    setImmediate(() => socket.write("lost"));
+    throw new Unacceptable("invalid");
   },
   "socket-expect"(message) {
     assert.equal(`${connectCount} ${received}`, message.text());
@@ -47,10 +80,11 @@ export const socketCases = {
     return ack();
   },
   "socket-leave-work"() {
-    leftover = new Promise((resolve) => setTimeout(resolve, 100)).then(() => publish("orders", "late")).catch(String);
+    leftover = nextMessage.then(() => publish("orders", "late")).catch(String);
     return reject();
   },
   async "socket-await-work"() {
+    startNextMessage();
     assert.match(await leftover, /after its message has ended/);
     return ack();
   },

@@ -17,6 +17,12 @@ function record(use) {
   return new Promise((resolve) => socket.on("close", (hadError) => resolve([seen, hadError, length, socket.readyState])));
 }
 
+function writeUntilFull(socket) {
+  const bytes = Buffer.alloc(10_000);
+  for (let count = 0; count < 500; count++) socket.write(bytes);
+  socket.end();
+}
+
 export async function useSockets() {
   const login = await fetch(`${process.env.SERVER_URL}/decrypt`, { method: "POST", body: publicEncrypt(key, Buffer.from("password")) });
   return JSON.stringify([
@@ -26,5 +32,6 @@ export async function useSockets() {
     await record((socket) => (socket.pause().end(Buffer.alloc(300_000)), setTimeout(() => socket.resume(), 50))),
     await record((socket) => socket.on("ready", () => socket.setTimeout(5, () => socket.destroy(new Error("slow"))))),
     await record((socket) => socket.destroy()),
+    await record((socket) => socket.on("ready", () => socket.write("Köln")).once("data", () => writeUntilFull(socket))),
   ]);
 }

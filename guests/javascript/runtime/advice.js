@@ -15,5 +15,13 @@ const ADVICE = [
   [/^not a function$/, "check its name, and whether an `await` is missing"],
 ];
 
+/** Errors that old code may get only because the libraries' bundle is an ES module. */
+const STRICT_MODE = /is not defined$|is read-only$|^no setter for|^invalid property access|not extensible$|^cannot set prop/;
+
+export function addLibraryAdvice(error) {
+  if (!STRICT_MODE.test(error)) return error;
+  return `${error}; libraries run in strict mode, so an old one may need an update`;
+}
+
 export const addAdvice = (error) =>
   ADVICE.reduce((text, [known, advice]) => text.replace(known, `$&; ${advice}`), error);

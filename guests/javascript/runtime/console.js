@@ -1,7 +1,7 @@
 // The global `console`, which writes to the host's log, and the formatting of a handler's errors.
 import logging from "wasi:logging/logging@0.1.0-draft";
 
-import { addAdvice } from "./advice.js";
+import { addAdvice, addLibraryAdvice } from "./advice.js";
 import { throwIfBuilding } from "./snapshot.js";
 import { translateStack } from "./stack.js";
 
@@ -47,7 +47,9 @@ function describeWithoutCause(error) {
       ?.join("") ?? "";
   const places = Array.from(stack.matchAll(/^ {4}at (?:.* \()?(.+:\d+)\)?$/gm), (found) => found[1]);
   const place = places.find((place) => !place.includes("node_modules/")) ?? places[0];
-  const [text, where] = [addAdvice(String(error.message)), place ? ` (${place})` : ""];
+  const where = place ? ` (${place})` : "";
+  let text = addAdvice(String(error.message));
+  if (places[0]?.includes("node_modules/")) text = addLibraryAdvice(text);
   // The place must stay in the first line, also when the host shortens it.
   const isShort = text.length <= MAX_SHORT_TEXT && !text.includes("\n");
   return (isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack;

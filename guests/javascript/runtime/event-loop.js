@@ -7,7 +7,7 @@
 import clock from "wasi:clocks/monotonic-clock@0.2.12";
 import io from "wasi:io/poll@0.2.12";
 
-import { dropMicrotasks, runMicrotasks, scope, unhandled } from "./promise.js";
+import { dropMicrotasks, noteTimeLimit, runMicrotasks, scope, unhandled } from "./promise.js";
 import { throwIfBuilding } from "./snapshot.js";
 
 /** The engine's clock, in milliseconds. We keep it here, because globals.js replaces `performance`. */
@@ -20,7 +20,7 @@ const MAX_SHORT_TIMER_ROUNDS = 20;
 
 /** Sorted by the time when they are due. */
 let timers = [];
-let lastTimerId = 0;
+export let lastTimerId = 0;
 /** Maps each pollable that we wait for to `{ callback, canBlock, isSocket }`. See `watch`. */
 const watchers = new Map();
 /**
@@ -45,27 +45,26 @@ export const isLoading = () => currentMessage === LOADING;
 export let sockets;
 export const setSockets = (value) => void (sockets = value);
 
-/** Whether a timer with a delay has caused the code that is running. */
-let isAfterDelay = false;
 /** Whether the last step of the loop ran a callback of `setImmediate` without asking the host. */
 let hasSkippedPoll = false;
-let isBetweenMessages = false;
-
-/** Whether the running code is probably a client's housekeeping, such as a heartbeat, and not a message's work. */
-export const isBackground = () => isAfterDelay || isBetweenMessages || isLoading();
+export let isBetweenMessages = false;
 
 /**
- * With sockets, the work of a rejected message may continue during a later one. We recognize it by its scope, in which
- * this key has an old number. An ack keeps the number, so that most messages need no new scope.
+ * With sockets, a message's work may continue during a later one. We recognize it by its scope, in which this key has
+ * the message's number. Until the first socket, all messages share one scope, and we update its number.
  */
-const GENERATION = Symbol("generation");
-let generation = 0;
-let messageScope = new Map([[GENERATION, generation]]);
+const MESSAGE = Symbol("message");
+const firstScope = new Map();
+let lastRejectedMessage = LOADING;
 
-export const expireMessageScope = () => void (messageScope = new Map([[GENERATION, ++generation]]));
+export const expireMessageScope = () => void (lastRejectedMessage = currentMessage);
 
-/** The current scope, for callbacks that serve all messages. */
-export const currentStores = () => new Map(scope.current).set(GENERATION, undefined);
+/** The current scope, for callbacks that work for whichever message is being handled. */
+export const scopeForAllMessages = () => new Map(scope.current).set(MESSAGE, Infinity);
+/** The current scope, for a client's housekeeping, such as reconnecting. */
+export const scopeForNoMessage = () => new Map(scope.current).set(MESSAGE, undefined);
+
+export const isMessageWork = () => scope.current?.get(MESSAGE) >= currentMessage;
 
 /**
  * Refuses publishing and SQL in a module's top-level code. That code runs during an instance's first message, so the
@@ -73,7 +72,7 @@ export const currentStores = () => new Map(scope.current).set(GENERATION, undefi
  */
 export function throwIfLoading(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
-  if (sockets && (isBetweenMessages || scope.current?.get(GENERATION) < generation))
+  if (sockets && (isBetweenMessages || scope.current?.get(MESSAGE) <= lastRejectedMessage))
     throw new Error(`${caller} can't be called after its message has ended; is an \`await\` missing?`);
 }
 
@@ -82,6 +81,7 @@ export class Timer {
   constructor(callback, delay, values, repeats) {
     if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
     throwIfBuilding();
+    if (delay > 0) noteTimeLimit();
     this.id = ++lastTimerId;
     this.callback = callback;
     this.delay = delay;
@@ -182,6 +182,12 @@ const outlivesMessage = (timer) => !timer.isTimeout && (sockets !== undefined ||
 
 export const hasTimers = () => timers.length > 0 && timers.some(belongsToMessage);
 
+export const hasShortTimers = () => timers.length > 0 && timers.some(isShort);
+
+/** Whether a timer is pending that was started between two values of `lastTimerId`. */
+export const hasTimersBetween = (start, end) =>
+  timers.some((timer) => timer.id > start && timer.id <= end && timer.isReferenced);
+
 /** Whether a module waits for a timer that it started while it loaded, or a client for one to reconnect. */
 export const hasModuleTimers = () =>
   timers.some((timer) => (timer.message === LOADING || sockets) && timer.isReferenced && !timer.repeats);
@@ -202,7 +208,6 @@ export function runUntil(isDone) {
     if (unhandled.size > 0) throw unhandled.values().next().value;
     if (isDone()) return true;
 
-    isAfterDelay = false;
     if (watchers.size === 0 && breakDeadlock()) continue;
     if (timers.length > 0) waitWithTimer(timers[0]);
     else if (watchers.size === 1) waitForOnlyWatcher();
@@ -282,7 +287,6 @@ function poll(timerPollable) {
 
 function fire(timer) {
   if (timer.repeats) timer.refresh();
-  isAfterDelay = timer.delay > 0;
   scope.current = timer.scope;
   try {
     timer.callback(...timer.values);
@@ -309,8 +313,10 @@ export function runBetweenMessages(check) {
   try {
     // Input comes first. Otherwise a timeout would fire although its reply has long arrived.
     check();
-    runMicrotasks();
-    if (timers.length > 0) fireDueTimers();
+    if (timers.length > 0) {
+      runMicrotasks();
+      fireDueTimers();
+    }
     runUntil(() => true);
   } finally {
     isBetweenMessages = false;
@@ -329,8 +335,7 @@ function fireDueTimers() {
 export function startMessage() {
   currentMessage = ++messageCount;
   if (timers.length > 0 && !sockets) fireDueTimers();
-  isAfterDelay = false;
-  scope.current = messageScope;
+  scope.current = (sockets ? new Map() : firstScope).set(MESSAGE, currentMessage);
 }
 
 /**

@@ -112,13 +112,18 @@ function handle(fields) {
       );
     }
     isAcked = outcome.tag === "ack";
+    if (isAcked) sockets?.endWithAck();
     return outcome;
   } catch (error) {
     if (error instanceof Unacceptable) return rejection("unacceptable", error);
     if (error instanceof DeliveryError) return rejection("delivery-error", error);
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
-    if (sockets && callHandler && !isAcked) sockets.endWithoutAck();
+    if (sockets && callHandler && !isAcked) {
+      sockets.endWithoutAck();
+      // Such a command would leave with the next message, so that one gets new clients.
+      if (sockets.mayHaveQueuedCommands()) callHandler = undefined;
+    }
     // A publisher that loses its timer or its request never sends again.
     if (publishes.size > 0) callHandler = undefined;
     endMessage();

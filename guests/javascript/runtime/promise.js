@@ -30,6 +30,20 @@ export const scope = { current: undefined };
 /** Rejected promises that nothing waits for, with their errors. */
 export const unhandled = new Map();
 
+/** The current message's results of `new Promise` whose executor hasn't answered yet. See tcp/commands.js. */
+export const unsettled = new Set();
+/** Says whether a new promise belongs in `unsettled`. It is undefined until code loads node:net. */
+let shouldTrack;
+export const trackPromises = (condition) => void (shouldTrack = condition);
+
+/** `{ promise, hasTimeLimit }` while the executor of such a promise runs. Tasks that start to wait then keep it. */
+let currentExecutor;
+
+/** Notes that the promise whose executor is running may settle before the promises that it waits for. */
+export function noteTimeLimit() {
+  if (currentExecutor) currentExecutor.hasTimeLimit = true;
+}
+
 /**
  * The queue of tasks, from `nextMicrotask` up to `microtaskCount`. We move these indexes, because changing an array's
  * length is slow.
@@ -87,6 +101,7 @@ export function runMicrotasks(onError) {
 export function dropMicrotasks() {
   microtasks.length = ticks.length = microtaskCount = nextMicrotask = 0;
   unhandled.clear();
+  if (shouldTrack) unsettled.clear();
 }
 
 /** Tells the constructor not to create the functions `resolve` and `reject`. */
@@ -100,6 +115,8 @@ let wait;
 let settle;
 /** Whether a value is a promise of our class. */
 let isOwn;
+/** Returns the tasks that wait for a promise. */
+export let waitingTasks;
 
 /** Returns a promise to settle with `fulfill` or `fail`. It is cheaper than one with an executor. */
 export const pending = () => new Promise(NO_EXECUTOR);
@@ -112,7 +129,15 @@ export class Promise {
   constructor(executor) {
     if (executor === NO_EXECUTOR) return;
     if (typeof executor !== "function") throw new TypeError("a promise's executor must be a function");
-    runExecutor(this, executor);
+    if (shouldTrack?.()) runTrackedExecutor(this, executor);
+    else runExecutor(this, executor);
+  }
+
+  static race(values) {
+    return new this((resolve, reject) => {
+      noteTimeLimit();
+      for (const value of values) this.resolve(value).then(resolve, reject);
+    });
   }
 
   static resolve(value) {
@@ -132,11 +157,13 @@ export class Promise {
 
   static {
     isOwn = (value) => typeof value === "object" && value !== null && #state in value;
+    waitingTasks = (promise) => (promise.#state === PENDING ? [promise.#value ?? []].flat() : []);
 
     subscribe = (promise, task) => {
       const state = promise.#state;
       const value = promise.#value;
       if (state === PENDING) {
+        if (currentExecutor) task.executor = currentExecutor;
         // While the promise is pending, `value` holds the waiting tasks: none, one (it has `run`), or an array. Most
         // promises have only one, which saves creating the array.
         if (value === undefined) promise.#value = task;
@@ -197,7 +224,7 @@ export function fulfill(promise, value) {
   }
 }
 
-// We inherit `all`, `race`, `catch`, `finally` and so on from the engine's class, which is still the global `Promise`
+// We inherit `all`, `catch`, `finally` and so on from the engine's class, which is still the global `Promise`
 // here. They work with any class that has `resolve` and `then`.
 Object.setPrototypeOf(Promise, globalThis.Promise);
 Object.setPrototypeOf(Promise.prototype, globalThis.Promise.prototype);
@@ -211,6 +238,29 @@ function runExecutor(promise, executor) {
   } catch (error) {
     reject(error);
   }
+}
+
+/** Like `runExecutor`, but keeps the promise in `unsettled` until the executor answers. */
+function runTrackedExecutor(promise, executor) {
+  let calls = 0;
+  const resolve = (value) => {
+    unsettled.delete(promise);
+    if (calls++ === 0) fulfill(promise, value);
+  };
+  const reject = (error) => {
+    unsettled.delete(promise);
+    if (calls++ === 0) fail(promise, error);
+  };
+
+  const outer = currentExecutor;
+  currentExecutor = { promise };
+  unsettled.add(promise);
+  try {
+    executor(resolve, reject);
+  } catch (error) {
+    reject(error);
+  }
+  currentExecutor = outer;
 }
 
 /** The task of `then`: it calls one of the callbacks, and settles `next`, the promise that `then` has returned. */

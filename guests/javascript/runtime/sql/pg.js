@@ -32,6 +32,8 @@ function promiseOrCallback(promise, callback) {
   promise.then((value) => callback(null, value), callback);
 }
 
+const refuse = (message, callback) => promiseOrCallback(Promise.reject(new Error(message)), callback);
+
 function copyOptions(options) {
   const copy = typeof options === "string" ? { connectionString: options } : { ...options };
   // Hides these from code that logs a pool.
@@ -61,8 +63,8 @@ function emitResults(query, error, results) {
   query.emit("end", results);
 }
 
-/** Undoes a client's `SET` statements. */
-let resetSettings;
+/** Makes a pool's client like a new one, without its `SET` statements. */
+let resetClient;
 
 export class Client extends EventEmitter {
   static Query = Query;
@@ -74,9 +76,15 @@ export class Client extends EventEmitter {
   #named = new Map();
   #connection;
   #drainTimer;
+  #isConnected = false;
+  /** Pools read this field of pg. */
+  _ending = false;
 
   static {
-    resetSettings = (client) => (client.#settings = new Map(client.#initialSettings));
+    resetClient = (client, isConnected) => {
+      client.#settings = new Map(client.#initialSettings);
+      client.#isConnected = isConnected;
+    };
   }
 
   constructor(ownOptions) {
@@ -84,7 +92,7 @@ export class Client extends EventEmitter {
     const options = { ...defaults, ...copyOptions(ownOptions) };
     this.#types = new TypeOverrides(options.types ?? types);
     this.#initialSettings = readSettings(options);
-    resetSettings(this);
+    resetClient(this, false);
 
     if (options.idle_in_transaction_session_timeout)
       warnMissing("idle_in_transaction_session_timeout", "set `limits.deadline`");
@@ -97,6 +105,8 @@ export class Client extends EventEmitter {
   }
 
   connect(callback) {
+    if (this.#isConnected) return refuse("Client has already been connected. You cannot reuse a client.", callback);
+    this.#isConnected = true;
     const connected = Promise.resolve(this);
     connected.then(() => this.emit("connect"));
     return promiseOrCallback(connected, callback);
@@ -120,6 +130,7 @@ export class Client extends EventEmitter {
 
   async #query(query, values) {
     throwIfLoading("query()");
+    if (this._ending) throw new Error("Client was closed and is not queryable");
     const text = query.name ? this.#findNamed(query) : query.text;
     values ??= query.values ?? [];
     if (typeof text !== "string" || !Array.isArray(values))
@@ -153,6 +164,7 @@ export class Client extends EventEmitter {
   }
 
   end(callback) {
+    this._ending = true;
     const ended = currentSession().disconnect(this);
     return promiseOrCallback(
       ended.then(() => void this.emit("end")),
@@ -175,20 +187,33 @@ export class Client extends EventEmitter {
 Object.assign(Client.prototype, { escapeIdentifier, escapeLiteral, ref() {}, unref() {} });
 defineMissing(Client.prototype, "client", ["host", "port", "user", "database", "processID"], HOST_CONNECTS);
 
+const ownConnect = Client.prototype.connect;
+
+const IGNORED_POOL_OPTIONS = ["connectionTimeoutMillis", "idleTimeoutMillis", "log", "maxLifetimeSeconds", "maxUses", "min"];
+const DEFAULT_MAX_CLIENTS = 10;
+const POOL_HAS_ENDED = "Cannot use a pool after calling end on the pool";
+
 /** Clients have no connection, so a pool neither limits nor expires them. In each call, they behave like new ones. */
 export class Pool extends EventEmitter {
   /** The first runs the statements of `query`, so that it continues its transaction. */
   #idle = [];
   /** For each client, the `session` that it's prepared for, and the promise of its `hooks`. */
   #preparations = new WeakMap();
+  /** The clients that `connect` has handed out, each with its session. */
+  #acquired = new Map();
+  #Client;
 
   totalCount = 0;
   waitingCount = 0;
   expiredCount = 0;
+  ending = false;
+  ended = false;
 
-  constructor(options) {
+  constructor(options, OwnClient) {
     super();
     this.options = copyOptions(options);
+    this.options.max ||= this.options.poolSize || DEFAULT_MAX_CLIENTS;
+    this.#Client = this.options.Client ?? OwnClient ?? Client;
   }
 
   get idleCount() {
@@ -198,11 +223,14 @@ export class Pool extends EventEmitter {
   #createClient() {
     this.totalCount++;
     if (this.totalCount > this.options.max) warnMissing("a pool's max", "all clients share the call's connection");
-    return new (this.options.Client ?? Client)(this.options);
+    const ignored = IGNORED_POOL_OPTIONS.filter((name) => this.options[name]);
+    if (ignored.length > 0) warnMissing(`setting a pool's ${ignored.join(" or ")}`, HOST_CONNECTS);
+    return new this.#Client(this.options);
   }
 
   #remove(client) {
     this.#idle = this.#idle.filter((other) => other !== client);
+    this.#acquired.delete(client);
     this.totalCount--;
     client.end(() => this.emit("remove", client));
   }
@@ -212,14 +240,19 @@ export class Pool extends EventEmitter {
    * repeats it. Returns a promise if the caller must wait.
    */
   #prepare(client) {
-    if (isLoading()) return undefined;
+    const hasHooks = client.connect !== ownConnect || this.options.onConnect || this.options.verify;
+    if (isLoading()) {
+      if (hasHooks || this.listenerCount("connect") > 0)
+        warnMissing("running a pool's hooks while modules load", "call connect() in the handler's function");
+      return undefined;
+    }
     const previous = this.#preparations.get(client);
     if (previous?.session === currentSession()) return previous.hooks;
 
     const preparation = { session: currentSession() };
     this.#preparations.set(client, preparation);
-    if (previous) resetSettings(client);
-    if (this.options.onConnect || this.options.verify) preparation.hooks = this.#runHooks(client);
+    if (client instanceof Client) resetClient(client, !hasHooks);
+    if (hasHooks) preparation.hooks = this.#runHooks(client);
     else this.emit("connect", client);
     return preparation.hooks;
   }
@@ -227,6 +260,7 @@ export class Pool extends EventEmitter {
   async #runHooks(client) {
     const { onConnect, verify } = this.options;
     try {
+      await new Promise((resolve, reject) => client.connect((error) => (error ? reject(error) : resolve())));
       await onConnect?.(client);
       this.emit("connect", client);
       const error = verify && (await new Promise((resolve) => verify(client, resolve)));
@@ -243,8 +277,10 @@ export class Pool extends EventEmitter {
   }
 
   async #acquire() {
-    const at = this.#idle.findLastIndex((client) => !currentSession().isBusy(client));
+    if (this.ending) throw new Error(POOL_HAS_ENDED);
+    const at = this.#idle.findLastIndex((client) => !client._ending && !currentSession().isBusy(client));
     const client = at < 0 ? this.#createClient() : this.#idle.splice(at, 1)[0];
+    this.#acquired.set(client, currentSession());
     await this.#prepare(client);
 
     let isReleased = false;
@@ -252,7 +288,8 @@ export class Pool extends EventEmitter {
       if (isReleased) throw new Error("Release called on client which has already been released to the pool.");
       isReleased = true;
       this.emit("release", error, client);
-      if (error) return this.#remove(client);
+      if (error || this.ending || client._ending) return this.#remove(client);
+      this.#acquired.delete(client);
       currentSession().disconnect(client);
       this.#idle.push(client);
     };
@@ -262,6 +299,8 @@ export class Pool extends EventEmitter {
 
   query(query, values, callback) {
     if (typeof values === "function") return this.query(query, undefined, values);
+    if (this.ending) return refuse(POOL_HAS_ENDED, callback);
+    if (this.#idle[0]?._ending) this.#remove(this.#idle[0]);
     const client = (this.#idle[0] ??= this.#createClient());
     const hooks = this.#prepare(client);
     if (hooks || this.listenerCount("acquire") > 0 || this.listenerCount("release") > 0)
@@ -278,13 +317,23 @@ export class Pool extends EventEmitter {
     return result;
   }
 
-  /** The pool stays usable, because the instance may get further messages. */
   end(callback) {
-    const ended = Promise.all(this.#idle.map((client) => currentSession().disconnect(client)));
-    for (const client of this.#idle) this.#remove(client);
-    return promiseOrCallback(
-      ended.then(() => {}),
-      callback,
-    );
+    if (this.ending) return refuse("Called end on pool more than once", callback);
+    this.ending = true;
+    return promiseOrCallback(this.#end(), callback);
+  }
+
+  async #end() {
+    const idle = this.#idle.splice(0);
+    // Earlier statements may still wait for their hooks.
+    const preparations = idle.map((client) => this.#preparations.get(client));
+    await Promise.allSettled(preparations.map((found) => found?.session === currentSession() && found.hooks));
+    await Promise.all(idle.map((client) => currentSession().disconnect(client)));
+    for (const client of idle) if (!client._ending) this.#remove(client);
+
+    // A client of an earlier call may never return.
+    while (this.ending && this.#acquired.values().some((session) => session === currentSession()))
+      await new Promise((resolve) => this.once("remove", resolve));
+    this.ended = this.ending;
   }
 }

@@ -166,7 +166,7 @@ class Session {
     this.#hasFailedStatement = true;
     const result = isManual ? this.#send(client, text, parameters) : this.#imitate(client, text, parameters, begin);
     this.#hasFailedStatement = false;
-    this.#settings.noteChange(text);
+    this.#settings.noteChange(text, parameters, !isManual && this.#owner !== undefined);
     this.#hasChanges ||= CHANGES.has(result.command);
 
     // The program takes its changes for committed after a COMMIT, and after a statement outside of a transaction.

@@ -2,12 +2,27 @@
 //
 // All clients share the call's connection, which the host resets after the call. But libraries run `SET` only when they
 // connect. So a client has a map from names to values, and we restore those before its statements.
+import { warnMissing } from "./missing.js";
 import { toParameter } from "./parameters.js";
 import { execute } from "./statement.js";
 
 /** Finds the name in a statement whose effect outlasts its transaction. */
 const CHANGE =
   /^\s*(?:set|reset|discard(?=\s+all))\s+(?:session\s+)?(?!(?:local|session|transaction|constraints)\s)([\w."]+)/i;
+
+const LOCAL_CHANGE = /^\s*set\s+local\s+(?!session\s)([\w."]+)/i;
+
+/** A literal or a parameter, which may have a cast. */
+const SIMPLE_ARGUMENT = String.raw`\s*('[^']*'|\$\d+|true|false)\s*(?:::\s*\w+\s*)?`;
+const ANY_ARGUMENT = String.raw`(?:[^'(),]|'[^']*'|\((?:[^'()]|'[^']*'|\([^()]*\))*\))+`;
+/** Finds the name and `is_local`. Without groups, the statement computes one of them. */
+const SET_CONFIG = new RegExp(
+  String.raw`\bset_config\s*\((?:${SIMPLE_ARGUMENT},${ANY_ARGUMENT},${SIMPLE_ARGUMENT}\))?`,
+  "gi",
+);
+
+/** Differs from every client's value, so that `restore` replaces it. */
+const EXPIRED = Symbol("expired");
 
 /** `SET` has special words for some settings, as in `SET TIME ZONE`. */
 const ALIASES = {
@@ -41,6 +56,8 @@ export class ActiveSettings {
   #values = new Map();
   /** The names that statements have set since the last `save`. */
   #changed = [];
+  /** The names that a client has set for its transaction. That is a savepoint, so the server would keep the values. */
+  #local = [];
 
   restore(settings) {
     if (settings.size === 0 && this.#values.size === 0) return;
@@ -55,14 +72,42 @@ export class ActiveSettings {
     this.#values = new Map(settings);
   }
 
-  noteChange(statement) {
+  /** `isInSavepoint` says that the client has a transaction which we imitate. */
+  noteChange(statement, parameters, isInSavepoint) {
+    if (statement.toLowerCase().includes("set_config")) this.#noteCalls(statement, parameters, isInSavepoint);
+    const local = isInSavepoint && LOCAL_CHANGE.exec(statement)?.[1].replaceAll('"', "").toLowerCase();
+    if (local) this.#local.push(...(ALIASES[local] ?? [local]));
+
     const name = CHANGE.exec(statement)?.[1].replaceAll('"', "").toLowerCase();
     if (name === "all") this.#changed.push(...this.#values.keys());
     else if (name) this.#changed.push(...(ALIASES[name] ?? [name]));
   }
 
+  #noteCalls(statement, parameters, isInSavepoint) {
+    const read = (text) => (text?.[0] === "$" ? parameters?.[text.slice(1) - 1]?.value : text?.replaceAll("'", ""));
+    for (const call of statement.matchAll(SET_CONFIG)) {
+      const name = read(call[1])?.toLowerCase();
+      const isLocal = /^(t|y|on|1)/i.test(read(call[2]));
+      if (!name) warnMissing("set_config() with computed arguments", "it affects all clients, until the call ends");
+      else if (!isLocal) this.#changed.push(name);
+      else if (isInSavepoint) this.#local.push(name);
+    }
+  }
+
+  #expireLocal() {
+    const names = this.#local.splice(0);
+    // The server doesn't let us reset a transaction's modes.
+    for (const name of names) if (!name.startsWith("transaction")) this.#values.set(name, EXPIRED);
+
+    // The server would report the local value, and the client would keep that.
+    if (!this.#changed.some((name) => names.includes(name))) return;
+    warnMissing("SET with SET LOCAL for the same name", "move SET out of the transaction");
+    this.#changed = this.#changed.filter((name) => !names.includes(name));
+  }
+
   /** Asks the server for the values, because a rollback may have undone a change. */
   save(settings) {
+    if (this.#local.length > 0) this.#expireLocal();
     if (this.#changed.length === 0) return;
 
     const names = [...new Set(this.#changed.splice(0))];

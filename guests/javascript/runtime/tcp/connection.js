@@ -2,10 +2,20 @@
 // message to the next.
 import host from "pumphouse:tcp/connections@1.0.0";
 
-import { currentStores, dropPollable, isBackground, watchSocket } from "../event-loop.js";
+import {
+  dropPollable,
+  hasTimersBetween,
+  isBetweenMessages,
+  isMessageWork,
+  lastTimerId,
+  scopeForAllMessages,
+  scopeForNoMessage,
+  watchSocket,
+} from "../event-loop.js";
 import { scope } from "../promise.js";
 import { throwIfBuilding } from "../snapshot.js";
-import { noteClosed, noteLost, noteOpened, warnOnce } from "./lifecycle.js";
+import { needsReply } from "./commands.js";
+import { noteClosed, noteInput, noteLost, noteOpened, warnOnce } from "./lifecycle.js";
 
 /** The most that the host reads or writes in one call. */
 const MAX_BYTES = 64 * 1024;
@@ -24,22 +34,30 @@ const CODES = {
 };
 
 export class Connection {
-  /** Has `onConnect`, `onData`, `onEnd` and `onError`. `onData` returns false to pause. */
+  /** Has `onConnect`, `onData`, `onEnd`, `onError` and `isReading`. `onData` returns false to pause. */
   listener;
-  /** Counts handshakes and reads, as a measure of progress. */
-  eventCount = 0;
   /** Also during a handshake of TLS. */
   isConnecting = true;
-  /** Whether a message has connected or written, and the server has sent nothing since. */
-  expectsInput = !isBackground();
-  /** Whether lifecycle.js has stopped waiting for this connection's replies. */
-  isSilent = false;
+  /** Whether the client has connected or written, and the server has sent nothing since. */
+  expectsInput = true;
+  /** Whether that input would be the reply to a message that has ended. */
+  isOverdue = false;
+  hasReceived = false;
+  /** Whether the current message has opened it. */
+  isOpenedByMessage = isMessageWork();
   isReferenced = true;
 
   /** Undefined after `close`. */
   #handle;
   #pollables = {};
-  #scope = currentStores();
+  #scope = scopeForNoMessage();
+  #inputScope = scopeForAllMessages();
+  #hasWritten = false;
+  /** Whether the server has spoken first, as in SMTP and MySQL. */
+  #hasGreeting = false;
+  /** A client that waits for a greeting starts its timeout between these two values of `lastTimerId`. */
+  #timerIdAtOpen = lastTimerId;
+  #timerIdAtConnect = Infinity;
   /** `{ bytes, done }` of the write that the host hasn't fully accepted. */
   #output;
   #isPaused = false;
@@ -59,6 +77,33 @@ export class Connection {
     return this.#output !== undefined;
   }
 
+  /** Whether the client may be waiting for the server. */
+  get isWaiting() {
+    return this.isReferenced && (this.isConnecting || this.expectsInput);
+  }
+
+  /** Like `isWaiting`, but false if the client would ignore the reply. */
+  get needsServer() {
+    return this.isWaiting && (this.isConnecting || this.listener.isReading());
+  }
+
+  /** Whether the client can't go on without the server. Clients for mail and MySQL often have no promise to show that. */
+  get isInDialogue() {
+    if (this.#hasWritten || this.hasReceived) return this.#hasGreeting;
+    return this.isOpenedByMessage || hasTimersBetween(this.#timerIdAtOpen, this.#timerIdAtConnect);
+  }
+
+  markOverdue() {
+    this.isOverdue = this.#hasWritten && this.isReferenced;
+  }
+
+  failOverdue() {
+    if (!this.#handle) return;
+    const message = `the connection to ${this.server} was closed, because an earlier message didn't wait for its reply`;
+    warnOnce(message);
+    this.#fail({ payload: { kind: "reset", message } }, "read");
+  }
+
   /** Calls `onConnect` after the handshake. `advice` is added to an error about the server's certificate. */
   startTls(options, advice) {
     this.#certificateAdvice = advice;
@@ -70,9 +115,25 @@ export class Connection {
 
   /** The next write must wait for `done`. If the connection closes first, `done` gets an error. */
   write(bytes, done) {
-    if (!isBackground() && !this.#hasInputEnded) this.expectsInput = true;
+    this.#noteWrite(bytes);
     this.#output = { bytes, done };
     if (!this.isConnecting) this.#send();
+  }
+
+  /** Returns how many bytes the host takes immediately. The rest needs `write`, which also reports a failure. */
+  tryWrite(bytes) {
+    this.#noteWrite(bytes);
+    if (this.isConnecting) return 0;
+    try {
+      return this.#handle.write(bytes);
+    } catch {
+      return 0;
+    }
+  }
+
+  #noteWrite(bytes) {
+    this.#hasWritten = true;
+    if (!this.#hasInputEnded && needsReply(bytes)) this.expectsInput = true;
   }
 
   end() {
@@ -128,11 +189,11 @@ export class Connection {
       return this.#fail(error, "connect");
     }
     this.isConnecting = false;
-    this.eventCount++;
     this.#watch("read", this.#receive);
     if (this.#hasOutputEnded) this.#handle.endOutput();
     // The listener may refuse the server, so it comes before the output.
     this.listener.onConnect();
+    this.#timerIdAtConnect = lastTimerId;
     if (!this.isConnecting) this.#send();
   };
 
@@ -177,8 +238,16 @@ export class Connection {
 
     this.#watch("read", this.#receive);
     if (bytes.length === 0) return false;
-    this.expectsInput = false;
-    this.eventCount++;
+    if (this.isOverdue && !isBetweenMessages) {
+      this.failOverdue();
+      return false;
+    }
+
+    if (!this.#hasWritten) this.#hasGreeting = true;
+    this.hasReceived = true;
+    this.expectsInput = this.isOverdue = false;
+    noteInput(this.server);
+    scope.current = this.#inputScope;
     this.#isPaused = !this.listener.onData(bytes) && !this.isConnecting;
     return true;
   };
@@ -192,6 +261,10 @@ export class Connection {
 
     if (!this.#hasOutputEnded) noteLost(this);
     const fields = { code: CODES[kind], syscall, address: this.name, port: this.port };
+    // A write fails in its message's scope, but reconnecting isn't that message's work.
+    const outer = scope.current;
+    scope.current = this.#scope;
     this.listener.onError(Object.assign(new Error(`${syscall} ${fields.code}: ${text}`), fields));
+    scope.current = outer;
   }
 }

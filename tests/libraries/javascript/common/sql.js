@@ -115,12 +115,53 @@ async function keepSettings() {
   assert.deepEqual(await Promise.all(clients.map(show)), ["6s", "2s"]);
 }
 
-function warnAboutMissingParts() {
+async function useSetConfig() {
+  const show = async (client) => (await client.query("SHOW lock_timeout")).rows[0].lock_timeout;
+  const client = new Client();
+  await client.query("SELECT set_config($1, concat($2::text, 's'), $3)", ["lock_timeout", 7, false]);
+  assert.deepEqual(await Promise.all([pool, client].map(show)), ["0", "7s"]);
+
+  for (const statement of ["SELECT set_config('lock_timeout', '8s', true)", "SET LOCAL lock_timeout = '8s'"]) {
+    await client.query(`BEGIN; ${statement}`);
+    assert.equal(await show(client), "8s");
+    await client.query("COMMIT");
+    assert.equal(await show(client), "7s");
+  }
+}
+
+async function connectAndEnd() {
+  const client = new Client();
+  await client.connect();
+  await client.end();
+  await assert.rejects(client.query("SELECT 1"), /not queryable/);
+  await assert.rejects(client.connect(), /cannot reuse/);
+
+  class OwnClient extends Client {
+    connect(callback) {
+      super.connect(() => this.query("SET lock_timeout = '9s'", callback));
+    }
+  }
+  const own = new Pool({ Client: OwnClient });
+  const acquired = await own.connect();
+  const [result, ended] = [own.query("SHOW lock_timeout"), own.end()];
+  assert.equal((await result).rows[0].lock_timeout, "9s");
+  await assert.rejects(own.query("SELECT 1"), /after calling end/);
+  await sleep(1);
+  assert.equal(own.ended, false);
+  acquired.release();
+  await ended;
+
+  await sql.end();
+  await sql.query("SELECT 1");
+}
+
+async function warnAboutMissingParts() {
   const [warn, warnings] = [console.warn, []];
   console.warn = (text) => warnings.push(text);
   assert.equal(new Client().processID ?? new Client().processID, undefined);
+  await new Pool({ maxUses: 1 }).query("SELECT set_config('app.' || 'name', '', true)");
   console.warn = warn;
-  assert.equal(warnings.length, 1);
+  assert.match(warnings.join("\n"), /^client.processID.*\n.*maxUses.*\nset_config.*$/);
 }
 
 export const sqlJobs = {
@@ -128,7 +169,9 @@ export const sqlJobs = {
     await convertValues();
     await runScripts();
     await keepSettings();
-    warnAboutMissingParts();
+    await useSetConfig();
+    await connectAndEnd();
+    await warnAboutMissingParts();
     await withTable(useTransactions);
   },
 

@@ -42,6 +42,9 @@ const jobs = {
 
     const [[version]] = await securePool.query("SHOW STATUS LIKE 'Ssl_version'");
     assert.match(version.Value, /^TLS/);
+
+    // The server doesn't answer this, so the ack must not wait.
+    connection.unprepare("INSERT INTO javascript_orders VALUES (?, ?)");
   },
 
   async mongodb(id) {

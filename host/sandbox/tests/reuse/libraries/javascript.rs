@@ -40,16 +40,21 @@ impl Server {
         Self { _process: process, ports }
     }
 
-    fn variables(&self) -> [(String, String); 3] {
+    fn variables(&self) -> [(String, String); 4] {
         let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
         [
             ("SERVER_URL".into(), url(0)),
             ("OTHER_URL".into(), url(1)),
             ("ECHO_PORT".into(), self.ports[2].to_string()),
+            ("GREETING_PORT".into(), self.ports[3].to_string()),
         ]
     }
 
     async fn probe(&self, webhook_key: &str) -> Probe {
+        Probe::load("javascript", self.grants(webhook_key), InstancePolicy::Reused).await
+    }
+
+    fn grants(&self, webhook_key: &str) -> Grants {
         let rule = |port: &u16| HttpRule {
             scheme: HttpScheme::Http,
             port: *port,
@@ -58,15 +63,17 @@ impl Server {
             ..HttpRule::new(HttpHost::parse("127.0.0.1").unwrap())
         };
         let rules = self.ports.iter().map(rule).collect();
-        let echo = TcpRule::parse(&format!("127.0.0.1:{}", self.ports[2])).unwrap();
-        let grants = Grants {
+        let tcp_rule = |port: &u16| TcpRule {
+            private: true,
+            ..TcpRule::parse(&format!("127.0.0.1:{port}")).unwrap()
+        };
+        Grants {
             config: Some(self.variables().into()),
             secrets: [("WEBHOOK_KEY".into(), SecretText::new(webhook_key))].into(),
             http: Some(HttpGrant { rules }),
-            tcp: vec![TcpRule { private: true, ..echo }],
+            tcp: self.ports[2..].iter().map(tcp_rule).collect(),
             ..Grants::default()
-        };
-        Probe::load("javascript", grants, InstancePolicy::Reused).await
+        }
     }
 }
 
@@ -148,6 +155,56 @@ async fn a_socket_stays_open_until_a_call_fails() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_silent_server_does_not_prevent_an_ack() {
     run_socket_cases(&[("write", ""), ("write", ""), ("expect", "1 ")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_command_without_a_reply_fails_its_call_with_advice() {
+    let server = Server::start();
+    let spec = HandlerSpec {
+        limits: common::deadline_ms(4000),
+        grants: server.grants("webhook-key"),
+        ..languages::spec("unanswered", &built("orders-javascript.wasm"))
+    };
+    let handler = common::shared().load(spec).await.unwrap();
+
+    let report = handler.version().call(common::invocation("socket-dialogue", "ignored")).await;
+    let fault = report.result.unwrap_err();
+    assert!(fault.detail.contains("`await` it"), "{}", fault.detail);
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_ack_waits_for_a_slow_command() {
+    run_socket_cases(&[("dialogue", "slow"), ("expect", "0 helloslow")]).await;
+    run_socket_cases(&[("write", "a"), ("command", "split"), ("expect", "1 asplit")]).await;
+    run_socket_cases(&[("write", "a"), ("queue", ""), ("expect", "2 aqueued")]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_message_never_reads_an_overdue_reply() {
+    run_socket_cases(&[("write", "a"), ("time-out", "ignored"), ("expect", "1 a(ECONNRESET)")])
+        .await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn the_command_of_a_rejected_message_never_leaves_later() {
+    run_socket_cases(&[
+        ("write", "a"),
+        ("queue-and-reject", ""),
+        ("write", "b"),
+        ("expect", "1 b"),
+    ])
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_error_of_strict_mode_in_a_library_has_advice() {
+    let fault = Probe::of("javascript").await.fault("strict", "").await;
+    assert!(fault.detail.contains("libraries run in strict mode"), "{}", fault.detail);
 }
 
 #[tokio::test]
