@@ -11,6 +11,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("PYTHON_SDK", "python/pumphouse", &[""]),
     ("RUST_SDK", "rust", &["Cargo.toml", "src"]),
     ("GO_OVERLAY", "go/overlay", &[""]),
+    ("GO_GOOGLE", "go/google", &[""]),
     ("GO_LAMBDA", "go/lambda", &[""]),
     ("PYTHON_BUILDER", "python", &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"]),
     (

@@ -103,6 +103,10 @@ fn c(component: &Path) -> Result<()> {
 fn go(component: &Path) -> Result<()> {
     build_project(&root().join("guests/go/probes"), &folder().join("probes-go.wasm"))?;
     build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
+
+    let google = root().join("guests/go/google-probes");
+    build_project(&google.join("registered"), &folder().join("registered-go.wasm"))?;
+    build_project(&google.join("background"), &folder().join("background-go.wasm"))?;
     build_project(&root().join("guests/go/orders"), component)
 }
 

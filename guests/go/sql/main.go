@@ -5,6 +5,7 @@ package main
 import (
 	"database/sql"
 	"fmt"
+	"os"
 	"reflect"
 
 	"orders/pumphouse"
@@ -13,7 +14,16 @@ import (
 
 var db = must(sql.Open("pumphouse", ""))
 
-func init() { pumphouse.Handle(handle) }
+func init() {
+	switch os.Getenv("SETUP") {
+	case "sql":
+		_, err := db.Exec("SELECT 1")
+		panic(err)
+	case "publish":
+		panic(pumphouse.Publish("results", pumphouse.OutgoingMessage{}))
+	}
+	pumphouse.Handle(handle)
+}
 
 // main is never called.
 func main() {}

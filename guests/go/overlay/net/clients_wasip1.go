@@ -33,17 +33,24 @@ var knownClients = [...]knownClient{
 
 // findAdvice looks at the stack of the goroutine that dials. A port wouldn't tell the library, or even the protocol.
 func findAdvice() string {
+	for _, client := range knownClients {
+		if isCalledBy(client.prefix) {
+			return client.advice
+		}
+	}
+	return ""
+}
+
+func isCalledBy(packagePrefix string) bool {
 	var callers [32]uintptr
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
 	for {
 		frame, hasMore := frames.Next()
-		for _, client := range knownClients {
-			if stringslite.HasPrefix(frame.Function, client.prefix) {
-				return client.advice
-			}
+		if stringslite.HasPrefix(frame.Function, packagePrefix) {
+			return true
 		}
 		if !hasMore {
-			return ""
+			return false
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"internal/host"
+	"internal/stringslite"
 	"io"
 	"os"
 	"runtime"
@@ -80,6 +81,11 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 	name := hostOfIP(server.IP)
 	if name == "" {
 		name = "localhost"
+	}
+
+	// Google's clients dial as soon as they exist. The host would suggest a grant, but their calls fail with it too.
+	if stringslite.HasSuffix(name, ".googleapis.com") && isCalledBy("google.golang.org/grpc") {
+		return nil, errors.New("handlers can't call Google over gRPC; use the client's NewRESTClient")
 	}
 
 	connection := host.Connect(name, uint16(server.Port))

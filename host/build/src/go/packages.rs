@@ -9,6 +9,7 @@ use anyhow::{Context, Result, anyhow, bail};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use super::toolchain::{SDK_PACKAGE, Toolchain};
 use crate::tool;
 
 const FIELDS: &str = "-json=ImportPath,Name,Dir,Module,GoFiles,CgoFiles,Imports,Deps,Error";
@@ -19,6 +20,9 @@ const MAX_CAUSES: usize = 3;
 pub(super) const BROKER_ADVICE: &str = "instead of a client for Kafka, AMQP or SQS, receive \
                                         through a subscription, and send with `pumphouse.Publish`";
 
+const NO_MAIN: &str = "the project has no package `main`; for a Cloud Run function, build in its \
+                       folder, and use --entry with its name";
+
 /// Parts of the paths of brokers' clients.
 const BROKER_CLIENTS: [&str; 3] = ["kafka", "sarama", "amqp"];
 
@@ -26,9 +30,9 @@ const BROKER_CLIENTS: [&str; 3] = ["kafka", "sarama", "amqp"];
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct Package {
     pub(super) import_path: String,
-    name: String,
+    pub(super) name: String,
     /// Missing if Go can't find or download the package.
-    dir: Option<PathBuf>,
+    pub(super) dir: Option<PathBuf>,
     module: Module,
     go_files: Vec<String>,
     cgo_files: Vec<String>,
@@ -46,8 +50,20 @@ struct Module {
 }
 
 impl Package {
+    /// Returns the path and the text of each file.
+    pub(super) fn read_files(&self) -> io::Result<Vec<(PathBuf, String)>> {
+        let mut files = Vec::new();
+        let Some(folder) = &self.dir else { return Ok(files) };
+        for name in &self.go_files {
+            let path = folder.join(name);
+            let text = fs::read_to_string(&path)?;
+            files.push((path, text));
+        }
+        Ok(files)
+    }
+
     /// Whether it is the copy of our library that `pumphouse new` writes.
-    pub(super) fn is_sdk(&self) -> bool {
+    fn is_sdk(&self) -> bool {
         self.name == "pumphouse" && self.go_files.iter().any(|name| name == "abi.go")
     }
 
@@ -61,27 +77,48 @@ impl Package {
 }
 
 /// Runs `go list`. Packages with errors are listed too.
-pub(super) fn list(mut go: Command, arguments: &[&str]) -> Result<Vec<Package>> {
-    let printed = tool::run(go.args(["list", "-e", FIELDS]).args(arguments))?;
+pub(super) fn list(go: &Toolchain, arguments: &[&str]) -> Result<Vec<Package>> {
+    run_list(&mut go.command("list"), arguments)
+}
+
+pub(super) fn list_with_cgo(go: &Toolchain) -> Result<Vec<Package>> {
+    run_list(go.command("list").env("CGO_ENABLED", "1"), &["-deps"])
+}
+
+fn run_list(list: &mut Command, arguments: &[&str]) -> Result<Vec<Package>> {
+    let printed = tool::run(list.args(["-e", FIELDS]).args(arguments))?;
     let packages = serde_json::Deserializer::from_str(&printed).into_iter();
     packages.collect::<Result<_, _>>().context("can't read the output of `go list`")
+}
+
+pub(super) fn has_package(packages: &[Package], path: &str) -> bool {
+    packages.iter().any(|package| package.import_path == path)
+}
+
+/// Makes a file import the project's copy of our library, if it has one. Two copies would export
+/// the same functions.
+pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
+    match packages.iter().find(|package| package.is_sdk()) {
+        Some(sdk) => text.replace(SDK_PACKAGE, &sdk.import_path),
+        None => text,
+    }
 }
 
 /// Returns the code of the project's own packages, as one text.
 pub(super) fn own_sources(packages: &[Package]) -> io::Result<String> {
     let mut sources = String::new();
     for package in packages.iter().filter(|package| package.module.main) {
-        let Some(folder) = &package.dir else { continue };
-        for name in &package.go_files {
-            sources += &fs::read_to_string(folder.join(name))?;
-        }
+        sources.extend(package.read_files()?.into_iter().map(|(_, text)| text));
     }
     Ok(sources)
 }
 
 /// Returns the folder of the package `main` to build.
-pub(super) fn find_main(go: Command, folder: &Path, entry: Option<&str>) -> Result<PathBuf> {
-    let packages = list(go, &["-find", "./..."])?;
+pub(super) fn find_main(
+    packages: &[Package],
+    folder: &Path,
+    entry: Option<&str>,
+) -> Result<PathBuf> {
     let mains = packages.iter().filter(|package| package.name == "main");
     let mains = mains.filter_map(|package| package.dir.as_ref()?.strip_prefix(folder).ok());
     Ok(folder.join(choose_main(&mains.collect::<Vec<_>>(), entry)?))
@@ -98,7 +135,7 @@ fn choose_main<'a>(mains: &[&'a Path], entry: Option<&str>) -> Result<&'a Path> 
     let names = mains.iter().map(|main| main.to_str().filter(|it| !it.is_empty()).unwrap_or("."));
     let choices = names.collect::<Vec<_>>().join(" or ");
     match (mains, entry) {
-        ([], _) => bail!("the project has no package `main`"),
+        ([], _) => bail!(NO_MAIN),
         (_, Some(entry)) => {
             bail!("entry point {entry} isn't a folder with a package `main`; use {choices}")
         }
@@ -160,7 +197,7 @@ mod tests {
             (&["", "cmd/a"], Some("."), ""),
             (&["", "cmd/a"], Some("./cmd/a/"), "cmd/a"),
             (&["cmd/a"], None, "cmd/a"),
-            (&[], None, "the project has no package `main`"),
+            (&[], None, NO_MAIN),
             (&["a", "b"], None, "the project has several programs; use --entry with a or b"),
             (
                 &["", "a"],

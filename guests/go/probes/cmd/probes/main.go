@@ -5,7 +5,9 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -56,6 +58,10 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 	case "arguments":
 		flag.Parse()
 		return nil, fmt.Errorf("%v", os.Args)
+	case "random":
+		buffer := make([]byte, 200_000)
+		rand.Read(buffer)
+		return nil, fmt.Errorf("has a gap: %v", bytes.Contains(buffer, make([]byte, 16)))
 	case "tables":
 		return nil, errors.New(tables())
 	case "succeed":

@@ -1,4 +1,5 @@
-//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/probes`.
+//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/probes`. Cloud Run
+//! functions are in `guests/go/google-probes`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,6 +63,7 @@ probes! {
     bodies_may_be_larger_than_the_memory: "large" => "40";
     an_error_of_the_body_fails_the_request: "broken" => "the source failed";
     forgotten_bodies_are_closed: "unclosed" => "200 OK";
+    a_large_read_of_random_bytes_is_filled: "random" => "has a gap: false";
     one_import_adds_time_zones: "zone" => "09:00";
     a_function_gets_its_context_and_deadline: "context" =>
         "probes-go 32 arn:pumphouse:lambda:::function:probes-go 36 true";
@@ -153,13 +155,10 @@ async fn a_batch_item_failure_is_retried() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_version_whose_main_does_not_reach_start_is_refused() {
     let handler = load().await;
-    let file = handler.component_file().unwrap();
     for (setup, expected) in
         [("fails", "TABLE isn't set"), ("returns", "main returned without calling lambda.Start")]
     {
-        let config = Some([("SETUP".into(), setup.into())].into());
-        handler.set_grants(Grants { config, ..Grants::default() });
-        let error = handler.prepare(file).await.unwrap_err().to_string();
+        let error = start_error(&handler, setup).await;
         assert!(error.contains(expected), "{error}");
     }
 }
@@ -170,6 +169,61 @@ async fn a_function_for_sqs_does_not_acknowledge_the_event_of_sns() {
     let spec = HandlerSpec { lambda_trigger: LambdaTrigger::Sns, ..spec("probes-go-sns").await };
     let detail = error(&*BorrowedHandler::load(spec).await, "succeed").await;
     assert!(detail.contains(r#"needs `lambda_trigger = "sqs"`"#), "{detail}");
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn effects_during_the_start_check_are_not_blamed_on_a_grant() {
+    let handler = load_component("sql-go").await;
+    for setup in ["sql", "publish"] {
+        let error = start_error(&handler, setup).await;
+        assert!(error.contains("while the host checks a new version"), "{error}");
+        assert!(!error.contains("grants."), "{error}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_registered_function_gets_a_cloud_event() {
+    let handler = load_component("registered-go").await;
+    let detail = call(&handler, "describe", b"\xff\x01").await.unwrap_err().detail;
+    assert_eq!(detail, "google.cloud.pubsub.topic.v1.messagePublished ff01");
+    assert_eq!(error(&handler, "variables").await, "registered-go first cloudevent");
+    assert!(error(&handler, "panic").await.contains("panic: on purpose (function.go:"));
+    assert_eq!(call(&handler, "succeed", b"").await.unwrap(), Outcome::Ack);
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_version_without_exactly_one_function_for_events_is_refused() {
+    let handler = load_component("registered-go").await;
+    for (setup, expected) in
+        [("http", "not HTTP requests"), ("several", "use --entry with first or second")]
+    {
+        let error = start_error(&handler, setup).await;
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_exported_function_gets_the_older_event_and_its_metadata() {
+    let handler = load_component("background-go").await;
+    let detail = call(&handler, "m-1", b"hello").await.unwrap_err().detail;
+    let expected = "Describe event hello m-1 google.pubsub.topic.publish projects/";
+    assert!(detail.starts_with(expected), "{detail}");
+    assert_eq!(call(&handler, "m-2", b"").await.unwrap(), Outcome::Ack);
+}
+
+/// Why the host refuses the handler's component if the setting SETUP has this value.
+async fn start_error(handler: &LoadedHandler, setup: &str) -> String {
+    let config = Some([("SETUP".into(), setup.into())].into());
+    handler.set_grants(Grants { config, ..Grants::default() });
+    handler.prepare(handler.component_file().unwrap()).await.unwrap_err().to_string()
+}
+
+async fn load_component(name: &str) -> BorrowedHandler {
+    BorrowedHandler::load(languages::spec(name, &built(&format!("{name}.wasm")))).await
 }
 
 async fn call(handler: &LoadedHandler, probe: &str, body: &[u8]) -> Result<Outcome, Fault> {

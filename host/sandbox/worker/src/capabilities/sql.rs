@@ -18,6 +18,8 @@ pub(super) const CAPABILITY: Capability = Capability {
 };
 
 const NOT_GRANTED: &str = "the handler has no database; add `grants.database` to its configuration";
+const NO_MESSAGE: &str = "SQL can't run while the host checks a new version; \
+                          move it from the setup into the handler";
 /// The SQLSTATE `connection_does_not_exist`.
 const NO_CONNECTION: &str = "08003";
 
@@ -27,6 +29,9 @@ impl sql::Host for Guest {
         text: String,
         parameters: Vec<sql::Parameter>,
     ) -> wasmtime::Result<Result<sql::QueryResult, sql::QueryError>> {
+        if self.is_start_check {
+            return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NO_MESSAGE))));
+        }
         let Some(transaction) = self.invocation.effects.transaction.clone() else {
             self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NOT_GRANTED))));

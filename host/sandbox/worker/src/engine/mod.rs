@@ -24,6 +24,9 @@ pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 const HOST_STACK_BYTES: usize = 1024 * 1024;
 /// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
 const MAX_MEMORIES: u32 = 20_000;
+/// The engine's own state for one instance. Each function of a Go program takes 32 bytes, so the
+/// default of 1 MiB is too little for several of Google's clients.
+const MAX_INSTANCE_STATE_BYTES: usize = 2 * 1024 * 1024;
 
 /// Compiles a component, or says why that is impossible.
 pub(crate) fn compile(
@@ -123,6 +126,8 @@ fn pool_config(
         .max_memories_per_component(limits.memories)
         .max_tables_per_component(limits.tables)
         .max_core_instances_per_component(limits.core_instances)
+        .max_core_instance_size(MAX_INSTANCE_STATE_BYTES)
+        .max_component_instance_size(MAX_INSTANCE_STATE_BYTES)
         .total_component_instances(size)
         .total_stacks(size)
         .total_gc_heaps(size)
@@ -135,6 +140,21 @@ fn pool_config(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A global takes 16 bytes, and compiles much faster than a function.
+    #[test]
+    fn the_state_of_an_instance_may_have_two_mebibytes() {
+        let sizes = PoolSizes { lean_instances: 1, heavy_instances: 1, max_memory: 1 << 20 };
+        let engine = with_pool(Profile::Heavy, sizes).unwrap();
+        let fits = |globals: usize| {
+            let globals = "(global (mut i32) (i32.const 0))".repeat(globals);
+            let text =
+                format!("(component (core module {globals}) (core instance (instantiate 0)))");
+            wasmtime::component::Component::new(&engine, wat::parse_str(text).unwrap()).is_ok()
+        };
+        assert!(fits(70_000));
+        assert!(!fits(140_000));
+    }
 
     #[test]
     fn all_engines_can_share_artifacts() {

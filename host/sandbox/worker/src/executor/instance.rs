@@ -84,6 +84,7 @@ impl Instance {
 
     /// Starts the component without a message. The instance can't be called afterwards.
     pub(super) async fn start(&mut self, component: &LinkedComponent) -> wasmtime::Result<()> {
+        self.store.data_mut().is_start_check = true;
         component.start(&mut self.store).await
     }
 

@@ -70,6 +70,8 @@ pub(crate) struct Guest {
     pub(crate) bytes_written: usize,
     /// The current or the last call. Its effects are empty between calls.
     pub(crate) invocation: Invocation,
+    /// Whether the host only checks that the instance starts. It then has no message and no effects.
+    pub(crate) is_start_check: bool,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
     /// The last value that the guest didn't find in this call.
@@ -107,6 +109,7 @@ impl Guest {
             bytes_read: 0,
             bytes_written: 0,
             invocation: invocation.clone(),
+            is_start_check: false,
             hold: None,
             missing_value: None,
             event_format: None,

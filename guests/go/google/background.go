@@ -1,0 +1,31 @@
+package google
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+)
+
+// WithMetadata adds what metadata.FromContext returns. It is nil unless the function imports that package.
+var WithMetadata func(ctx context.Context, id string, published time.Time, topic string) context.Context
+
+// toBackgroundEvent converts a CloudEvent for a function of the older kind, as Google's Functions Framework does.
+func toBackgroundEvent(ctx context.Context, cloudEvent []byte) (context.Context, []byte, error) {
+	var event struct {
+		ID, Source string
+		Time       time.Time
+		Data       struct{ Message map[string]json.RawMessage }
+	}
+	if err := json.Unmarshal(cloudEvent, &event); err != nil {
+		return nil, nil, err
+	}
+	if WithMetadata != nil {
+		ctx = WithMetadata(ctx, event.ID, event.Time, strings.TrimPrefix(event.Source, "//pubsub.googleapis.com/"))
+	}
+
+	delete(event.Data.Message, "messageId")
+	delete(event.Data.Message, "publishTime")
+	message, err := json.Marshal(event.Data.Message)
+	return ctx, message, err
+}

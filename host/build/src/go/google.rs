@@ -1,0 +1,180 @@
+//! Cloud Run functions, and Google's clients. See ADR 108.
+
+use std::path::PathBuf;
+use std::{fs, io};
+
+use anyhow::{Result, ensure};
+
+use super::packages::{Package, has_package, list, with_own_sdk};
+use super::toolchain::{Changes, GOOGLE_PACKAGE, SDK_PACKAGE, Toolchain};
+
+const FRAMEWORK_PACKAGE: &str = "github.com/GoogleCloudPlatform/functions-framework-go/functions";
+const METADATA_PACKAGE: &str = "cloud.google.com/go/functions/metadata";
+
+/// It seems to be in the function's folder, so that it can import an internal package too.
+const PROGRAM_FOLDER: &str = "pumphouse-main";
+
+/// Adds text to a library, on an existing line, so that stack traces stay true.
+struct Patch {
+    packages: &'static [&'static str],
+    after: &'static str,
+    insert: &'static str,
+}
+
+const PATCHES: [Patch; 5] = [
+    // The SDK for CloudEvents imports this. The fields hide unused methods of `reflect.Type`, for
+    // which the linker would keep every method of every type.
+    Patch {
+        packages: &["github.com/modern-go/reflect2"],
+        after: "type safeType struct {",
+        insert: "Method, MethodByName struct{};",
+    },
+    // Every call starts here. Clients would retry a failed dial until the deadline.
+    Patch {
+        packages: &["google.golang.org/grpc"],
+        after: "cc *ClientConn, method string, opts ...CallOption) (_ ClientStream, err error) {",
+        insert: "if len(method) > 8 && method[:8] == `/google.` { \
+                 return nil, status.Error(codes.Unimplemented, `handlers can't call Google over \
+                 gRPC; create the client with NewRESTClient, or its package's New...RESTClient: ` \
+                 + method) };",
+    },
+    // These send later. A function that doesn't read the result would acknowledge.
+    Patch {
+        packages: &["cloud.google.com/go/pubsub"],
+        after: ") Publish(ctx context.Context, msg *Message) *PublishResult {",
+        insert: "panic(`pubsub.NewClient needs gRPC; publish with NewPublisherRESTClient of \
+                 cloud.google.com/go/pubsub/apiv1, and update the module if it lacks that`);",
+    },
+    Patch {
+        packages: &["cloud.google.com/go/pubsub/v2"],
+        after: ") Publish(ctx context.Context, msg *Message) *PublishResult {",
+        insert: "panic(`pubsub.NewClient needs gRPC; publish with NewTopicAdminRESTClient of \
+                 cloud.google.com/go/pubsub/v2/apiv1`);",
+    },
+    Patch {
+        packages: &["golang.org/x/oauth2/google", "cloud.google.com/go/auth/credentials"],
+        after: "could not find default credentials",
+        insert: "; the handler needs grants.google_service_account",
+    },
+];
+
+/// A version that lacks the text of a patch stays as it is.
+pub(super) fn patch_libraries(packages: &[Package]) -> io::Result<Changes> {
+    let mut changes = Changes::new();
+    for Patch { packages: paths, after, insert } in PATCHES {
+        for package in packages.iter().filter(|it| paths.contains(&it.import_path.as_str())) {
+            for (path, text) in package.read_files()? {
+                if text.contains(after) {
+                    changes.insert(path, text.replace(after, &format!("{after}{insert}")));
+                }
+            }
+        }
+    }
+    Ok(changes)
+}
+
+/// A function of the package in the project's folder.
+pub(super) struct Function<'a> {
+    package: &'a Package,
+    /// Empty for the only function that is registered.
+    name: &'a str,
+}
+
+impl<'a> Function<'a> {
+    /// Returns `None` if the project is a program. `own` has the packages in its folder and below.
+    pub(super) fn find(
+        go: &Toolchain,
+        own: &'a [Package],
+        entry: Option<&'a str>,
+    ) -> Result<Option<Self>> {
+        let package_in =
+            |folder: &str| own.iter().find(|it| it.dir == Some(go.folder.join(folder)));
+        let Some(package) = package_in("").filter(|it| it.name != "main") else { return Ok(None) };
+
+        let is_function = match entry {
+            Some(entry) => is_name(entry) && package_in(entry).is_none_or(|it| it.name != "main"),
+            None => has_package(&list(go, &["-deps"])?, FRAMEWORK_PACKAGE),
+        };
+        Ok(is_function.then_some(Self { package, name: entry.unwrap_or_default() }))
+    }
+
+    /// Adds a program that calls the function, and returns its folder.
+    pub(super) fn add_program(
+        &self,
+        go: &Toolchain,
+        packages: &[Package],
+        changes: &mut Changes,
+    ) -> Result<PathBuf> {
+        let Self { package, name } = self;
+        let framework = packages.iter().find(|it| it.import_path == FRAMEWORK_PACKAGE);
+        let is_exported = package.read_files()?.iter().any(|(_, text)| exports(text, name));
+        ensure!(
+            is_exported || framework.is_some(),
+            "entry point {name} is neither an exported function of the package `{}`, \
+             nor a folder with a package `main`",
+            package.name
+        );
+
+        let runtime = go.package_folder(GOOGLE_PACKAGE);
+        let read = |path: &str| fs::read_to_string(runtime.join(path));
+        let environment = "environment/environment.go";
+        changes.insert(runtime.join(environment), read(environment)?.replace("ENTRY_POINT", name));
+        if let Some(folder) = framework.and_then(|it| it.dir.as_ref()) {
+            changes.insert(folder.join("functions.go"), read("functions/functions.go")?);
+        }
+
+        // Our library reports a panic's place in the folder around it, which here isn't the project.
+        let errors = go.package_folder(SDK_PACKAGE).join("errors.go");
+        let project = format!("`{}`", package.import_path);
+        let text = fs::read_to_string(&errors)?.replace("path.Dir(library)", &project);
+        changes.insert(errors, text);
+
+        let (import_name, exported) =
+            if is_exported { ("project", format!("project.{name}")) } else { ("_", "nil".into()) };
+        let main = read("entry/main.go")?
+            .replace("IMPORT_NAME", import_name)
+            .replace("EXPORTED", &exported)
+            .replace("IMPORT_PATH", &package.import_path);
+
+        let program = go.folder.join(PROGRAM_FOLDER);
+        changes.insert(program.join("main.go"), with_own_sdk(main, packages));
+        if has_package(packages, METADATA_PACKAGE) {
+            changes.insert(program.join("metadata.go"), read("entry/metadata.go")?);
+        }
+        Ok(program)
+    }
+}
+
+/// A registered function's name needn't be an identifier.
+fn is_name(entry: &str) -> bool {
+    entry.chars().all(|it| it.is_alphanumeric() || it == '_' || it == '-')
+}
+
+/// Whether a file exports a function or a variable with this name.
+fn exports(source: &str, name: &str) -> bool {
+    let declares = |line: &str| {
+        let rest = line.strip_prefix("func ").or_else(|| line.strip_prefix("var "));
+        rest.and_then(|rest| rest.trim_start().split([' ', '(', '=']).next()) == Some(name)
+    };
+    name.starts_with(char::is_uppercase) && source.lines().any(declares)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_exported_declarations_are_found() {
+        for (source, name, expected) in [
+            ("package a\nfunc Hello(ctx context.Context) {}", "Hello", true),
+            ("var Hello = traced(hello)", "Hello", true),
+            ("func hello() {}", "hello", false),
+            ("func HelloAgain() {}", "Hello", false),
+            ("// func Hello() {}", "Hello", false),
+            ("func (s server) Hello() {}", "Hello", false),
+            ("func (s server) Hello() {}", "", false),
+        ] {
+            assert_eq!(exports(source, name), expected, "{source}");
+        }
+    }
+}

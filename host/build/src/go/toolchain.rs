@@ -1,0 +1,236 @@
+//! Runs Go with some files replaced. Its installation, its module cache and the project stay as
+//! they are.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::guests::{GO_GOOGLE, GO_LAMBDA, GO_OVERLAY, GO_SDK};
+use crate::tool;
+
+/// Files of the standard library that the overlay needs changed, with a text and its replacement.
+const PATCHES: [(&str, &str, &str); 3] = [
+    ("runtime/lock_wasip1.go", "func beforeIdle(", "func _("),
+    ("net/tcpsock.go", "ipEmptyString(a.IP)", "hostOfIP(a.IP)"),
+    ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),
+];
+
+/// Our packages in the standard library. Go initializes packages in the order of their paths.
+pub(super) const GOOGLE_PACKAGE: &str = "0pumphouse/google";
+pub(super) const LAMBDA_PACKAGE: &str = "0pumphouse/lambda";
+pub(super) const SDK_PACKAGE: &str = "0pumphouse/sdk";
+
+/// The absolute paths of files to add or replace, with their texts.
+pub(super) type Changes = BTreeMap<PathBuf, String>;
+
+/// The output of `go env`.
+#[derive(Clone, Default, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+struct Environment {
+    goroot: PathBuf,
+    gomodcache: PathBuf,
+    gomod: PathBuf,
+    gowork: PathBuf,
+    goflags: String,
+}
+
+#[derive(Clone)]
+pub(super) struct Toolchain {
+    /// The folder that commands run in.
+    pub(super) folder: PathBuf,
+    /// Every command gets these.
+    pub(super) flags: Vec<String>,
+    scratch: PathBuf,
+    environment: Environment,
+}
+
+impl Toolchain {
+    pub(super) fn create(folder: &Path, scratch: &Path) -> Result<Self> {
+        let arguments = ["env", "-json", "GOROOT", "GOMODCACHE", "GOMOD", "GOWORK", "GOFLAGS"];
+        let printed = tool::run(Command::new("go").args(arguments).current_dir(folder))?;
+        let mut environment: Environment =
+            serde_json::from_str(&printed).context("can't read the output of `go env`")?;
+
+        let root = scratch.join("go");
+        create_root(&environment.goroot, &root)?;
+        environment.goroot = root;
+        Ok(Self { folder: folder.into(), flags: Vec::new(), scratch: scratch.into(), environment })
+    }
+
+    pub(super) fn command(&self, name: &str) -> Command {
+        let Environment { goroot, gomodcache, .. } = &self.environment;
+        let mut go = Command::new(goroot.join("bin/go"));
+        go.arg(name).args(&self.flags).current_dir(&self.folder);
+        go.env("GOROOT", goroot).env("GOMODCACHE", gomodcache).env("GOTOOLCHAIN", "local");
+        // Go prefers this spelling of the folder, and the user's may contain links.
+        go.env("PWD", &self.folder);
+        go.env("GOOS", "wasip1").env("GOARCH", "wasm").env("CGO_ENABLED", "0");
+        // Go would store another index of the standard library for each temporary root.
+        go.env("GODEBUG", "goindex=0");
+        go
+    }
+
+    /// The folder of a package in the standard library.
+    pub(super) fn package_folder(&self, package: &str) -> PathBuf {
+        self.environment.goroot.join("src").join(package)
+    }
+
+    /// Lets Go add what `go.mod` and `go.sum` lack, in copies of them. Changes nothing if the
+    /// project gets its modules in another way.
+    pub(super) fn completing_modules(&self) -> io::Result<Self> {
+        let mut go = self.clone();
+        let Environment { gomod, gowork, goflags, .. } = &self.environment;
+        let is_vendored = gomod.with_file_name("vendor").is_dir();
+        let has_flag = goflags.contains("-mod=") || goflags.contains("-modfile=");
+        if !gomod.is_file() || gowork.is_file() || is_vendored || has_flag {
+            return Ok(go);
+        }
+
+        let copy = self.scratch.join("project.mod");
+        fs::write(&copy, fs::read(gomod)?)?;
+        let checksums = gomod.with_extension("sum");
+        if checksums.exists() {
+            fs::write(copy.with_extension("sum"), fs::read(checksums)?)?;
+        }
+        go.flags.extend(["-mod=mod".to_owned(), format!("-modfile={}", copy.display())]);
+        Ok(go)
+    }
+
+    /// Makes later commands see the changes. Go refuses an overlay in its module cache, so they get
+    /// a cache that consists of the changed files, and of links to the rest.
+    pub(super) fn apply(&mut self, changes: &Changes) -> io::Result<()> {
+        let cache = self.scratch.join("modules");
+        let real_cache = self.environment.gomodcache.clone();
+        symlink(&real_cache, &cache)?;
+
+        let mut replaced = BTreeMap::new();
+        for (index, (path, text)) in changes.iter().enumerate() {
+            if let Ok(path) = path.strip_prefix(&real_cache) {
+                replace_file(&cache, path, text)?;
+                self.environment.gomodcache.clone_from(&cache);
+            } else {
+                let file = self.scratch.join(format!("{index}.go"));
+                fs::write(&file, text)?;
+                replaced.insert(path.display().to_string(), file.display().to_string());
+            }
+        }
+
+        let overlay = self.scratch.join("overlay.json");
+        self.flags.push(format!("-overlay={}", overlay.display()));
+        fs::write(overlay, json!({ "Replace": replaced }).to_string())
+    }
+}
+
+/// Creates an installation of Go that consists of the overlay, and of links to the project's Go.
+fn create_root(real: &Path, root: &Path) -> Result<()> {
+    symlink(real, root)?;
+
+    for (file, old, new) in PATCHES {
+        let path = Path::new("src").join(file);
+        let text = fs::read_to_string(root.join(&path)).unwrap_or_default();
+        ensure!(text.contains(old), "this version of Go isn't supported; use Go 1.26");
+        replace_file(root, &path, &text.replace(old, new))
+            .with_context(|| format!("can't write {file} into {}", root.display()))?;
+    }
+
+    let folders = [
+        ("", GO_OVERLAY),
+        (GOOGLE_PACKAGE, GO_GOOGLE),
+        (LAMBDA_PACKAGE, GO_LAMBDA),
+        (SDK_PACKAGE, GO_SDK),
+    ];
+    for (folder, files) in folders {
+        for (path, text) in files {
+            replace_file(root, &Path::new("src").join(folder).join(path), text)
+                .with_context(|| format!("can't write {path} into {}", root.display()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file in a tree of links, without changing anything that they lead to.
+fn replace_file(root: &Path, path: &Path, text: &str) -> io::Result<()> {
+    let mut at = root.to_owned();
+    for name in path {
+        make_own_folder(&at)?;
+        at.push(name);
+    }
+
+    if at.is_symlink() {
+        fs::remove_file(&at)?;
+    }
+    fs::write(at, text)
+}
+
+/// Creates a folder. If a link to one is in its place, it gets a link to each entry of that.
+fn make_own_folder(path: &Path) -> io::Result<()> {
+    if !path.is_symlink() {
+        return fs::create_dir_all(path);
+    }
+
+    let real = fs::read_link(path)?;
+    fs::remove_file(path)?;
+    fs::create_dir(path)?;
+    for entry in fs::read_dir(real)? {
+        let entry = entry?;
+        symlink(entry.path(), path.join(entry.file_name()))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_project_and_the_module_cache_are_not_changed() {
+        let (real, scratch) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (cached, vendored) = (real.path().join("cache/a.go"), real.path().join("b.go"));
+        fs::create_dir(real.path().join("cache")).unwrap();
+        fs::write(&cached, "real").unwrap();
+        let environment =
+            Environment { gomodcache: real.path().join("cache"), ..Environment::default() };
+        let mut go = Toolchain {
+            folder: real.path().into(),
+            flags: Vec::new(),
+            scratch: scratch.path().into(),
+            environment,
+        };
+
+        go.apply(&[(cached.clone(), "ours".into()), (vendored.clone(), "ours".into())].into())
+            .unwrap();
+
+        assert_eq!(fs::read_to_string(go.environment.gomodcache.join("a.go")).unwrap(), "ours");
+        assert_eq!(fs::read_to_string(cached).unwrap(), "real");
+        assert!(fs::read_to_string(scratch.path().join("overlay.json")).unwrap().contains("b.go"));
+        assert!(!vendored.exists());
+    }
+
+    #[test]
+    fn the_real_installation_is_not_changed() {
+        let folder = tempfile::tempdir().unwrap();
+        let (real, root) = (folder.path().join("real"), folder.path().join("root"));
+        fs::create_dir_all(real.join("src")).unwrap();
+        for name in ["src/kept.go", "src/replaced.go"] {
+            fs::write(real.join(name), "real").unwrap();
+        }
+        symlink(&real, &root).unwrap();
+
+        for path in ["src/replaced.go", "src/new/added.go"] {
+            replace_file(&root, Path::new(path), "ours").unwrap();
+        }
+
+        let texts = |root: &Path| {
+            ["src/kept.go", "src/replaced.go", "src/new/added.go"]
+                .map(|path| fs::read_to_string(root.join(path)).unwrap_or_default())
+        };
+        assert_eq!(texts(&root), ["real", "ours", "ours"]);
+        assert_eq!(texts(&real), ["real", "real", ""]);
+    }
+}
