@@ -1,7 +1,9 @@
 """Builds a project in Python for `pumphouse build`: python3 build.py PROJECT WORK TOOLS [ENTRY]
 
 WORK is the project's folder for intermediate results, and TOOLS a folder that all projects share. ENTRY names the
-handler's function, as in `app.handler`. The command and this script talk through files in WORK:
+handler's function, as in `app.handler`, or without a module for a Cloud Run function.
+
+The command and this script talk through files in WORK:
 
     own-files.txt   from the command: the project's files that it is going to bundle
     left-out.txt    from us: the files of that list that the command must not bundle
@@ -37,7 +39,12 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
     sources.check_left_out(code, project, installed.folder)
     snapshot.make(work, installed_tools, code, installed)
 
-    entry_file = {"module": code.module, "function": code.function, "own_modules": sorted(code.own_modules)}
+    entry_file = {
+        "module": code.module,
+        "function": code.function,
+        "signature_type": code.signature_type,
+        "own_modules": sorted(code.own_modules),
+    }
     (files / ".entry.json").write_text(json.dumps(entry_file))
 
     # The project's copy of the package `pumphouse` is only for its tests and its editor.

@@ -16,11 +16,12 @@ PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
 
 #: The versions of Python whose wheels we try, in this order. An old release of a package has no wheel for ours. We
 #: remove the native code anyway, so a wheel for another version is just as good.
-WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9"]
+WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9", "3.7"]
 
 #: psycopg's native code, which sql.py replaces. An old release has no wheel for our Python, and would stop the build.
 #: Also our own wheel, which `pip freeze` lists. Its SDK would hide the one that matches this build.
-EXCLUDED = ["psycopg-binary", "psycopg-c", "pumphouse"]
+#: And the Functions Framework with its web server, which google.py replaces.
+EXCLUDED = ["functions-framework", "psycopg-binary", "psycopg-c", "pumphouse"]
 
 #: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
 PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}

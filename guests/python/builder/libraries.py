@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
-from . import compiled, digest, native, pyjwt, read_state, remove, say, sdk_digest, sql, unused
+from . import compiled, digest, google, native, pyjwt, read_state, remove, say, sdk_digest, sql, unused
 from .installer import Installer
 from .sources import Code
 from .unused import package_name
@@ -61,6 +61,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     copies = set() if files else copies
     # The sandbox has no files of time zones, so `zoneinfo` always needs tzdata.
     provided = {PROVIDED[it.package] for it in code.imports if it.package in PROVIDED} | {"tzdata"}
+    provided |= google.provided_packages(code)
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
@@ -89,6 +90,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         copy(project, sql.without_drivers(copies), folder)
         sql.add_if_needed(folder, code)
         pyjwt.redirect_imports(folder)
+        google.prepare(folder, code)
 
         state = {"inputs": inputs, "paths": paths, "local": local_change_times(project, paths), "native": clean(folder)}
         if unused.is_too_large(folder):

@@ -14,7 +14,6 @@ NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
 ALTERNATIVES = {
     "asyncpg": "use psycopg",
     "cryptography": "use hashlib and hmac, PyJWT for tokens, or the packages rsa and ecdsa",
-    "grpcio": "use the service's HTTP API",
     "lxml": "use xml.etree.ElementTree",
     "mysqlclient": "use PyMySQL",
     "numpy": "use math and statistics",

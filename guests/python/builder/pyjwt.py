@@ -1,4 +1,4 @@
-"""Lets PyJWT sign and verify with RSA and ECDSA, without the native package cryptography."""
+"""Lets PyJWT and google-auth sign and verify with RSA and ECDSA, without the native package cryptography."""
 
 import re
 import shutil
@@ -9,14 +9,16 @@ from .unused import installed_packages
 
 
 def redirect_imports(libraries: Path):
-    """Makes PyJWT import our stand-in instead. No other library sees it, so those still take their fallbacks."""
-    if "pyjwt" not in installed_packages(libraries):
-        return
+    if "pyjwt" in installed_packages(libraries):
+        use_host_signatures(libraries, "jwt")
 
-    shutil.copytree(SDK / "pumphouse_runtime/jwt_crypto", libraries / "jwt/_crypto", dirs_exist_ok=True)
-    for path in (libraries / "jwt").glob("*.py"):
+
+def use_host_signatures(libraries: Path, package: str):
+    """Makes a package import our stand-in instead. No other library sees it, so those still take their fallbacks."""
+    folder, name = libraries / package.replace(".", "/"), package.encode()
+    shutil.copytree(SDK / "pumphouse_runtime/jwt_crypto", folder / "_crypto", dirs_exist_ok=True)
+    for path in folder.glob("*.py"):
         code = path.read_bytes()
-        code = re.sub(rb"from cryptography[\w.]* import ", b"from jwt._crypto import ", code)
-        # In older releases.
-        code = code.replace(b"import cryptography.exceptions", b"from jwt import _crypto as cryptography")
+        code = re.sub(rb"from cryptography[\w.]* import ", b"from %s._crypto import " % name, code)
+        code = re.sub(rb"import cryptography\.(exceptions|x509)", b"from %s import _crypto as cryptography" % name, code)
         path.write_bytes(code)

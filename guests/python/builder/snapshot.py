@@ -3,6 +3,7 @@
 import json
 import shutil
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 from . import SDK, BuildError, digest, immortal, lock, read_state, remove, repairs, say, sdk_digest
@@ -23,7 +24,11 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
     standard_library = tools / f"standard-library-{digest((SDK / 'pumphouse_runtime/bytecode.py').read_bytes())[:12]}"
 
     imports = [it for it in code.imports if it.is_early]
+    # Google advises importing its libraries inside of functions, but loading them from files is slow.
+    imports += [replace(it, is_optional=True) for it in code.imports if not it.is_early and it.package == "google"]
     packages = sorted({it.package for it in imports} - set(sys.stdlib_module_names) - {"pumphouse"})
+    # All of Google's libraries are in one package.
+    packages += sorted({it.statement for it in imports if it.package == "google"})
     inputs = digest(sdk_digest(), libraries.version, packages)
 
     state = read_state(state_file)

@@ -10,7 +10,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import BuildError, say, syntax
+from . import BuildError, say, signatures, syntax
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
@@ -53,6 +53,8 @@ class Code:
 
     module: str
     function: str
+    #: For a Cloud Run function, "cloudevent" or "event".
+    signature_type: str | None = None
     imports: list[Import] = field(default_factory=list)
     left_out: list[LeftOut] = field(default_factory=list)
     #: The top-level names of the project's modules.
@@ -64,9 +66,21 @@ class Code:
 def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str], tools: Path | None = None) -> Code:
     """Without the folder for `tools`, this accepts only the syntax of the build machine's Python."""
     scanner = Scanner(project, copies, own_files, tools)
-    scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
-    scanner.follow(scanner.code.module, "the entry", is_early=True, is_optional=False)
-    return scanner.code
+    code = scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
+
+    tree = scanner.parse(scanner.file_of(code.module))
+    if code.function in signatures.cloud_event_functions(tree):
+        code.signature_type = "cloudevent"
+    elif entry and entry.isidentifier():
+        code.signature_type = "event"
+    signatures.check(tree, code.function, is_cloud_run=bool(code.signature_type))
+
+    scanner.follow(code.module, "the entry", is_early=True, is_optional=False)
+    if code.signature_type or any(it.package == "functions_framework" for it in code.imports):
+        # The runtime needs these to create a CloudEvent.
+        for name in ("cloudevents", "functions_framework"):
+            code.imports.append(Import(f"import {name}", "the entry", is_early=True, is_optional=False))
+    return code
 
 
 def check_left_out(code: Code, project: Path, libraries: Path):
@@ -120,6 +134,13 @@ class Scanner:
         module, _, function = entry.replace("/", ".").rpartition(".")
         if function == "py":
             raise BuildError(f"entry point {entry} names no function; write MODULE.FUNCTION, like {module}.handler")
+        if entry.isidentifier():
+            module = "main"
+            if not self.file_of(module):
+                raise BuildError(
+                    f"entry point {entry} names a Cloud Run function, but there is no main.py; for other functions, "
+                    "write MODULE.FUNCTION, like app.handler"
+                )
         if not module or not self.file_of(module):
             raise BuildError(f"entry point {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
         # After `from other import *`, we can't tell which names the module has.
@@ -128,6 +149,14 @@ class Scanner:
         return module, function
 
     def find_entry(self) -> tuple[str, str]:
+        decorated = []
+        if (path := self.file_of("main")) and b"cloud_event" in (self.project / path).read_bytes():
+            decorated = signatures.cloud_event_functions(self.parse(path))
+        if len(decorated) > 1:
+            raise BuildError(f"main.py has several functions; choose one with `--entry`: {', '.join(decorated)}")
+        if decorated:
+            return "main", decorated[0]
+
         others = sorted(path.stem for path in self.project.glob("*.py") if path.stem not in [*MODULES, "pumphouse"])
         for functions in FUNCTIONS:
             for module in filter(self.file_of, MODULES):
@@ -138,7 +167,8 @@ class Scanner:
         example = next((module for module in others if self.file_of(module)), "orders")
         raise BuildError(
             "found no handler, such as `handle` in handler.py or `lambda_handler` in lambda_function.py; "
-            f"name yours once, as in `pumphouse build --entry {example}.lambda_handler`"
+            f"name yours once, as in `pumphouse build --entry {example}.lambda_handler`, or `--entry FUNCTION` for a "
+            "Cloud Run function in main.py"
         )
 
     def file_of(self, module: str) -> str | None:

@@ -144,6 +144,81 @@ def lambda_results():
         to_outcome(ValueError("returned, not raised"))
 
 
+def cloud_run_functions():
+    import base64
+    import sys
+    from types import SimpleNamespace
+
+    from pumphouse_runtime import cloud_run
+
+    calls = []
+    assert cloud_run.adapt(lambda *arguments: calls.append(arguments) or "ignored", "older")(None) == Ack()
+    [(message, context)] = calls
+    assert base64.b64decode(message["data"]) == b"cloud_run_functions" and "messageId" not in message
+    assert context.event_type == "google.pubsub.topic.publish" and context.resource["name"].startswith("projects/")
+    assert os.environ["FUNCTION_TARGET"] == "older" and os.environ["K_SERVICE"]
+
+    @cloud_run.cloud_event
+    async def newer(event):
+        calls.append(event)
+
+    # This project doesn't install the package cloudevents.
+    sys.modules["functions_framework"] = SimpleNamespace(CloudEvent=lambda attributes, data: (attributes, data))
+    with raises(TypeError, "HTTP function"):
+        cloud_run.adapt(lambda request: None, "web")
+    with raises(TypeError, "didn't run"):
+        cloud_run.adapt(lambda event, context: (yield), "generator")(None)
+
+    cloud_run.adapt(newer, "alias")(None)
+    attributes, data = calls[1]
+    assert attributes["id"] == data["message"]["messageId"] == context.event_id
+
+
+def deferred_publishes():
+    from concurrent import futures
+    from types import SimpleNamespace
+
+    from pumphouse_runtime import google_publisher
+
+    class Client:
+        batch_settings = SimpleNamespace(max_latency=0)
+
+        def publish(self, topic, data):
+            future = library.Future()
+            finish = future.set_exception if isinstance(data, Exception) else future.set_result
+            library.threading.Thread(target=finish, args=[data]).start()
+            return future
+
+    def call(function):
+        return google_publisher.call_and_flush(lambda _: (function(), Ack())[1], None)
+
+    library = SimpleNamespace(Client=Client, Future=futures.Future)
+    google_publisher.patch_client(library)
+    google_publisher.patch_futures(library)
+    publish, sent = Client().publish, []
+
+    assert publish("topic", 1).result() == 1
+    assert futures.wait([publish("topic", 1)], timeout=0).done
+    publish("topic", 1)
+    assert not threading.Event().wait(0)
+    call(lambda: publish("topic", 1).add_done_callback(sent.append))
+    assert sent
+
+    assert call(lambda: publish("topic", OSError("lost")).exception()) == Ack()
+    with raises(RuntimeError, "lost"):
+        call(lambda: publish("topic", OSError("lost")))
+    with raises(RuntimeError, "lost"):
+        call(lambda: publish("topic", OSError("lost")).add_done_callback(lambda future: future.result()))
+
+
+def removed_modules():
+    from pumphouse_runtime import errors, snapshot
+
+    error = ModuleNotFoundError(name="distutils")
+    for text in (errors.describe(error), snapshot.describe(error)):
+        assert "has removed it" in text and "requirements.txt" not in text, text
+
+
 def threads():
     from concurrent.futures import ThreadPoolExecutor
 

@@ -11,6 +11,7 @@ This code runs at two times:
 The map:
 
     one message   app.py, aws_lambda.py    call the handler's function
+                  cloud_run.py             does that for a Cloud Run function
                   host.py, fetch.py        implement what the package `pumphouse` offers
                   errors.py                describes an exception
     the snapshot  snapshot.py              its steps, with bytecode.py and aws.py
@@ -27,10 +28,12 @@ The map:
                   postgresql.py            the same for psycopg and SQLAlchemy
                   mysql.py, mongodb.py     the same for MySQL's clients and pymongo
                   old_pydantic.py          the same for pydantic 1
+                  google_clients.py        the same for Google's clients
+                  google_publisher.py      the same for Pub/Sub's publisher
                   unusable.py              lets a library load although it imports something that can't work
                   agents.py                lets monitoring agents send without a thread
                   shortcuts.py             changes that only make it faster
-                  jwt_crypto/              lets PyJWT use the host's signatures
+                  jwt_crypto/              lets PyJWT and google-auth use the host's signatures
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object
 in the host, such as a request, and must be *dropped* to free that object. An *exchange* is one HTTP request and its

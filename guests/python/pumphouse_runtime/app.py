@@ -12,7 +12,8 @@ from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
 
-from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, agents, aws_lambda, errors, event_loop, exchange, host, snapshot
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, agents, aws_lambda, cloud_run, errors, event_loop, exchange
+from . import host, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
@@ -32,7 +33,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
                 self.entry = start_instance()
             # If the import fails, the next message tries it again.
             if self.function is None:
-                self.function = load(self.entry["module"], self.entry["function"])
+                self.function = load(self.entry["module"], self.entry["function"], self.entry["signature_type"])
             event_loop.read_transports()
             outcome = pumphouse._host.call(self.function, from_wit(message))
             # A request whose response the handler never read may not have been sent yet, and would be lost.
@@ -52,7 +53,7 @@ class WitWorld(wit_world.WitWorld):
         """The host calls this to check that a new version imports. It uses an instance that gets no messages."""
         try:
             entry = start_instance()
-            load(entry["module"], entry["function"])
+            load(entry["module"], entry["function"], entry["signature_type"])
             return
         except BaseException as error:
             description = errors.describe(error)
@@ -86,12 +87,15 @@ def start_instance() -> dict:
     return entry
 
 
-def load(module: str, name: str):
+def load(module: str, name: str, signature_type: str | None):
     """Imports the handler, and returns a function that takes a message.
 
     `handle(message)` uses our API. A function with another name, or with two required arguments, is a Lambda function.
+    A Cloud Run function has a `signature_type` from the build, or a decorator.
     """
-    if name != "handle":
+    if signature_type:
+        cloud_run.set_variables(name, signature_type)
+    elif name != "handle":
         logging.root.setLevel(logging.WARNING)  # Lambda's default; host.py has set INFO
     try:
         function = getattr(importlib.import_module(module), name)
@@ -99,6 +103,8 @@ def load(module: str, name: str):
         agents.report_failed_import()
         raise
 
+    if signature_type or cloud_run.declared_type(function, name):
+        return cloud_run.adapt(function, name)
     if name != "handle" or aws_lambda.needs_context(function):
         return aws_lambda.adapt(function)
     agents.warn_without_lambda()

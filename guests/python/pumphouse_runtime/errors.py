@@ -1,5 +1,6 @@
 """Describes an exception for the host's log."""
 
+import os
 import sys
 import traceback
 
@@ -92,6 +93,8 @@ def advice(error: BaseException, frames) -> str:
     """Explains the errors of code that works outside of the sandbox."""
     if explanation := imports.explain_native(error):
         return f"; {explanation}"
+    if type(error).__name__ == "DefaultCredentialsError" and "GCE_METADATA_HOST" not in os.environ:
+        return "; to give the handler a Google identity, add `grants.google_service_account`"
     # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
         # The host doesn't see lookups in `os.environ`. So we ask it for the missing setting, which makes it add
@@ -110,6 +113,8 @@ def advice(error: BaseException, frames) -> str:
         return "; Python for WebAssembly doesn't have it"
     if type(error) is ModuleNotFoundError and error.name in POSTGRESQL_DRIVERS:
         return "; use psycopg or psycopg2"
+    if type(error) is ModuleNotFoundError and error.name in imports.REMOVED_MODULES:
+        return f"; {imports.advise_on_missing(error.name)}"
     if type(error) is ModuleNotFoundError:
         return f"; add its package to requirements.txt; {NOT_BUNDLED}"
     return ""

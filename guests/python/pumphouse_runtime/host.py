@@ -8,7 +8,7 @@ from wit_world.imports import publisher, secrets, sql, store, subscription
 
 import pumphouse
 
-from . import exchange
+from . import exchange, google_publisher
 from .errors import to_text
 from .fetch import fetch
 
@@ -64,7 +64,7 @@ class Host:
         self.call_number += 1
         self.is_in_call = True
         try:
-            outcome = pumphouse.answer(function, message)
+            outcome = google_publisher.call_and_flush(function, message)
             # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
             # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
             if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):

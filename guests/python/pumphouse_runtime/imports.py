@@ -21,6 +21,25 @@ from . import LIBRARIES, STANDARD_LIBRARY
 #: Limits how far `explain_native` follows an exception's causes, because they can form a cycle.
 MAX_CAUSES = 10
 
+#: The grant for Google sets variables that google-auth reads at import. These values mean the same as none.
+DEFAULTS = {
+    "GCE_METADATA_HOST": "metadata.google.internal",
+    "GCE_METADATA_IP": "169.254.169.254",
+    "GCE_METADATA_ROOT": "metadata.google.internal",
+}
+
+#: Instances may share what these modules get at import: a date for a warning, or a UUID as a unique marker. Otherwise
+#: all of Google's libraries would load from their files.
+HARMLESS_MODULES = {
+    "google.api_core._python_version_support",
+    "google.cloud.pubsub_v1.futures",
+    "google.cloud.pubsub_v1.subscriber._protocol.helper_threads",
+    "opentelemetry.context",
+}
+
+#: Modules that older versions of Python had. No package has their name.
+REMOVED_MODULES = {"cgi", "distutils", "imp"}
+
 
 @dataclass
 class Package:
@@ -48,9 +67,9 @@ missed_modules: list[str] = []
 class Finder:
     """The first item of `sys.meta_path`. Python asks it about every module that isn't in `sys.modules`."""
 
-    def __init__(self, patches: dict):
-        #: For a module's name, the function that changes the module after its code has run.
-        self.patches = patches
+    def __init__(self, find_patch):
+        #: For a module's name, returns the function that changes the module after its code has run, or None.
+        self.find_patch = find_patch
 
     def find_spec(self, name, path=None, target=None):
         """Returns how to load the module, or None to leave it to Python."""
@@ -62,14 +81,15 @@ class Finder:
             spec = copy.copy(saved.__spec__)
             spec.loader = Loader(spec.loader, lambda _module: restore(name))
             return spec
-        if name not in self.patches and name not in native_modules:
+        patch = self.find_patch(name)
+        if not patch and name not in native_modules:
             return None
 
         spec = PathFinder.find_spec(name, path)
         if spec is None and name in native_modules:
             missed_modules.append(name)
-        if spec and name in self.patches:
-            loader, patch = spec.loader, self.patches[name]
+        if spec and patch:
+            loader = spec.loader
             spec.loader = Loader(loader, lambda module: (loader.exec_module(module), patch(module)))
         return spec
 
@@ -105,9 +125,13 @@ def can_use_snapshot(name: str) -> bool:
         # The project has a module of this name, which the library would import instead.
         if member not in sys.modules and member not in sys.stdlib_module_names and is_in_project(member):
             return False
-        if package.depends_on_instance or any(variable in os.environ for variable in package.variables):
+        if package.depends_on_instance or any(map(is_changed, package.variables)):
             return False
     return True
+
+
+def is_changed(variable: str) -> bool:
+    return variable in os.environ and os.environ[variable] != DEFAULTS.get(variable)
 
 
 def is_in_project(name: str) -> bool:
@@ -163,8 +187,19 @@ def running_packages() -> list[Package]:
 
 def depend_on_instance():
     """Notes that the running libraries have used something that differs between instances."""
+    frame = sys._getframe()
+    while frame and not frame.f_code.co_filename.startswith(f"{LIBRARIES}/"):
+        frame = frame.f_back
+    if frame and frame.f_globals.get("__name__") in HARMLESS_MODULES:
+        return
     for package in running_packages():
         package.depends_on_instance = True
+
+
+def advise_on_missing(module: str | None) -> str:
+    if module in REMOVED_MODULES:
+        return "Python has removed it; upgrade the package that imports it, or replace the import"
+    return "add its package to requirements.txt"
 
 
 def explain_native(error: BaseException | None) -> str | None:

@@ -4,8 +4,9 @@ When `imports.Finder` has imported a module in `BY_MODULE`, it passes the module
 """
 
 import asyncio
+import importlib.util
 
-from . import mongodb, mysql, old_pydantic, postgresql
+from . import google_clients, google_publisher, mongodb, mysql, old_pydantic, postgresql
 from .connection import Connection, unsupported
 from .env_file import patch_dotenv
 from .sockets import Socket
@@ -93,11 +94,26 @@ def patch_aiohttp(connector):
     connector.TCPConnector._create_connection = refuse
 
 
+def patch_six(six):
+    """Before 1.16, `six.moves` is found only through a method that Python no longer calls."""
+
+    def find_spec(importer, name, _path, _target=None):
+        return importlib.util.spec_from_loader(name, importer) if name in importer.known_modules else None
+
+    # A project's own module may have this name.
+    if hasattr(six, "_SixMetaPathImporter"):
+        six._SixMetaPathImporter.find_spec = find_spec
+
+
 BY_MODULE = {
     "aiohttp.connector": patch_aiohttp,
     "dotenv.main": patch_dotenv,
     "httpcore": patch_httpcore,
+    "six": patch_six,
     "urllib.request": patch_urllib,
+    "urllib3.packages.six": patch_six,
+    **google_clients.BY_MODULE,
+    **google_publisher.BY_MODULE,
     **mongodb.BY_MODULE,
     **mysql.BY_MODULE,
     **old_pydantic.BY_MODULE,

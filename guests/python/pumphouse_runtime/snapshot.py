@@ -13,16 +13,24 @@ import traceback
 import pumphouse
 
 from . import BUILD, LIBRARIES, aws, bytecode, clock, event_loop, handles, host, imports, patches, recorder, shortcuts
-from . import agents, sharing, sockets, threads, tls, unusable
+from . import agents, google_clients, sharing, sockets, threads, tls, unusable
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
 #: The same for libraries, by the library that needs them.
 LATE_LIBRARY_IMPORTS = {
+    "google.auth": [
+        "from google.auth import _cloud_sdk, compute_engine",
+        "import google.auth.transport.requests",
+        "import google.oauth2.credentials",
+    ],
+    "google.cloud.storage": ["import google_crc32c"],
     "httpx": ["import certifi", "import httpcore"],
     "sqlalchemy": ["import psycopg", "import psycopg2.extras", "import sqlalchemy.dialects.postgresql"],
 }
+
+PATCHES = agents.BY_MODULE | patches.BY_MODULE | shortcuts.BY_MODULE
 
 
 def prepare():
@@ -39,6 +47,8 @@ def prepare():
         bytecode.export_standard_library(f"{BUILD}/python")
 
     with recorder.recording(), clock.watching():
+        # Compiling their large files takes much memory. If that comes first, the imports reuse it.
+        bytecode.compile_libraries(f"{LIBRARIES}/google")
         for name in LATE_IMPORTS:
             importlib.import_module(name)
         results = {it: try_import(it, is_required=it in request["required"]) for it in request["imports"]}
@@ -80,9 +90,15 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["pwd"] = None
 
     imports.native_modules.update(native_modules)
-    sys.meta_path.insert(0, imports.Finder(agents.BY_MODULE | patches.BY_MODULE | shortcuts.BY_MODULE))
+    sys.meta_path.insert(0, imports.Finder(find_patch))
     for module in (event_loop, host, shortcuts, sockets, threads, unusable):
         module.install()
+
+
+def find_patch(module: str):
+    if google_clients.GENERATED_CLIENT.fullmatch(module):
+        return google_clients.patch_generated_client
+    return PATCHES.get(module)
 
 
 def try_import(statement: str, is_required: bool = False) -> dict | None:
@@ -117,7 +133,7 @@ def describe(error: BaseException) -> str:
     where = f" ({places[-1]})" if places else ""
 
     if isinstance(error, ModuleNotFoundError):
-        return f"there is no module {error.name}{where}; add its package to requirements.txt"
+        return f"there is no module {error.name}{where}; {imports.advise_on_missing(error.name)}"
     first_line = str(error).strip().partition("\n")[0]
     return f"{type(error).__name__}: {first_line}{where}"
 

@@ -1,14 +1,23 @@
 """Stands in for threads, because Python for WebAssembly can't start any.
 
 Code that uses a `ThreadPoolExecutor`, as boto3 does for transfers, still works: each task runs when it is submitted.
+Pub/Sub's publisher gets a `DeferredThread`, which runs when the handler waits.
 Other uses of threads raise an error that says what to do, instead of waiting forever.
 """
 
 import asyncio
+import contextlib
 import contextvars
 import threading
 import time
+from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor
+
+#: The functions of the deferred threads that have been started, but haven't run.
+deferred = deque()
+may_yield = True
+
+original_sleep = time.sleep
 
 
 def submit(self, function, /, *args, **kwargs):
@@ -50,10 +59,63 @@ def start(_thread):
     raise RuntimeError("a handler can't start threads; call the function, or use ThreadPoolExecutor or asyncio")
 
 
-def wait(_condition, timeout=None):
-    """Replaces `Condition.wait`, in which events, queues, semaphores and futures wait. No other thread can end the
-    wait.
-    """
+class DeferredThread(threading.Thread):
+    """Only for a function that ends without waiting for other threads."""
+
+    def start(self):
+        deferred.append(self.run)
+        if loop := asyncio._get_running_loop():
+            loop.call_soon(yield_to_deferred)
+
+
+def run_deferred():
+    with not_yielding():
+        while deferred:
+            deferred.popleft()()
+
+
+def yield_to_deferred():
+    if may_yield:
+        run_deferred()
+
+
+@contextlib.contextmanager
+def not_yielding():
+    """For code that may hold a lock which a deferred thread needs."""
+    global may_yield
+    previous, may_yield = may_yield, False
+    try:
+        yield
+    finally:
+        may_yield = previous
+
+
+def sleep(seconds):
+    """Replaces `time.sleep` if there can be deferred threads. Code may sleep in a loop until they have finished."""
+    yield_to_deferred()
+    original_sleep(seconds)
+
+
+def wait_for_deferred(condition) -> bool:
+    """Runs the deferred threads, and returns whether they have notified the condition."""
+    # `notify` releases this lock, and removes it from the list.
+    waiter = threading.Lock()
+    waiter.acquire()
+    condition._waiters.append(waiter)
+    state = condition._release_save()
+    try:
+        run_deferred()
+    finally:
+        condition._acquire_restore(state)
+        if waiter.locked():
+            condition._waiters.remove(waiter)
+    return not waiter.locked()
+
+
+def wait(condition, timeout=None):
+    """Replaces `Condition.wait`, in which events, queues, semaphores and futures wait."""
+    if deferred and wait_for_deferred(condition):
+        return True
     if timeout is None:
         raise RuntimeError("deadlock: this waits for another thread, but a handler has only one")
     time.sleep(max(timeout, 0))

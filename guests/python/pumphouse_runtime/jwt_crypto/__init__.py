@@ -1,4 +1,4 @@
-"""A stand-in for the parts of the package cryptography that PyJWT uses. The host signs and verifies.
+"""A stand-in for the parts of the package cryptography that PyJWT and google-auth use. The host signs and verifies.
 
 ../../builder/pyjwt.py copies this package into PyJWT, and lets it import everything from here. So PyJWT's own checks
 still run, such as that a key fits the token's algorithm.
@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from .keys import *
 from .loading import *
 
-# PyJWT imports these as modules.
-ec = exceptions = hashes = padding = x509 = sys.modules[__name__]
+# The libraries import these as modules.
+backends = ec = exceptions = hashes = padding = serialization = x509 = sys.modules[__name__]
 
 
 class HashAlgorithm:
@@ -61,6 +61,6 @@ def __getattr__(name: str):
         raise AttributeError(name)
 
     def refuse(*_arguments, **_options):
-        raise UnsupportedAlgorithm(f"a handler can't use {name}; give PyJWT a key in PEM, or a complete JWK")
+        raise UnsupportedAlgorithm(f"a handler can't use {name}; give the library a key in PEM, or a complete JWK")
 
     return type(name, (), {"__new__": refuse})

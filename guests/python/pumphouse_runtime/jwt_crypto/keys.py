@@ -8,10 +8,15 @@ not make the others unusable.
 from dataclasses import dataclass
 
 from componentize_py_types import Err
-from jwt.exceptions import DecodeError
 from wit_world.imports import signatures
 
 from . import der
+
+# The error with which each library refuses a token.
+if __name__.startswith("jwt."):
+    from jwt.exceptions import DecodeError
+else:
+    DecodeError = ValueError
 
 #: The host ends an instance that passes more.
 MAX_DATA_BYTES = 256 * 1024

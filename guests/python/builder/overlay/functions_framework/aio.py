@@ -1,0 +1,3 @@
+"""The decorators for asynchronous functions."""
+
+from . import cloud_event, http

@@ -1,0 +1,7 @@
+"""Asynchronous gRPC. Creating a channel fails."""
+
+from . import _define
+
+
+def __getattr__(name: str):
+    return _define(name, globals())

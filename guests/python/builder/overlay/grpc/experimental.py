@@ -1,0 +1,3 @@
+"""Google's clients import `aio` from here."""
+
+from . import aio
