@@ -4,7 +4,7 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
-import { FRAMEWORK, refuseHttp } from "../runtime/google/framework.js";
+import { FRAMEWORK, httpFunctionAdvice } from "../runtime/google/framework.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { readManifest } from "./install.js";
 
@@ -102,7 +102,7 @@ function chooseRegistered(file, code, name) {
   if (names.length > 1)
     throw new BuildError(`${file} registers ${names.join(", ")}; choose one, as in \`--entry ${names[0]}\``);
   if (names.length === 1) return { file, name: names[0], signature: "cloudevent" };
-  if (http) throw new BuildError(refuseHttp(http));
+  if (http) throw new BuildError(httpFunctionAdvice(http));
   return undefined;
 }
 

@@ -76,11 +76,11 @@ const SNAPSHOT_PATCHES = [
   ],
 ];
 
-const isGoogles = (file) => /\/node_modules\/(@?google|firebase-)/.test(file);
+const isGooglePackage = (file) => /\/node_modules\/(@?google|firebase-)/.test(file);
 
 /** `files` is the folder that instances see as /.pumphouse. */
 export function googleClients(files, libraries) {
-  const patches = libraries.some(isGoogles) ? [...PATCHES, ...SNAPSHOT_PATCHES] : PATCHES;
+  const patches = libraries.some(isGooglePackage) ? [...PATCHES, ...SNAPSHOT_PATCHES] : PATCHES;
   return [patchFiles(patches), withoutGrpc, lazyMessages(files)];
 }
 
@@ -88,7 +88,7 @@ const withoutGrpc = {
   name: "without gRPC",
   setup(builder) {
     builder.onResolve({ filter: /^@grpc\/(grpc-js|proto-loader)$/ }, ({ importer, resolveDir }) =>
-      isGoogles(importer) ? { path: "grpc", namespace: "external-grpc", pluginData: resolveDir } : undefined,
+      isGooglePackage(importer) ? { path: "grpc", namespace: "external-grpc", pluginData: resolveDir } : undefined,
     );
     builder.onLoad({ filter: /./, namespace: "external-grpc" }, ({ pluginData: resolveDir }) => ({
       contents: `const { Status: status } = require("@grpc/grpc-js/build/src/constants");

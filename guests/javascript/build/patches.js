@@ -47,7 +47,7 @@ function keepCause(createMiddleware) {
   };
 }
 
-/** Returns a plugin for esbuild. Patches of the same file must share the object that matches it. */
+/** Returns a plugin for esbuild. Patches of the same file must use the same RegExp object as their filter. */
 export const patchFiles = (all) => ({
   name: "patches",
   setup(builder) {

@@ -32,7 +32,11 @@ export function createSecureContext(options = {}) {
 
   // MongoDB's driver passes one file as both.
   const identity = toPem([...new Set([toPem(options.cert), toPem(options.key)])]);
-  return { certificateAuthorities: toPem(options.ca), identity };
+  const certificateAuthorities = toPem(options.ca);
+  // Node would trust no server, but the host would use its default authorities.
+  if (options.ca && certificateAuthorities === null)
+    throw unsupportedError("an empty list in `ca`", "add a certificate, or remove the option");
+  return { certificateAuthorities, identity };
 }
 
 /** The name that the host has verified, for each result of `getPeerCertificate`. */

@@ -1,4 +1,6 @@
 // Cloud Run functions. The message's ID says what they do, and the variable STYLE how the older one is written.
+import net from "node:net";
+
 import { cloudEvent } from "@google-cloud/functions-framework";
 import { Queue } from "@google-cloud/pubsub/build/src/publisher/message-queues.js";
 import { reject } from "pumphouse";
@@ -16,6 +18,11 @@ const cases = {
   event: ({ data }) => report(atob(data.message.data)),
   returns: async () => ({ batchItemFailures: [{}] }),
   "late-error": failLater,
+  "unawaited-pause": async () => failLater(),
+  "uncleared-timeout": async () => void setTimeout(() => {}, 600_000),
+  "open-socket"({ data }) {
+    net.connect(atob(data.message.data), "127.0.0.1").resume().write("hello");
+  },
   *generator() {},
   publishes: async () => void publish("accepted"),
   "unawaited-publish": publishUnawaited,
@@ -31,11 +38,19 @@ cloudEvent("on-message", (event) => cases[event.id](event));
 const styles = {
   plain: async (message, context) => report(atob(message.data), context.eventId, context.eventType),
   cloudevent: async (event) => reject(atob(event.data.message.data)),
+  "passes-on": async (event) => event.data?.message && styles.cloudevent(event),
+  nested: async ({ data: { message } }) => message && reject(atob(message.data)),
+  both: async (event, context) => reject(atob(event.data.message?.data ?? event.data)),
+  wrapped: (...values) => styles.cloudevent(...values).catch(() => {}),
   callback(_, { eventId }, callback) {
     if (eventId !== "never") setTimeout(callback, 5, eventId === "fails" && new Error("late"));
   },
   lambda: async (event) => event.Records?.forEach(console.log),
   destructured: async ({ Records = [] }) => Records.forEach(console.log),
+  "default-records"(event) {
+    const { Records = [] } = event;
+    Records.forEach(console.log);
+  },
   http: (request, response) => response.status(204).end(),
 };
 

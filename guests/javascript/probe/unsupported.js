@@ -28,6 +28,7 @@ const uses = {
   },
   unixSocket: () => net.connect("/run/redis.sock"),
   localAddress: () => net.connect({ port: 6379, localAddress: "10.0.0.1" }),
+  "empty ca": () => tls.connect({ port: 6379, ca: [] }),
   pfx: () => tls.connect({ port: 6379, pfx: "…" }),
   pinning: () => new tls.TLSSocket().getPeerCertificate().fingerprint256,
   brotli: () => brotliCompressSync("a"),

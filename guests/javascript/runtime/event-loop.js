@@ -359,14 +359,24 @@ export function finishRequests() {
   }
 }
 
+/** Waits for the message's current timers, but not for those that they start. */
+export function finishPendingTimers() {
+  const pending = new Set(timers.filter((timer) => !timer.repeats && belongsToMessage(timer)));
+  runUntil(() => !timers.some((timer) => pending.has(timer)));
+}
+
+/** A longer timer that a function leaves behind is probably a timeout that it hasn't cleared. */
+const MAX_PAUSE_MILLISECONDS = 1000;
+
 /**
- * Also waits for timers that start from now on, because a client retries a failed request with one. `flush` sends what
- * clients have buffered.
+ * Like `finishRequests`, but also waits for timers that may lead to more requests: short pauses, and all timers that
+ * start from now on, as for a client's retry. `flush` sends what clients have buffered.
  */
 export function finishRequestsAndRetries(flush) {
   const lastEarlierId = lastTimerId;
-  const isRetry = (timer) => timer.id > lastEarlierId && !timer.repeats && belongsToMessage(timer);
-  const isDone = () => isIdle() || !timers.some(isRetry);
+  const isWork = (timer) =>
+    (timer.id > lastEarlierId || timer.delay <= MAX_PAUSE_MILLISECONDS) && !timer.repeats && belongsToMessage(timer);
+  const isDone = () => isIdle() || !timers.some(isWork);
   for (;;) {
     finishRequests();
     flush();

@@ -9,5 +9,5 @@ export const framework = { cloudEvent: register("cloudevent"), http: register("h
 
 export const FRAMEWORK = "@google-cloud/functions-framework";
 
-export const refuseHttp = (name) =>
+export const httpFunctionAdvice = (name) =>
   `"${name}" is an HTTP function, but handlers only get messages; register a function with \`functions.cloudEvent\``;

@@ -2,26 +2,34 @@
 import events from "pumphouse:google/events@1.0.0";
 import lambda from "pumphouse:handler/lambda@1.0.0";
 
-import { finishRequestsAndRetries, runUntil } from "../event-loop.js";
+import { finishPendingTimers, finishRequestsAndRetries, runUntil, sockets } from "../event-loop.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";
 import { ack } from "../pumphouse.js";
-import { refuseHttp, registered } from "./framework.js";
+import { httpFunctionAdvice, registered } from "./framework.js";
 import { finishPublishes } from "./publishes.js";
-import { recognizeSignature } from "./signature.js";
+import { readsCloudEvent, recognizeKind } from "./signature.js";
 
-/** Call this before the modules load, because they may read these. */
+const NEEDS_CLOUD_EVENT =
+  "the function reads `data.message`, which only a CloudEvent has; " +
+  'set FUNCTION_SIGNATURE_TYPE to "cloudevent", or to "event" to keep the older event';
+
+/** Whether the user has set FUNCTION_SIGNATURE_TYPE. Then we don't guess. */
+let isSignatureSet;
+
+/** Call this before the modules load, because they may read the variables. */
 export function setVariables({ name, signature }) {
   const { functionName, functionVersion } = lambda.getContext();
   process.env.K_SERVICE ??= functionName;
   process.env.K_REVISION ??= functionVersion;
   process.env.FUNCTION_TARGET ??= name;
+  isSignatureSet ??= process.env.FUNCTION_SIGNATURE_TYPE !== undefined;
   process.env.FUNCTION_SIGNATURE_TYPE ??= signature;
 }
 
 /** Returns `{ handler, signature }`, or undefined if the entry point isn't a Cloud Run function. */
 export function findFunction({ name, signature }, exported) {
   const found = registered.get(name) ?? registered.values().find(({ handler }) => handler === exported);
-  if (found?.signature === "http") throw new TypeError(refuseHttp(name));
+  if (found?.signature === "http") throw new TypeError(httpFunctionAdvice(name));
   if (found) return found;
 
   if (typeof exported !== "function") {
@@ -30,22 +38,23 @@ export function findFunction({ name, signature }, exported) {
   }
   if (signature) return { handler: exported, signature: chooseSignature(name, exported) };
 
-  if (name !== "handle" && ["event", "cloudevent"].includes(recognizeSignature(exported)))
+  if (name !== "handle" && recognizeKind(exported) === "google")
     throw new TypeError(`"${name}" reads Google's event, but would get Lambda's; build it with \`--entry ${name}\``);
   return undefined;
 }
 
 /** On Google, the deployment says what a function gets if it isn't registered. */
 function chooseSignature(name, handler) {
-  const recognized = recognizeSignature(handler);
-  if (recognized === "http") throw new TypeError(refuseHttp(name));
-  if (recognized === "lambda")
+  const kind = recognizeKind(handler);
+  if (kind === "http") throw new TypeError(httpFunctionAdvice(name));
+  if (kind === "lambda")
     throw new TypeError(
       `"${name}" reads Lambda's event, but would get Google's; name its file too, as in \`--entry index.${name}\``,
     );
 
+  if (isSignatureSet) return process.env.FUNCTION_SIGNATURE_TYPE;
   // The package firebase-functions marks its functions.
-  if (recognized === "cloudevent" || handler.__endpoint?.platform === "gcfv2") return "cloudevent";
+  if (readsCloudEvent(handler) || handler.__endpoint?.platform === "gcfv2") return "cloudevent";
   return process.env.FUNCTION_SIGNATURE_TYPE;
 }
 
@@ -61,6 +70,9 @@ export function callFunction({ handler, signature }, wait) {
     failure ||= error;
   }
 
+  const mayNeedCloudEvent = signature !== "cloudevent" && !isSignatureSet && handler.length < 2;
+  if (mayNeedCloudEvent) failOnMessageRead(values[0].data, callback);
+
   const takesCallback = handler.length > values.length;
   let result = takesCallback ? handler(...values, callback) : handler(...values);
   if (takesCallback) {
@@ -70,7 +82,9 @@ export function callFunction({ handler, signature }, wait) {
     result = wait(result);
   } else {
     finishPublishes();
-    runUntil(hasRunOutOfWork);
+    finishPendingTimers();
+    // A client may keep its socket open forever. We wait for its commands below.
+    runUntil(() => hasRunOutOfWork() || sockets?.hasOpen());
   }
   if (failure) throw failure;
   throwIfGenerator(result);
@@ -78,6 +92,20 @@ export function callFunction({ handler, signature }, wait) {
   finishRequestsAndRetries(finishPublishes);
   if (failure) throw failure;
   return isOwnOutcome(result) ? result : ack();
+}
+
+/**
+ * Catches a function for CloudEvents that we haven't recognized, such as a wrapped one. The older event's `data` is a
+ * string, so only the prototype can notice the read. `fail` gets the error too, because the function may catch it.
+ */
+function failOnMessageRead(data, fail) {
+  function get() {
+    if (String(this) !== data) return undefined;
+    const error = new TypeError(NEEDS_CLOUD_EVENT);
+    fail(error);
+    throw error;
+  }
+  Object.defineProperty(String.prototype, "message", { get, configurable: true });
 }
 
 /** Returns the message and the context. */

@@ -32,7 +32,7 @@ export function finishPublishes() {
   }
 }
 
-/** Returns whether all have a result. */
+/** Returns whether every publish has a result. */
 function sendBatches() {
   for (const { queue } of publishes) {
     const timer = queue.pending;

@@ -457,23 +457,44 @@ async fn a_cloud_run_function_is_acked_only_after_its_work() {
         ("late-error", "SyntaxError"),
         ("generator", "TypeError: the function returned a generator"),
         ("unawaited-publish", "Error: no such topic"),
+        ("unawaited-pause", "SyntaxError"),
         ("unawaited-retry", "SyntaxError"),
         ("interrupted", "Error: interrupted"),
     ] {
         let fault = call(id).await.result.unwrap_err();
         assert!(fault.detail.starts_with(start), "{id}: {fault:?}");
     }
-    for id in ["publishes", "returns"] {
+    for id in ["publishes", "returns", "uncleared-timeout"] {
         assert_eq!(call(id).await.result, Ok(Outcome::Ack), "{id}");
     }
 }
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
+async fn a_plain_cloud_run_function_is_acked_while_its_socket_stays_open() {
+    let server = Server::start();
+    let port = server.ports[2].to_string();
+    let echo = TcpRule::parse(&format!("127.0.0.1:{port}")).unwrap();
+    let mut spec = cloud_run_spec("cloud-event", "socket");
+    spec.grants.tcp = vec![TcpRule { private: true, ..echo }];
+    let handler = common::shared().load(spec).await.unwrap();
+
+    let report = handler.version().call(common::invocation("open-socket", &port)).await;
+    assert_eq!(report.result, Ok(Outcome::Ack));
+    let report = handler.version().call(common::invocation("late-error", "")).await;
+    assert!(report.result.unwrap_err().detail.starts_with("SyntaxError"));
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
 async fn an_exported_cloud_run_function_gets_the_event_that_it_reads() {
-    for (style, expected) in
-        [("plain", "background event order 7 google.pubsub.topic.publish"), ("cloudevent", "order")]
-    {
+    for (style, expected) in [
+        ("plain", "background event order 7 google.pubsub.topic.publish"),
+        ("cloudevent", "order"),
+        ("passes-on", "order"),
+        ("nested", "order"),
+        ("both", "order"),
+    ] {
         let handler = common::shared().load(cloud_run_spec("background", style)).await.unwrap();
         let report = handler.version().call(common::invocation("7", "order")).await;
         assert_eq!(description(&report), expected);
@@ -500,6 +521,8 @@ async fn lambda_and_cloud_run_functions_are_not_called_with_the_wrong_event() {
         ("lambda", "plain", "`--entry handler`"),
         ("background", "lambda", "`--entry index.background`"),
         ("background", "destructured", "`--entry index.background`"),
+        ("background", "default-records", "`--entry index.background`"),
+        ("background", "wrapped", "set FUNCTION_SIGNATURE_TYPE"),
         ("background", "http", "is an HTTP function"),
     ] {
         let handler = common::shared().load(cloud_run_spec(kind, style)).await.unwrap();
