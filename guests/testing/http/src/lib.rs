@@ -28,6 +28,9 @@ struct Plan {
     /// Prints the environment variables and the answers, and returns the answers as an error.
     #[serde(default)]
     fail: bool,
+    /// Defers the message after the requests.
+    #[serde(default)]
+    defer: bool,
     /// First creates this many large sets of headers, and never drops them.
     #[serde(default)]
     leaked_headers: usize,
@@ -101,6 +104,9 @@ fn handle(message: Message) -> Result<Outcome, Failure> {
     let answers = plan.requests.iter().zip(begun).map(|(request, begun)| end(request, begun));
     let answers =
         serde_json::to_string(&answers.collect::<Vec<_>>()).map_err(Failure::unacceptable)?;
+    if plan.defer {
+        return Ok(Outcome::defer());
+    }
     if plan.fail {
         println!("{:?}\n{answers}", std::env::vars().collect::<Vec<_>>());
         return Err(Failure::Error(answers));

@@ -97,7 +97,7 @@ impl Connection {
         if let Some(path) = credentials::default_file()
             && let Ok(text) = tokio::fs::read_to_string(path).await
         {
-            // The previous credentials stay in use then, and may be this account's.
+            // With an invalid file, the old credentials stay in use. They may be this account's.
             let file: Value = serde_json::from_str(&text)
                 .map_err(|_| Denied("the host's credentials file is not valid JSON".into()))?;
             return Ok(names_account(&file, account));

@@ -53,8 +53,8 @@ pub trait GoogleAccount: fmt::Debug + Send + Sync {
     fn token(&self, kind: GoogleTokenKind) -> BoxFuture<'_, Result<GoogleToken, GoogleTokenError>>;
 }
 
-/// Neither a URL nor a redirect can set the flavor. Like Google, this also refuses a request that
-/// the handler says it forwards.
+/// Requires `Metadata-Flavor`, which neither a URL nor a redirect can add. Like Google, this also
+/// refuses a request with a proxy's headers.
 pub(crate) fn is_metadata_request<B>(target: &Target, request: &Request<B>) -> bool {
     let headers = request.headers();
     (target.scheme, target.port) == (HttpScheme::Http, 80)

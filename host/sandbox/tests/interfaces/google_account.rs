@@ -8,7 +8,9 @@ use pumphouse_contract::FaultKind;
 use pumphouse_contract::ports::{
     BoxFuture, CLOUD_SCOPE, GoogleIam, GoogleToken, GoogleTokenError, GoogleTokenKind, Handler,
 };
-use pumphouse_sandbox::{HandlerSpec, HttpGrant, LoadedHandler, Sandbox, SandboxSettings};
+use pumphouse_sandbox::{
+    HandlerSpec, HttpGrant, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings,
+};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -206,6 +208,23 @@ async fn an_outage_is_the_hosts_fault_and_messages_wait_until_it_ends() {
     timeout(Duration::from_secs(60), room).await.unwrap();
     assert_eq!(ask(&handler, "default/identity?audience=a").await, MASKED);
     assert_eq!(handler.status().problem, None);
+}
+
+#[tokio::test]
+async fn an_outage_excuses_a_deferral_too_and_drops_the_instance() {
+    for (fail, defer) in [(true, false), (false, true)] {
+        let iam = Arc::new(TestIam::default());
+        *iam.failing.lock().unwrap() = Some("");
+        let sandbox = sandbox(Some(iam));
+        let mut spec = with_account(spec("google-outage", HttpGrant::default()));
+        spec.instances = Some(InstancePolicy::Reused);
+        let handler = sandbox.load(spec).await.unwrap();
+
+        let request = request(&format!("{ACCOUNTS}/default/identity?audience=a"));
+        let plan = json!({ "requests": [request], "fail": fail, "defer": defer }).to_string();
+        assert_eq!(call(&handler, &plan).await.result.unwrap_err().kind, FaultKind::Host);
+        assert_eq!(sandbox.tenants()[0].usage.instances, 0, "{plan}");
+    }
 }
 
 #[tokio::test]

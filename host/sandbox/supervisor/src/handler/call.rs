@@ -41,33 +41,27 @@ impl VersionContext {
         let reused = slot.begin_call();
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
-        // A call that was interrupted says nothing about the needs of the next one.
-        if !finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
+        if let Some(identity) = &self.remote.identity
+            && let Some(tokens) = &identity.tokens
+            && matches!(finished.report.result, Err(_) | Ok(Outcome::Defer(_)))
+            // Boxed, so that this rare path doesn't enlarge every call's future.
+            && let Some(outage) = Box::pin(tokens.outage()).await
+        {
+            blame_outage(&mut finished.report.result, &outage);
+        }
+
+        if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
+            // Such a call says nothing about the needs of the next one. And its instance may have
+            // cached an outage's error.
+            drop(kept);
+        } else {
             slot.end_call(finished.report.usage.memory_peak, kept);
         }
         if slot.instance.is_some() {
             self.component.pool.release(slot);
             self.remote.computing.notify();
-        } else {
-            drop(slot);
-        }
-
-        if let Err(fault) = &mut finished.report.result {
-            // Boxed, so that this rare path doesn't enlarge every call's future.
-            Box::pin(self.blame_host_if_tokens_fail(fault)).await;
         }
         finished
-    }
-
-    /// No messages are received during such an outage, so a bad one can't come back forever.
-    async fn blame_host_if_tokens_fail(&self, fault: &mut Fault) {
-        if let Some(identity) = &self.remote.identity
-            && let Some(tokens) = &identity.tokens
-            && let Some(outage) = tokens.outage().await
-        {
-            fault.kind = FaultKind::Host;
-            fault.detail = format!("{outage}; the call failed with: {}", fault.detail);
-        }
     }
 
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.
@@ -79,6 +73,18 @@ impl VersionContext {
         let call =
             GuestCall { purpose: Purpose::CheckStart, version: &self.remote, invocation, log };
         self.run(&loaded.code, call, slot, Duration::ZERO).await.report.result
+    }
+}
+
+/// Makes a failure or a deferral the host's fault, so that its message isn't rejected. A bad message
+/// can't loop, because the subscription receives nothing during the outage.
+fn blame_outage(result: &mut Result<Outcome, Fault>, outage: &str) {
+    if let Err(fault) = result {
+        fault.kind = FaultKind::Host;
+        fault.detail = format!("{outage}; the call failed with: {}", fault.detail);
+    } else {
+        let detail = format!("{outage}; the call deferred its message");
+        *result = Err(Fault::new(FaultKind::Host, detail));
     }
 }
 

@@ -13,7 +13,7 @@ use super::renewal::{MAX_RETRY_DELAY, MIN_RETRY_DELAY, Status};
 
 /// The pause after each token that a handler needs from Google. All tenants share the host's quota.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
-/// An honest worker waits for one token of each version at a time.
+/// A worker waits for one token of each version at a time, but aborted calls leave their requests.
 const MAX_QUEUED_REQUESTS: usize = 16;
 
 const PROBE_AUDIENCE: &str = "https://pumphouse.invalid";
@@ -60,8 +60,8 @@ impl TokenQueue {
         }
     }
 
-    /// Why Google gives no tokens, if so. Waits for a running request, because guests give up on a
-    /// silent server sooner than the host does.
+    /// Returns the cause if there is an outage. First waits for a running request, because guests
+    /// give up on a silent server sooner than the host does.
     pub(crate) async fn outage(&self) -> Option<String> {
         let _fetching = self.fetcher.fetching.lock().await;
         self.fetcher.status.borrow().outage.clone()
