@@ -43,7 +43,7 @@ export async function bundleHandler(project, work, entry) {
   }
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
   // Without the types, NestJS would silently pass `undefined` to constructors.
-  if (/^\s*"emitDecoratorMetadata"\s*:\s*true/m.test(readTsconfig(project)))
+  if (/"emitDecoratorMetadata"\s*:\s*true/.test(readTsconfig(project)))
     console.error("warning: the build ignores `emitDecoratorMetadata`; name each type, as in `@Inject(Prices)`");
 
   // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has

@@ -78,10 +78,12 @@ export function readManifest(folder) {
   }
 }
 
-/** Returns only the text, because the file may have comments, which JSON doesn't allow. */
+/** Returns the text without comments. It may still have trailing commas, which JSON doesn't allow. */
 export function readTsconfig(project) {
   const file = path.join(project, "tsconfig.json");
-  return fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "";
+  if (!fs.existsSync(file)) return "";
+  // Strings match first and stay, because a pattern for files can look like a comment.
+  return fs.readFileSync(file, "utf8").replace(/("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g, "$1");
 }
 
 /** In a workspace, packages and lock files are in a parent folder. */

@@ -75,7 +75,11 @@ function echo(socket) {
   });
 }
 const greet = (socket) => (echo(socket), socket.write("hello"));
-servers.push(...[echo, greet].map((serve) => net.createServer(serve).listen(0, "127.0.0.1")));
+function nats(socket) {
+  socket.on("error", () => {}).write("INFO {}");
+  socket.on("data", (bytes) => /PING|inbox/.test(bytes) && setTimeout(() => socket.write("reply"), 20));
+}
+servers.push(...[echo, greet, nats].map((serve) => net.createServer(serve).listen(0, "127.0.0.1")));
 await Promise.all(servers.map((server) => once(server, "listening")));
 console.log(servers.map((server) => server.address().port).join(" "));
 process.stdin.on("end", () => process.exit()).resume();

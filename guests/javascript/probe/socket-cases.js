@@ -43,6 +43,12 @@ export const socketCases = {
     mail.once("data", () => mail.write(message.text()));
     return ack();
   },
+  async "socket-nats"(message) {
+    const nats = net.connect(process.env.NATS_PORT, "127.0.0.1");
+    await once(nats, "data");
+    nats.on("data", (bytes) => (received += bytes)).write(message.text());
+    return ack();
+  },
   /** Like a client with a promise for its queued command. */
   "socket-queue"() {
     const reconnected = once(socket, "close").then(() => sleep(2500)).then(connect);

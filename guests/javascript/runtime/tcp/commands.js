@@ -35,3 +35,8 @@ export function needsReply(bytes) {
   if (bytes.length < 20 || bytes.readUInt32LE(12) !== MONGODB_MESSAGE) return true;
   return (bytes.readUInt32LE(16) & MONGODB_NO_REPLY_FLAGS) === 0;
 }
+
+export const isNatsGreeting = (bytes) => String.fromCharCode(...bytes.subarray(0, 6)) === "INFO {";
+
+/** NATS answers only a ping, and a publish that names a subject for the reply. */
+export const needsNatsReply = (bytes) => /^(PING|PUB( \S+){3}|HPUB( \S+){4})\r\n/m.test(bytes.toString("latin1"));

@@ -14,7 +14,7 @@ import {
 } from "../event-loop.js";
 import { scope } from "../promise.js";
 import { throwIfBuilding } from "../snapshot.js";
-import { needsReply } from "./commands.js";
+import { isNatsGreeting, needsNatsReply, needsReply } from "./commands.js";
 import { noteClosed, noteInput, noteLost, noteOpened, warnOnce } from "./lifecycle.js";
 
 /** The most that the host reads or writes in one call. */
@@ -53,8 +53,9 @@ export class Connection {
   #scope = scopeForNoMessage();
   #inputScope = scopeForAllMessages();
   #hasWritten = false;
-  /** Whether the server has spoken first, as in SMTP and MySQL. */
+  /** Whether the server has spoken first and answers each command, as in SMTP and MySQL. */
   #hasGreeting = false;
+  #needsReply = needsReply;
   /** A client that waits for a greeting starts its timeout between these two values of `lastTimerId`. */
   #timerIdAtOpen = lastTimerId;
   #timerIdAtConnect = Infinity;
@@ -133,7 +134,7 @@ export class Connection {
 
   #noteWrite(bytes) {
     this.#hasWritten = true;
-    if (!this.#hasInputEnded && needsReply(bytes)) this.expectsInput = true;
+    if (!this.#hasInputEnded && this.#needsReply(bytes)) this.expectsInput = true;
   }
 
   end() {
@@ -243,7 +244,10 @@ export class Connection {
       return false;
     }
 
-    if (!this.#hasWritten) this.#hasGreeting = true;
+    if (!this.#hasWritten && !this.hasReceived) {
+      if (isNatsGreeting(bytes)) this.#needsReply = needsNatsReply;
+      else this.#hasGreeting = true;
+    }
     this.hasReceived = true;
     this.expectsInput = this.isOverdue = false;
     noteInput(this.server);

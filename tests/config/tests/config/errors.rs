@@ -193,6 +193,13 @@ fn a_syntax_error_has_a_position() {
 }
 
 #[test]
+fn a_key_that_repeats_an_earlier_table_is_the_duplicate() {
+    let error = single_error("[host.admin]\n[host]\nadmin.listen = \"127.0.0.1:1\"\n");
+    assert_eq!((error.key.as_str(), error.code, error.line), ("host.admin", Code::DuplicateKey, 3));
+    assert!(error.message.contains("first set in line 1"), "{}", error.message);
+}
+
+#[test]
 fn an_endpoint_needs_a_scheme() {
     let report = parse_invalid("[sqs]\nendpoint = \"localhost:9324\"\n");
     assert!(report.iter().any(|it| it.key == "sqs.endpoint"), "{report}");

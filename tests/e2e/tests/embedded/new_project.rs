@@ -63,6 +63,17 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.starts_with("created orders.wasm"), "{printed}");
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
+    for (options, is_set) in [
+        (r#""outDir": "a//b", "emitDecoratorMetadata": true"#, true),
+        (r#"/* "emitDecoratorMetadata": true */"#, false),
+    ] {
+        let tsconfig = format!(r#"{{"compilerOptions": {{{options}}}}}"#);
+        fs::write(env.path("orders/tsconfig.json"), tsconfig).unwrap();
+        let printed = rebuild("export const handler = async () => {};");
+        assert_eq!(printed.contains("ignores `emitDecoratorMetadata`"), is_set, "{printed}");
+    }
+    fs::remove_file(env.path("orders/tsconfig.json")).unwrap();
+
     // A Cloud Run function needs no entry point if it is the only one.
     for (code, expected) in [
         ("cloudEvent('a', (event) => console.log(event.type));", "messagePublished"),

@@ -18,9 +18,14 @@ pub(crate) fn parse<'a>(text: &'a str, report: &Report<'_>) -> Option<Value<'a>>
 }
 
 fn report_error(error: &Error, text: &str, report: &Report<'_>) {
-    let span: Range<usize> = error.span.into();
+    let mut span: Range<usize> = error.span.into();
     let (key, problem) = match &error.kind {
         ErrorKind::DuplicateKey { key, first } => {
+            let mut first: Range<usize> = (*first).into();
+            // The parser reads a table's keys before its subtables, even if those come first.
+            if first.start > span.start {
+                std::mem::swap(&mut first, &mut span);
+            }
             let path = find_key_path(text, &span).unwrap_or_else(|| join("", key));
             (path, describe_duplicate("key", first.start, text))
         }

@@ -40,13 +40,14 @@ impl Server {
         Self { _process: process, ports }
     }
 
-    fn variables(&self) -> [(String, String); 4] {
+    fn variables(&self) -> [(String, String); 5] {
         let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
         [
             ("SERVER_URL".into(), url(0)),
             ("OTHER_URL".into(), url(1)),
             ("ECHO_PORT".into(), self.ports[2].to_string()),
             ("GREETING_PORT".into(), self.ports[3].to_string()),
+            ("NATS_PORT".into(), self.ports[4].to_string()),
         ]
     }
 
@@ -171,6 +172,19 @@ async fn a_command_without_a_reply_fails_its_call_with_advice() {
     let report = handler.version().call(common::invocation("socket-dialogue", "ignored")).await;
     let fault = report.result.unwrap_err();
     assert!(fault.detail.contains("`await` it"), "{}", fault.detail);
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn an_ack_waits_only_for_the_commands_that_nats_answers() {
+    run_socket_cases(&[
+        ("nats", "PUB orders 1\r\na\r\n"),
+        ("nats", "PONG\r\n"),
+        ("nats", "PING\r\n"),
+        ("nats", "PUB orders inbox 1\r\na\r\n"),
+        ("expect", "0 replyreply"),
+    ])
+    .await;
 }
 
 #[tokio::test]

@@ -168,8 +168,12 @@ fn has_quoted(text: &str, name: &str) -> bool {
 /// only a code.
 pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
     if let Some(refusal) = refusal.filter(|refusal| !fault.detail.contains(refusal)) {
-        fault.detail =
-            format!("{}; before that, the host refused a request: {refusal}", fault.detail);
+        // Clients retry until the deadline, so a longer one rarely helps.
+        fault.detail = if fault.kind == FaultKind::Deadline {
+            format!("the host refused a request: {refusal}; after that, {}", fault.detail)
+        } else {
+            format!("{}; before that, the host refused a request: {refusal}", fault.detail)
+        };
     }
     fault
 }
@@ -233,6 +237,13 @@ mod tests {
         ] {
             assert_eq!(find_advice(text).as_deref(), advice, "{text}");
         }
+    }
+
+    #[test]
+    fn a_refusal_comes_before_a_missed_deadline_and_after_an_error() {
+        let detail = |kind| add_refusal(Fault::new(kind, "failed"), Some("no rule".into())).detail;
+        assert!(detail(FaultKind::Deadline).ends_with("no rule; after that, failed"));
+        assert!(detail(FaultKind::Error).starts_with("failed; before that"));
     }
 
     #[test]
