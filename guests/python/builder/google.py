@@ -32,9 +32,13 @@ def needs_framework(code: Code) -> bool:
 
 
 def provided_packages(code: Code) -> set[str]:
-    if not needs_framework(code):
-        return set()
-    return {"cloudevents<2"} | (FRAMEWORK_DEPENDENCIES & {it.package for it in code.imports})
+    imported, provided = {it.package for it in code.imports}, set()
+    # Older clients import six without listing it, because google-auth used to install it.
+    if "google" in imported:
+        provided.add("six")
+    if needs_framework(code):
+        provided |= {"cloudevents<2"} | (FRAMEWORK_DEPENDENCIES & imported)
+    return provided
 
 
 def prepare(libraries: Path, code: Code):

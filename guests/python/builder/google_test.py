@@ -47,6 +47,10 @@ class EntryPoints(unittest.TestCase):
 
 
 class Libraries(unittest.TestCase):
+    def test_clients_get_six(self):
+        code = scan("def job(event, context):\n  from google.cloud import bigquery", "main.job")
+        self.assertEqual(google.provided_packages(code), {"six"})
+
     def test_documentation_is_removed_and_old_imports_are_redirected(self):
         client, api = "google/a/services/b/client.py", "googleapiclient/discovery_cache/documents/a.v1.json"
         files = {

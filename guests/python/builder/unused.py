@@ -15,6 +15,9 @@ MAX_BYTES = 60 * 1024 * 1024
 #: A later step adds each module's bytecode, which is about this many times as large as its source.
 BYTECODE_RATIO = 1.25
 
+#: Finds a tool that a package lists only for its own developers. idna does that, so requests would lead to pytest.
+OPTIONAL_TOOL = re.compile(r"(black|coverage|flake8|mypy|pip|pylint|pytest|ruff|sphinx|tox)(?!\w).*\bextra *==", re.I)
+
 #: Finds the module in an import statement that isn't indented.
 TOP_LEVEL_IMPORT = re.compile(r"(?m)^(?:import|from) (\w+)")
 
@@ -42,7 +45,8 @@ def needed_packages(folder: Path, modules: list[str]) -> list[str]:
     needed = sorted(providers(modules))
     # The list grows while we go through it, so this also finds the dependencies of dependencies.
     for name in needed:
-        listed = set(map(package_name, Distribution.at(packages[name]).requires or [])) & packages.keys()
+        requirements = Distribution.at(packages[name]).requires or []
+        listed = {package_name(it) for it in requirements if not OPTIONAL_TOOL.match(it)} & packages.keys()
         # A team's own package often imports others without listing them, because they are in the same Lambda layer.
         imported = providers(top_level_imports(folder, files[name]))
         needed.extend((listed | imported) - set(needed))

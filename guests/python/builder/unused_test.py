@@ -33,6 +33,15 @@ class RemoveOthers(unittest.TestCase):
             self.assertEqual(modules, {"mail/__init__.py", "cloud/auth.py", "six.py", "unlisted/db.py"})
             self.assertFalse((folder / "tester").exists())
 
+    def test_optional_dependencies_are_needed_unless_they_are_development_tools(self):
+        with tempfile.TemporaryDirectory() as name:
+            folder = Path(name)
+            install(folder, "mail", "mail.py", ['pytest >= 8 ; extra == "all"', 'pipes; extra == "all"', "black"])
+            for package in ("black", "pipes", "pytest"):
+                install(folder, package, f"{package}.py", [])
+
+            self.assertCountEqual(unused.needed_packages(folder, ["mail"]), ["mail", "black", "pipes"])
+
     def test_the_size_includes_the_bytecode_of_modules(self):
         for file, is_too_large in [("data.json", False), ("module.py", True)]:
             with self.subTest(file), tempfile.TemporaryDirectory() as name:

@@ -33,7 +33,9 @@ pub enum UploadError {
     UnknownSize,
     /// The component exceeds the host's limit.
     #[error(
-        "the component is too large: {size} bytes, limit {limit}; leave out files, dependencies or debugging information"
+        "the component is too large: {}MiB, limit {}MiB; leave out files, dependencies or debugging information",
+        .size.div_ceil(1 << 20),
+        .limit >> 20
     )]
     TooLarge {
         /// The size in bytes.

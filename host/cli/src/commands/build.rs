@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
+use pumphouse_sandbox::SandboxSettings;
 
 use crate::args::{Build, CONFIG_FILE, Wrap};
 use crate::exit::{Exit, note, print};
@@ -48,7 +49,22 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let Output { path, size } = pumphouse_build::build(entry, arguments.output.clone())?;
     drop(progress);
     print(format!("created {} ({}){from}", path.display(), render::size(size as u64)));
+    if let Some(warning) = size_warning(size as u64) {
+        note(warning);
+    }
     Ok(path)
+}
+
+fn size_warning(size: u64) -> Option<String> {
+    let limit = SandboxSettings::default().max_component_bytes;
+    if size <= limit {
+        return None;
+    }
+    Some(format!(
+        "warning: a host refuses components above {}MiB; leave out files, dependencies or \
+         debugging information",
+        limit >> 20
+    ))
 }
 
 pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
@@ -62,4 +78,15 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
         .with_context(|| format!("can't write {}", output.display()))?;
     print(format!("created {} ({})", output.display(), render::size(component.len() as u64)));
     Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_component_above_the_limit_gets_a_warning() {
+        assert_eq!(size_warning(128 << 20), None);
+        assert!(size_warning((128 << 20) + 1).unwrap().contains("above 128MiB"));
+    }
 }

@@ -96,7 +96,9 @@ pub enum ComponentError {
     FileChanged,
     /// The file exceeds the maximum size of a component.
     #[error(
-        "is too large: {size} bytes, limit {limit}; leave out files, dependencies or debugging information"
+        "is too large: {}MiB, limit {}MiB; leave out files, dependencies or debugging information",
+        .size.div_ceil(1 << 20),
+        .limit >> 20
     )]
     TooLarge {
         /// The size in bytes.
@@ -106,7 +108,9 @@ pub enum ComponentError {
     },
     /// The file exceeds what this host's memory allows.
     #[error(
-        "is too large for this host's memory: {size} bytes, limit {limit}; make it smaller, or give the host more memory"
+        "is too large for this host's memory: {}MiB, limit {}MiB; make it smaller, or give the host more memory",
+        .size.div_ceil(1 << 20),
+        .limit >> 20
     )]
     TooLargeForHost {
         /// The size in bytes.

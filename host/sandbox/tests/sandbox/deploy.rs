@@ -235,7 +235,7 @@ async fn the_size_of_a_component_is_limited() {
     let path = file(&padded(22 * MIB));
     let error = sandbox.load(common::spec("padded", &path)).await.unwrap_err();
     assert!(matches!(error.cause, ComponentError::TooLarge { .. }), "{error}");
-    assert!(error.to_string().contains(&(21 * MIB).to_string()), "{error}");
+    assert!(error.to_string().contains("MiB, limit 21MiB;"), "{error}");
 }
 
 /// Creates an honest handler with a section of `size` bytes, so the file is slightly larger.
