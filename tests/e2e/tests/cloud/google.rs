@@ -139,7 +139,7 @@ fn a_missing_permission_names_the_role_to_grant() {
     let names_role = |text: &str| text.contains(ROLE) && text.contains(ACCOUNT);
 
     let check = env.command("check", &["--connect"]);
-    assert!(check.code == 1 && names_role(&check.stdout), "{check:#?}");
+    assert!(check.code == 78 && names_role(&check.stdout), "{check:#?}");
 
     let mut host = env.spawn();
     host.wait_until(RECOVERY_TIMEOUT, "the role in the status", || {
