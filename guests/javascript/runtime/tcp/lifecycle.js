@@ -32,13 +32,13 @@ const MAX_EVENTS_BETWEEN_MESSAGES = 8;
 let open = [];
 /** Has `{ server, timerId }` for each broken connection that no new one has replaced. `timerId` tells when it broke. */
 let losses = [];
-/** An ack has waited for these in vain. Until they send something, later acks wait only for known commands. */
+/** These servers didn't answer while an ack waited. Until they send something, later acks wait only for known commands. */
 const silentServers = new Set();
 /** The servers that have sent something since `waitForServers` started. */
 const activeServers = new Set();
 /** Whether this message's ack has found a command that waits for a server. */
 let hasFoundCommand = false;
-/** Whether an ack has waited in vain for a promise that no server seemed to owe. Some promises never settle. */
+/** Whether an ack has given up on a promise that no server seemed to owe. Some promises never settle. */
 let hasStrayPromises = false;
 const warnings = new Set();
 
