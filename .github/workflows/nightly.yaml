@@ -10,6 +10,14 @@ permissions:
   contents: read
 
 jobs:
+  updates:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask updates
+
   conformance:
     runs-on: ubuntu-24.04
     timeout-minutes: 300

@@ -17,8 +17,11 @@ use anyhow::{Result, ensure};
 use self::contents::{Contents, FEATURES, VERSION, write};
 use self::platform::Platform;
 use crate::run::{cargo, output, recreate_folder, run, target};
+use crate::updates::require_newest_patches;
 
 pub(crate) fn dist() -> Result<()> {
+    require_newest_patches()?;
+
     let program = match std::env::var_os("PUMPHOUSE_BINARY") {
         Some(program) => std::path::absolute(program)?,
         None => build()?,

@@ -23,6 +23,7 @@ mod test;
 mod times;
 mod tools;
 mod tour;
+mod updates;
 
 use std::process::ExitCode;
 
@@ -39,6 +40,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   dist                     make this platform's archive, wheel and npm packages in target/dist;
                            PUMPHOUSE_BINARY names a finished program to pack
   dist --notices           only print the licences of third-party code
+  updates                  fail if wasmtime or rustls has a newer patch release; `dist` checks that too
   guests [--all]           build the WebAssembly components; `--all` also those in other languages than Rust
   browser [ARGUMENT...]    run only the tests of the web UI; the arguments are Playwright's
   conformance [GROUP...]   run all trials of the conformance suite, not only a sample, and write docs/results/conformance.md
@@ -95,6 +97,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["lint", "--quick"] => Some(lint::quick()),
         ["dist"] => Some(dist::dist()),
         ["dist", "--notices"] => Some(dist::print_notices()),
+        ["updates"] => Some(updates::require_newest_patches()),
         ["guests"] => Some(guests::build()),
         ["guests", "--all"] => Some(guests::build_all()),
         ["browser", rest @ ..] => Some(browser::test(rest)),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use rustls::ServerConfig;
-use rustls::crypto::ring::default_provider;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -47,7 +47,7 @@ impl Tls {
         let current = Arc::new(Current(RwLock::new(read(cert_file, key_file)?)));
         tokio::spawn(poll_files(Arc::downgrade(&current), cert_file.into(), key_file.into()));
 
-        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let config = ServerConfig::builder_with_provider(Arc::new(crypto_provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| TlsError(error.to_string()))?
             .with_no_client_auth()
@@ -103,7 +103,7 @@ fn read(cert_file: &Path, key_file: &Path) -> Result<Arc<CertifiedKey>, TlsError
     let key = PrivateKeyDer::from_pem_slice(&read_file(key_file)?).map_err(|_| {
         TlsError(format!("{key_name} has no unencrypted private key in PEM format"))
     })?;
-    CertifiedKey::from_der(chain, key, &default_provider()).map(Arc::new).map_err(|error| {
+    CertifiedKey::from_der(chain, key, &crypto_provider()).map(Arc::new).map_err(|error| {
         TlsError(format!("{key_name} isn't a usable key for the certificate {cert_name}: {error}"))
     })
 }
@@ -133,4 +133,9 @@ async fn poll_files(current: Weak<Current>, cert_file: PathBuf, key_file: PathBu
         }
         has_warned = result.is_err();
     }
+}
+
+#[expect(deprecated, reason = "we keep ring; see ADR 110")]
+fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }

@@ -20,6 +20,7 @@ pub(crate) fn connector(tls: &Tls) -> Result<TlsConnector, TextError> {
         None => rustls_native_certs::load_native_certs().certs,
     });
 
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

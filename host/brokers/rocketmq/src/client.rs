@@ -79,6 +79,7 @@ impl Rocketmq {
     ) -> Result<Self, RocketmqError> {
         // The client uses the process's default crypto provider, and panics if two are compiled in
         // and none is installed. This does nothing if one is installed already.
+        #[expect(deprecated, reason = "we keep ring; see ADR 110")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = Client::new(&settings)?;
         let first = client.create_handle().map_err(|error| RocketmqError(with_causes(&error)))?;

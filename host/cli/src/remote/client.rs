@@ -191,9 +191,11 @@ impl Client {
 /// Trusts the system's authorities, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 fn tls_config() -> TlsConfig {
     let roots = rustls_native_certs::load_native_certs().certs;
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
     TlsConfig::builder()
         .root_certs(RootCerts::from(roots.iter().map(|der| Certificate::from_der(der).to_owned())))
-        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .unversioned_rustls_crypto_provider(provider)
         .build()
 }
 

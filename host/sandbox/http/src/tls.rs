@@ -69,6 +69,7 @@ impl Roots {
 pub(crate) fn config_builder(
     roots: Arc<RootCertStore>,
 ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TextError> {
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();

@@ -455,6 +455,7 @@ async fn tls_server(folder: &std::path::Path) -> (SocketAddr, PathBuf) {
     let issuer = rcgen::Issuer::new(ca, ca_key);
     let params = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
     let certificate = params.signed_by(&key, &issuer).unwrap();
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -175,6 +175,7 @@ impl Url {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates);
 
+        #[expect(deprecated, reason = "we keep ring; see ADR 110")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()

@@ -73,6 +73,7 @@ fn tls_config(settings: &Settings) -> Result<TlsConfig, SettingsError> {
     };
 
     let roots = roots.iter().map(|der| Certificate::from_der(der).to_owned());
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = TlsConfig::builder().root_certs(RootCerts::from(roots));
     Ok(config.unversioned_rustls_crypto_provider(provider).build())

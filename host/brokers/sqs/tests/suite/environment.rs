@@ -321,6 +321,7 @@ async fn a_rotated_credentials_file_takes_effect() {
 async fn trusts(certificate: &str, key: &str) -> bool {
     let certificate = CertificateDer::from_pem_file(certificate).expect("a certificate");
     let key = PrivateKeyDer::from_pem_file(key).expect("a key");
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

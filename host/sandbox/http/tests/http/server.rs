@@ -53,6 +53,7 @@ impl Server {
         let path = folder.join("ca.pem");
         std::fs::write(&path, key.cert.pem()).unwrap();
 
+        #[expect(deprecated, reason = "we keep ring; see ADR 110")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let private_key = PrivateKeyDer::try_from(key.signing_key.serialize_der()).unwrap();
         let config = rustls::ServerConfig::builder_with_provider(provider)

@@ -73,6 +73,7 @@ struct Setup {
 impl Setup {
     async fn new() -> Self {
         let key = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+        #[expect(deprecated, reason = "we keep ring; see ADR 110")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let mut roots = RootCertStore::empty();
         roots.add(key.cert.der().clone()).unwrap();
