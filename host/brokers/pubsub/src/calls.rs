@@ -1,9 +1,12 @@
 //! Limits the time of API calls and classifies their errors.
 
+use std::error::Error as _;
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
+use google_cloud_gax::error::{CredentialsError, Error};
 use pumphouse_broker_common::{ErrorKind, with_timeout};
+use pumphouse_contract::with_causes;
 use tonic::{Code, Response, Status};
 
 /// A failed call, with the service's status.
@@ -50,4 +53,28 @@ pub(crate) fn call_grpc<T>(
     call: impl Future<Output = Result<Response<T>, Status>>,
 ) -> impl Future<Output = Result<T, CallError>> {
     with_timeout(timeout, call.map_err(from_status)).map_ok(Response::into_inner)
+}
+
+/// Classifies an error of Google's library.
+///
+/// A response without Google's status comes from something in between, such as a proxy. It says
+/// nothing about the resource, so even a 404 counts as an outage.
+pub(crate) fn from_library(error: Error) -> CallError {
+    if let Some(status) = error.status() {
+        return from_status(Status::new(Code::from(status.code as i32), &status.message));
+    }
+
+    if let Some(error) = error.source().and_then(|cause| cause.downcast_ref()) {
+        return from_credentials(error);
+    }
+
+    let is_invalid_request = error.is_binding() || error.is_serialization();
+    let kind = if is_invalid_request { ErrorKind::Refused } else { ErrorKind::Unavailable };
+    CallError::new(kind, with_causes(&error))
+}
+
+/// Classifies a failure to get an access token.
+pub(crate) fn from_credentials(error: &CredentialsError) -> CallError {
+    let kind = if error.is_transient() { ErrorKind::Unavailable } else { ErrorKind::Denied };
+    CallError::new(kind, format!("can't get an access token: {error}"))
 }

@@ -16,10 +16,12 @@ use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
 use pumphouse_contract::{Clock, TextError};
+use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
 use crate::calls::{CallError, call_grpc};
+use crate::provision::AdminClients;
 use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 
 const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
@@ -63,6 +65,8 @@ pub struct Pubsub {
     receive_channel: Channel,
     pub(crate) channel: Channel,
     publish_channel: Channel,
+    /// Shared by the startup checks of all subscriptions.
+    pub(crate) admin: Arc<OnceCell<AdminClients>>,
     pub(crate) credentials: Credentials,
     /// The full names of topics that were last seen missing or without a subscription. Pub/Sub
     /// confirms and discards what is published to a topic without one, so sinks check these topics
@@ -97,9 +101,7 @@ impl Pubsub {
         settings: PubsubSettings,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, PubsubError> {
-        // Google's libraries and our connections need a default crypto provider, and rustls can't
-        // choose one if several are linked. This does nothing if one is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        install_crypto_provider();
         let endpoint = resolve_endpoint(&settings);
         let is_emulator = endpoint.starts_with("http://");
         let receive_channel = open_channel(&endpoint, &settings.timeouts)?;
@@ -117,6 +119,7 @@ impl Pubsub {
             receive_channel,
             channel,
             publish_channel: open_channel(&endpoint, &timeouts)?,
+            admin: Arc::default(),
             credentials,
             unsubscribed: Arc::default(),
             project,
@@ -211,6 +214,13 @@ impl Pubsub {
         credentials::authorize(&self.credentials, request.metadata_mut()).await?;
         Ok(request)
     }
+}
+
+/// Google's libraries and our connections need a default crypto provider, and rustls can't choose
+/// one if several are linked. Does nothing if one is installed already.
+pub(crate) fn install_crypto_provider() {
+    #[expect(deprecated, reason = "we keep ring; see ADR 110")]
+    let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
 /// The configured URL, the emulator's or Google's.

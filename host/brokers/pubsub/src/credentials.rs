@@ -9,7 +9,6 @@ use google_cloud_auth::credentials::{
     impersonated, service_account, user_account,
 };
 use google_cloud_gax::error::CredentialsError;
-use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{WatchedFiles, variable};
 use pumphouse_contract::{TextError, text_error, with_causes};
 use serde_json::Value;
@@ -18,7 +17,7 @@ use tokio::time::Instant;
 use tonic::codegen::http::{Extensions, HeaderMap};
 use tonic::metadata::MetadataMap;
 
-use crate::calls::CallError;
+use crate::calls::{CallError, from_credentials};
 
 pub(crate) const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
 /// Moves the folder of `gcloud`. Google's library for Rust ignores it.
@@ -164,11 +163,8 @@ pub(crate) async fn authorize(
     credentials: &Credentials,
     metadata: &mut MetadataMap,
 ) -> Result<(), CallError> {
-    let token = credentials.headers(Extensions::new()).await.map_err(|error| CallError {
-        kind: if error.is_transient() { ErrorKind::Unavailable } else { ErrorKind::Denied },
-        text: format!("can't get an access token: {error}"),
-        status: None,
-    })?;
+    let token = credentials.headers(Extensions::new()).await;
+    let token = token.map_err(|error| from_credentials(&error))?;
     if let CacheableResource::New { data, .. } = token {
         let mut headers = std::mem::take(metadata).into_headers();
         headers.extend(data);

@@ -21,7 +21,7 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 use tonic::codegen::http::Extensions;
 
-use crate::client::UNTRIMMED_VARIABLES;
+use crate::client::{UNTRIMMED_VARIABLES, install_crypto_provider};
 use crate::{PubsubSettings, credentials, project};
 
 const ENDPOINT: &str = "https://iamcredentials.googleapis.com";
@@ -81,8 +81,7 @@ struct Connection {
 }
 
 async fn connect() -> Result<Connection, TextError> {
-    // As in `Pubsub::connect`, which a host without Pub/Sub never calls.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    install_crypto_provider();
     check_variables(&UNTRIMMED_VARIABLES).map_err(TextError::new)?;
     let http = Client::builder().build().map_err(credentials::describe)?;
     let metadata = project::metadata_client().map_err(credentials::describe)?;
@@ -218,7 +217,7 @@ mod tests {
 
     /// Checks the request for a token, and gives this answer.
     async fn exchange(kind: GoogleTokenKind, method: &str, body: Value, answer: Value) -> String {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        install_crypto_provider();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let http = Client::builder().no_proxy().build().unwrap();
         let connection = Connection {

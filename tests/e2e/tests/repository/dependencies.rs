@@ -130,6 +130,24 @@ const RESTRICTED: [(&str, &[&str]); 14] = [
     ),
 ];
 
+/// Pumphouse was asked to be built on these libraries, whatever they cost to compile.
+const REQUIRED_LIBRARIES: [&str; 10] = [
+    "wasmtime",
+    "wasmtime-wasi",
+    "tokio",
+    "serde",
+    "serde_json",
+    "tracing",
+    "aws-sdk-sqs",
+    "google-cloud-pubsub",
+    "rocketmq-client-rust",
+    "anyhow",
+];
+
+/// It was also asked to have these at the top of the repository.
+const REQUIRED_ENTRIES: [&str; 7] =
+    ["Cargo.toml", "wit", "host", "guests", "tests", "docker-compose.yaml", "README.md"];
+
 /// The direct dependencies of every crate of the host, without those of its tests and build
 /// scripts.
 fn dependencies_by_crate() -> BTreeMap<String, BTreeSet<String>> {
@@ -199,6 +217,31 @@ fn restricted_libraries_stay_in_their_crates() {
                 "{name} depends on {library}, but only {allowed:?} may"
             );
         }
+    }
+}
+
+/// A dependency of tests doesn't count. `cargo xtask lint` fails if a dependency is unused.
+#[test]
+fn the_required_libraries_and_top_level_entries_stay() {
+    let mut crates = dependencies_by_crate();
+    // It has no code, and names libraries only to choose their features.
+    crates.remove("pumphouse-features");
+
+    let (mut in_program, mut pending) = (BTreeSet::new(), vec!["pumphouse".to_owned()]);
+    while let Some(name) = pending.pop() {
+        pending.extend(crates.remove(&name).into_iter().flatten());
+        in_program.insert(name);
+    }
+    for library in REQUIRED_LIBRARIES {
+        assert!(in_program.contains(library), "the program must be built on {library}");
+    }
+
+    let root = pumphouse_e2e::root();
+    let sdk = std::fs::read_to_string(root.join("guests/rust/Cargo.toml")).unwrap();
+    let uses_wit_bindgen = sdk.lines().any(|line| line.starts_with("wit-bindgen"));
+    assert!(uses_wit_bindgen, "the Rust SDK must be built on wit-bindgen");
+    for entry in REQUIRED_ENTRIES {
+        assert!(root.join(entry).exists(), "the top level must have {entry}");
     }
 }
 

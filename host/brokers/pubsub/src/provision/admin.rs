@@ -1,21 +1,41 @@
-//! Calls that read and create topics and subscriptions.
+//! Reads and creates topics and subscriptions, with Google's library.
 
-use std::error::Error as _;
-
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::publisher_client::PublisherClient;
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
-    GetSubscriptionRequest, GetTopicRequest, ListTopicSubscriptionsRequest, Subscription, Topic,
-};
+use futures_util::{FutureExt, TryFutureExt};
+use google_cloud_gax::client_builder;
+use google_cloud_gax::error::Error;
+use google_cloud_gax::retry_policy::NeverRetry;
+use google_cloud_pubsub::client::{SubscriptionAdmin, TopicAdmin};
+use google_cloud_pubsub::model::{Subscription, Topic};
 use pumphouse_broker_common::{none_if_missing, with_timeout};
 use pumphouse_contract::with_causes;
-use tonic::transport::Channel;
-use tonic::{Code, Request, Response, Status};
+use tonic::Code;
 
-use crate::calls::{CallError, from_status, status_code};
+use crate::calls::{CallError, from_library, status_code};
 use crate::{ProvisionError, Pubsub};
 
 /// The maximum number of pages to search for a topic's first subscription. Pages can be empty.
 const MAX_PAGES: usize = 100;
+
+/// Google's clients for administration. They use REST, and read `HTTPS_PROXY` and `NO_PROXY`.
+pub(crate) struct AdminClients {
+    topics: TopicAdmin,
+    subscriptions: SubscriptionAdmin,
+}
+
+impl AdminClients {
+    /// Disables the library's retries, because our callers retry.
+    async fn build(pubsub: &Pubsub) -> Result<Self, client_builder::Error> {
+        let topics = TopicAdmin::builder()
+            .with_endpoint(&pubsub.endpoint)
+            .with_credentials(pubsub.credentials.clone())
+            .with_retry_policy(NeverRetry);
+        let subscriptions = SubscriptionAdmin::builder()
+            .with_endpoint(&pubsub.endpoint)
+            .with_credentials(pubsub.credentials.clone())
+            .with_retry_policy(NeverRetry);
+        Ok(Self { topics: topics.build().await?, subscriptions: subscriptions.build().await? })
+    }
+}
 
 /// Makes the calls that provision one resource. Every error names that resource.
 pub(crate) struct Admin<'a> {
@@ -30,16 +50,14 @@ impl<'a> Admin<'a> {
 
     /// `None` if the topic doesn't exist.
     pub(crate) async fn find_topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
-        let (message, mut client) = (GetTopicRequest { topic: name.to_owned() }, self.topics());
-        let call = self.call(message, ("topic", name), |it| client.get_topic(it));
-        none_if_missing(call.await).map_err(self.error_of("GetTopic"))
+        let call = self.clients().await?.topics.get_topic().set_topic(name).send();
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetTopic"))
     }
 
     /// Succeeds if the topic already exists.
     pub(crate) async fn create_topic(&self, name: &str) -> Result<(), ProvisionError> {
-        let message = Topic { name: name.to_owned(), ..Topic::default() };
-        let mut client = self.topics();
-        match self.call(message, ("name", name), |it| client.create_topic(it)).await {
+        let call = self.clients().await?.topics.create_topic().set_name(name).send();
+        match self.call(call).await {
             Ok(_) => tracing::info!(topic = name, "topic created"),
             Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {}
             Err(error) => return Err(error.into_provision_error(self.resource, "CreateTopic")),
@@ -57,16 +75,11 @@ impl<'a> Admin<'a> {
         topic: &str,
         mut is_wanted: impl FnMut(&String) -> bool,
     ) -> Result<Option<String>, ProvisionError> {
-        let (mut token, mut client) = (String::new(), self.topics());
+        let mut token = String::new();
         for _ in 0..MAX_PAGES {
-            let message = ListTopicSubscriptionsRequest {
-                topic: topic.to_owned(),
-                page_token: token,
-                ..Default::default()
-            };
-            let call =
-                self.call(message, ("topic", topic), |it| client.list_topic_subscriptions(it));
-            let page = call.await.map_err(self.error_of("ListTopicSubscriptions"))?;
+            let call = self.clients().await?.topics.list_topic_subscriptions().set_topic(topic);
+            let page = self.call(call.set_page_token(token).send()).await;
+            let page = page.map_err(self.error_of("ListTopicSubscriptions"))?;
             if let Some(name) = page.subscriptions.into_iter().find(&mut is_wanted) {
                 return Ok(Some(name));
             }
@@ -83,10 +96,9 @@ impl<'a> Admin<'a> {
         &self,
         name: &str,
     ) -> Result<Option<Subscription>, ProvisionError> {
-        let message = GetSubscriptionRequest { subscription: name.to_owned() };
-        let mut client = self.pubsub.settle_client();
-        let call = self.call(message, ("subscription", name), |it| client.get_subscription(it));
-        none_if_missing(call.await).map_err(self.error_of("GetSubscription"))
+        let call =
+            self.clients().await?.subscriptions.get_subscription().set_subscription(name).send();
+        none_if_missing(self.call(call).await).map_err(self.error_of("GetSubscription"))
     }
 
     /// If the subscription already exists, returns the existing one, which may have other settings.
@@ -95,9 +107,14 @@ impl<'a> Admin<'a> {
         subscription: Subscription,
     ) -> Result<Option<Subscription>, ProvisionError> {
         let name = subscription.name.clone();
-        let mut client = self.pubsub.settle_client();
-        let call = self.call(subscription, ("name", &name), |it| client.create_subscription(it));
-        match call.await {
+        let call = self
+            .clients()
+            .await?
+            .subscriptions
+            .create_subscription()
+            .with_request(subscription)
+            .send();
+        match self.call(call).await {
             Ok(created) => {
                 tracing::info!(subscription = name, topic = created.topic, "subscription created");
                 Ok(Some(created))
@@ -109,34 +126,28 @@ impl<'a> Admin<'a> {
         }
     }
 
-    fn topics(&self) -> PublisherClient<Channel> {
-        PublisherClient::new(self.pubsub.channel.clone())
+    /// Builds the clients at their first use, because a host that provisions nothing needs none.
+    async fn clients(&self) -> Result<&'a AdminClients, ProvisionError> {
+        let build = || AdminClients::build(self.pubsub).boxed();
+        let clients = self.pubsub.admin.get_or_try_init(build).await;
+        clients.map_err(|error| ProvisionError::Refused {
+            resource: self.resource.to_owned(),
+            call: "creating a client",
+            text: with_causes(&error),
+        })
     }
 
     /// The timeout includes the wait for an access token.
-    async fn call<M, T, F: Future<Output = Result<Response<T>, Status>>>(
+    fn call<T>(
         &self,
-        message: M,
-        route: (&str, &str),
-        send: impl FnOnce(Request<M>) -> F,
-    ) -> Result<T, CallError> {
-        let call = async {
-            let request = self.pubsub.request(message, route).await?;
-            send(request).await.map(Response::into_inner).map_err(to_error)
-        };
+        call: impl Future<Output = Result<T, Error>> + Send + 'static,
+    ) -> impl Future<Output = Result<T, CallError>> {
         // Boxed, so that it doesn't enlarge the future of every publish.
-        with_timeout(self.pubsub.timeouts.admin, Box::pin(call)).await
+        with_timeout(self.pubsub.timeouts.admin, call.map_err(from_library).boxed())
     }
 
     /// Returns a function that adds the names of the resource and the call to an error.
     fn error_of(&self, call: &'static str) -> impl Fn(CallError) -> ProvisionError {
         move |error| error.into_provision_error(self.resource, call)
     }
-}
-
-/// These calls are the first after a start, so their errors say why a connection failed.
-fn to_error(status: Status) -> CallError {
-    let cause = status.source().map(with_causes);
-    let error = from_status(status);
-    CallError { text: cause.unwrap_or(error.text), ..error }
 }

@@ -1,7 +1,7 @@
 //! Topics for rejected messages. Pub/Sub keeps a message only if its topic has a subscription or a
 //! retention.
 
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{Subscription, Topic};
+use google_cloud_pubsub::model::{Subscription, Topic};
 use pumphouse_broker_common::Difference;
 
 use super::Admin;
@@ -56,9 +56,8 @@ async fn ensure_reader(
 ) -> Result<Option<Difference>, ProvisionError> {
     let mut actual = admin.find_subscription(name).await?;
     if actual.is_none() && may_create {
-        let retention = prost_types::Duration { seconds: MAX_RETENTION_SECONDS, nanos: 0 };
-        let mut subscription = never_expiring(name, topic);
-        subscription.message_retention_duration = Some(retention);
+        let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
+        let subscription = never_expiring(name, topic).set_message_retention_duration(retention);
         actual = match admin.create_subscription(subscription).await {
             // The emulator allows no more than the default of 7 days.
             Err(ProvisionError::Refused { .. }) => {

@@ -9,7 +9,7 @@ pub(crate) mod warnings;
 
 use pumphouse_broker_common::{Difference, Warning};
 
-pub(crate) use self::admin::Admin;
+pub(crate) use self::admin::{Admin, AdminClients};
 use self::subscription::{compare, from_spec};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
 

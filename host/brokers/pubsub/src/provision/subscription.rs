@@ -3,9 +3,7 @@
 
 use std::time::Duration;
 
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
-    DeadLetterPolicy, ExpirationPolicy, Subscription,
-};
+use google_cloud_pubsub::model::{DeadLetterPolicy, ExpirationPolicy, Subscription};
 use pumphouse_broker_common::{ceil_seconds, saturating_i32};
 
 use crate::{Mode, NativeDeadLetter, SourceSpec, SubscriptionProperties};
@@ -15,25 +13,23 @@ const DELETED_TOPIC: &str = "_deleted-topic_";
 
 /// A subscription with default settings that never expires.
 pub(crate) fn never_expiring(name: &str, topic: &str) -> Subscription {
-    Subscription {
-        name: name.to_owned(),
-        topic: topic.to_owned(),
-        expiration_policy: Some(ExpirationPolicy { ttl: None }),
-        ..Subscription::default()
-    }
+    Subscription::new()
+        .set_name(name)
+        .set_topic(topic)
+        .set_expiration_policy(ExpirationPolicy::new())
 }
 
 pub(crate) fn from_spec(spec: &SourceSpec, topic: &str) -> Subscription {
-    let policy = spec.native.as_ref().map(|policy| DeadLetterPolicy {
-        dead_letter_topic: policy.dead_letter.clone(),
-        max_delivery_attempts: saturating_i32(policy.max_delivery_attempts),
+    let seconds = saturating_i32(lease_to_deadline(spec.lease));
+    let policy = spec.native.as_ref().map(|policy| {
+        DeadLetterPolicy::new()
+            .set_dead_letter_topic(&policy.dead_letter)
+            .set_max_delivery_attempts(saturating_i32(policy.max_delivery_attempts))
     });
-    Subscription {
-        ack_deadline_seconds: saturating_i32(lease_to_deadline(spec.lease)),
-        enable_message_ordering: spec.ordered,
-        dead_letter_policy: policy,
-        ..never_expiring(&spec.subscription, topic)
-    }
+    never_expiring(&spec.subscription, topic)
+        .set_ack_deadline_seconds(seconds)
+        .set_enable_message_ordering(spec.ordered)
+        .set_or_clear_dead_letter_policy(policy)
 }
 
 /// Describes each difference and how to fix it.
@@ -177,7 +173,7 @@ fn lease_to_deadline(lease: Duration) -> u64 {
 }
 
 /// `None` if the duration is missing or negative.
-pub(crate) fn to_duration(duration: Option<prost_types::Duration>) -> Option<Duration> {
+pub(crate) fn to_duration(duration: Option<google_cloud_wkt::Duration>) -> Option<Duration> {
     Duration::try_from(duration?).ok()
 }
 
@@ -188,8 +184,8 @@ mod tests {
 
     #[test]
     fn missing_settings_have_their_defaults() {
-        let policy = Some(DeadLetterPolicy::default());
-        let actual = Subscription { dead_letter_policy: policy, ..Subscription::default() };
+        let policy = DeadLetterPolicy::new().set_dead_letter_topic("projects/p/topics/d");
+        let actual = Subscription::new().set_dead_letter_policy(policy);
         let properties = properties(&actual);
         assert_eq!(
             (properties.native_limit, properties.ack_deadline),
@@ -212,8 +208,10 @@ mod tests {
         let made = from_spec(&spec, "projects/p/topics/t");
         assert_eq!(
             made.expiration_policy,
-            Some(ExpirationPolicy { ttl: None }),
+            Some(ExpirationPolicy::new()),
             "never, and not the default"
         );
+        let json = serde_json::to_value(&made).expect("it is written");
+        assert_eq!(json["expirationPolicy"], serde_json::json!({}));
     }
 }

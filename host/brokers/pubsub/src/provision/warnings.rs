@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{MessageTransform, Subscription};
+use google_cloud_pubsub::model::{MessageTransform, Subscription};
 use pumphouse_broker_common::Warning::{self, Setting, Unverified};
 
 use super::Admin;

@@ -15,10 +15,14 @@ use pumphouse_pubsub::{
 };
 use pumphouse_pump::SystemClock;
 use pumphouse_test_support::within_a_minute;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
 
-use crate::common::{ack, emulator, open, outgoing, receive_one, settings, sink, spec, unique};
+use crate::common::{
+    ack, connect, emulator, open, outgoing, receive_one, settings, sink, spec, unique,
+};
+use crate::provisioning::{RawAdmin, UNREACHABLE};
+use crate::rest_proxy::RestProxy;
 
 /// Set only in child processes, to the expected result.
 const CHILD: &str = "PUMPHOUSE_TEST_EXPECTED";
@@ -101,51 +105,48 @@ async fn the_usual_variables_are_enough_for_the_emulator() {
     }
 }
 
-/// Starts a proxy that connects every tunnel to this server. Returns its URL.
-async fn start_proxy(server: String) -> String {
+/// Starts a proxy that sends everything to the emulator: gRPC through a tunnel, and REST as plain
+/// requests. Returns its URL.
+async fn start_proxy(emulator: &str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
+    let (emulator, rest) = (emulator.to_owned(), RestProxy::start(emulator).await);
+    let connect = async |url: &str| {
+        TcpStream::connect(url.trim_start_matches("http://")).await.expect("the server")
+    };
     tokio::spawn(async move {
         while let Ok((mut client, _)) = listener.accept().await {
             let mut head = Vec::new();
             while !head.ends_with(b"\r\n\r\n") {
                 head.push(client.read_u8().await.expect("a request"));
             }
-            let mut server = tokio::net::TcpStream::connect(&server).await.expect("the server");
-            client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("a response");
-            tokio::spawn(
-                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
-            );
+            let is_tunnel = head.starts_with(b"CONNECT ");
+            let mut server = connect(if is_tunnel { &emulator } else { &rest.endpoint }).await;
+            if is_tunnel {
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("a response");
+            } else {
+                server.write_all(&head).await.expect("a request");
+            }
+            tokio::spawn(async move { copy_bidirectional(&mut client, &mut server).await });
         }
     });
     url
 }
 
 #[tokio::test]
-async fn messages_are_published_and_received_through_a_proxy() {
-    let connect = async |endpoint: &str| {
-        Pubsub::connect(settings(endpoint), Arc::new(SystemClock::new()))
-            .await
-            .expect("a connection")
-    };
+async fn provisioning_publishing_and_receiving_work_through_a_proxy() {
     if let Some(name) = expected() {
-        let pubsub = connect("http://127.0.0.1:9").await;
-        let mut spec = spec(&name);
-        spec.provision = Provision::Assume;
-        let source = open(&pubsub, spec).await;
-        let sink = pubsub.sink(SinkSpec::new(&name, Provision::Assume)).await.expect("a sink");
+        let pubsub = connect(UNREACHABLE).await;
+        let (source, sink) = (open(&pubsub, spec(&name)).await, sink(&pubsub, &name).await);
         sink.publish(outgoing("hello")).await.expect("published");
         return ack(source.as_ref(), &receive_one(source.as_ref()).await).await;
     }
+
     let (endpoint, name) = (emulator().await, unique("proxy"));
-    open(&connect(&endpoint).await, spec(&name)).await;
-    let proxy = start_proxy(endpoint.trim_start_matches("http://").to_owned()).await;
-    run_in_child(
-        "messages_are_published_and_received_through_a_proxy",
-        &name,
-        &[("HTTP_PROXY", &proxy)],
-    )
-    .await;
+    let proxy = start_proxy(&endpoint).await;
+    let test = "provisioning_publishing_and_receiving_work_through_a_proxy";
+    run_in_child(test, &name, &[("HTTP_PROXY", &proxy)]).await;
+    assert!(RawAdmin::connect(&endpoint).await.has_topic(&name).await);
 }
 
 /// The configuration comes first, and then the variables in their order.

@@ -18,6 +18,7 @@ mod logs;
 mod provisioning;
 mod publishing;
 mod pulling;
+mod rest_proxy;
 mod settings;
 mod settling;
 mod stream;

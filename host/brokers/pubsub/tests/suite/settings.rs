@@ -4,20 +4,18 @@
 //! The host doesn't read the source's topic, which needs a permission on another team's resource.
 //! Its schema and its transforms apply when a message is published, before the subscription has it.
 
-use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{
+use google_cloud_pubsub::model::{
     DeadLetterPolicy, ExpirationPolicy, MessageStoragePolicy, MessageTransform, PushConfig,
     Subscription, Topic,
 };
-use prost::Message;
 use pumphouse_pubsub::PubsubBroker;
-use pumphouse_test_brokers::grpc::GrpcProxy;
-use tonic::Code;
 
 use self::Change::{DeadLetterTopic, Reader, Source};
 use crate::common::{connect, emulator, subscription, topic, unique};
 use crate::decisions::Decision::{self, Missing, Refuses, Unverified, Warns};
 use crate::decisions::{Subject, WORKS};
 use crate::provisioning::RawAdmin;
+use crate::rest_proxy::RestProxy;
 
 #[derive(Clone, Copy)]
 enum Change {
@@ -72,17 +70,16 @@ fn some<T: Default>() -> Option<T> {
     Some(T::default())
 }
 
-fn hours(hours: i64) -> Option<prost_types::Duration> {
-    Some(prost_types::Duration { seconds: hours * 3600, nanos: 0 })
+fn hours(hours: i64) -> Option<google_cloud_wkt::Duration> {
+    Some(google_cloud_wkt::Duration::clamp(hours * 3600, 0))
 }
 
 fn transforms(is_enabled: bool) -> Vec<MessageTransform> {
-    vec![MessageTransform { disabled: !is_enabled, ..Default::default() }]
+    vec![MessageTransform::new().set_disabled(!is_enabled)]
 }
 
 fn push(it: &mut Subscription) {
-    it.push_config =
-        Some(PushConfig { push_endpoint: "https://example.com".into(), ..Default::default() });
+    it.push_config = Some(PushConfig::new().set_push_endpoint("https://example.com"));
 }
 
 fn retain_in_topic(it: &mut Subscription) {
@@ -91,35 +88,17 @@ fn retain_in_topic(it: &mut Subscription) {
 }
 
 fn expire(it: &mut Subscription, days: i64) {
-    it.expiration_policy = Some(ExpirationPolicy { ttl: hours(days * 24) });
+    it.expiration_policy = Some(ExpirationPolicy::new().set_or_clear_ttl(hours(days * 24)));
 }
 
 fn forward(it: &mut Subscription, suffix: &str) {
-    let dead_letter_topic = format!("{}{suffix}", it.topic);
-    it.dead_letter_policy = Some(DeadLetterPolicy { dead_letter_topic, max_delivery_attempts: 5 });
+    let policy = DeadLetterPolicy::new().set_dead_letter_topic(format!("{}{suffix}", it.topic));
+    it.dead_letter_policy = Some(policy.set_max_delivery_attempts(5));
 }
 
 fn restrict_regions(it: &mut Topic) {
-    it.message_storage_policy = Some(MessageStoragePolicy {
-        allowed_persistence_regions: vec!["europe-west1".into()],
-        enforce_in_transit: true,
-    });
-}
-
-/// Changes the answers about one resource. Its name is the only field of the request.
-fn rewrite<T: Message + Default + 'static>(
-    proxy: &GrpcProxy,
-    call: &str,
-    name: String,
-    change: fn(&mut T),
-) {
-    proxy.on(call).rewrite(move |request, answer| {
-        let mut resource = T::decode(answer.as_slice()).unwrap();
-        if request.ends_with(name.as_bytes()) {
-            change(&mut resource);
-        }
-        resource.encode_to_vec()
-    });
+    let policy = MessageStoragePolicy::new().set_allowed_persistence_regions(["europe-west1"]);
+    it.message_storage_policy = Some(policy.set_enforce_in_transit(true));
 }
 
 async fn subject(endpoint: &str, provision: &str, name: &str, native: &str) -> Subject {
@@ -133,8 +112,8 @@ async fn subject(endpoint: &str, provision: &str, name: &str, native: &str) -> S
 
 #[tokio::test]
 async fn each_field_works_or_causes_a_warning_or_is_refused() {
-    let (proxy, name) = (GrpcProxy::start(&emulator().await).await.unwrap(), unique("theirs"));
-    let subject = subject(&proxy.endpoint(), "create", &name, "").await;
+    let (proxy, name) = (RestProxy::start(&emulator().await).await, unique("theirs"));
+    let subject = subject(&proxy.endpoint, "create", &name, "").await;
     assert_eq!(subject.open().await.expect("created").counts_deliveries, Some(false));
     subject.assert_decides("what the host creates", WORKS).await;
 
@@ -142,9 +121,9 @@ async fn each_field_works_or_causes_a_warning_or_is_refused() {
     for (row, &(change, expected)) in TABLE.iter().enumerate() {
         proxy.clear_rules();
         match change {
-            Source(change) => rewrite(&proxy, "GetSubscription", subscription(&name), change),
-            Reader(change) => rewrite(&proxy, "GetSubscription", subscription(&dead), change),
-            DeadLetterTopic(change) => rewrite(&proxy, "GetTopic", topic(&dead), change),
+            Source(change) => proxy.rewrite(&subscription(&name), change),
+            Reader(change) => proxy.rewrite(&subscription(&dead), change),
+            DeadLetterTopic(change) => proxy.rewrite(&topic(&dead), change),
         }
         subject.assert_decides(&format!("row {row}"), expected).await;
     }
@@ -160,13 +139,14 @@ async fn s_7_a_policy_is_followed_although_the_file_does_not_describe_it() {
     created.open().await.expect("created");
     created.assert_decides("what the host creates", &[UNKNOWN_DEPTH]).await;
 
-    let proxy = GrpcProxy::start(&endpoint).await.unwrap();
-    let plain = subject(&proxy.endpoint(), "validate", &name, "").await;
-    proxy.on("GetTopic").times(1).status(Code::PermissionDenied as u32, "no");
+    let proxy = RestProxy::start(&endpoint).await;
+    let plain = subject(&proxy.endpoint, "validate", &name, "").await;
+    proxy.deny(&topic(&target));
     let info = plain.open().await.expect("the host needs no access to the policy's topic");
     assert_eq!((info.counts_deliveries, info.native_limit), (Some(true), Some(7)));
     assert_eq!(info.native_queue.expect("the policy's topic").name, target);
     assert!(info.warnings[1].to_string().contains("refuses GetTopic"), "{:?}", info.warnings);
+    proxy.clear_rules();
 
     let raw = RawAdmin::connect(&endpoint).await;
     let delete = raw.subscriptions.delete_subscription().set_subscription(subscription(&target));
@@ -178,7 +158,7 @@ async fn s_7_a_policy_is_followed_although_the_file_does_not_describe_it() {
     described.assert_decides("with `native`", &[Missing("would be lost")]).await;
 
     // A subscription with any name keeps them.
-    let other = google_cloud_pubsub::model::Subscription::new().set_topic(topic(&target));
+    let other = Subscription::new().set_topic(topic(&target));
     let other = other.set_message_retention_duration(google_cloud_wkt::Duration::clamp(600, 0));
     raw.create_subscription(other.set_name(subscription(&unique("other")))).await;
     plain.assert_decides("another name", &[UNKNOWN_DEPTH, Warns("600 s")]).await;

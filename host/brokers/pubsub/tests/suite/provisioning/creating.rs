@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::StatusCode;
 use pumphouse_pubsub::{Mode, Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec};
 use pumphouse_pump::SystemClock;
 use tokio::net::TcpListener;
@@ -11,6 +12,7 @@ use super::{
     UNREACHABLE, assert_each, clients, connect, differences, emulator, native, settings, spec,
     subscription, topic, unique,
 };
+use crate::rest_proxy::RestProxy;
 
 #[tokio::test]
 async fn create_applies_the_configured_settings() {
@@ -173,6 +175,16 @@ async fn an_unreachable_or_silent_broker_is_a_retryable_error() {
             pubsub.properties(&spec("orders", Provision::Assume)).await.expect_err("unavailable");
         check(error);
     }
+}
+
+#[tokio::test]
+async fn the_error_page_of_a_proxy_does_not_mean_that_a_subscription_is_missing() {
+    let (proxy, name) = (RestProxy::start(&emulator().await).await, unique("page"));
+    proxy.respond(&subscription(&name), StatusCode::NOT_FOUND, "<html>no route</html>");
+
+    let pubsub = connect(&proxy.endpoint).await;
+    let error = pubsub.source(spec(&name, Provision::Create)).await.err().expect("an error");
+    assert!(error.is_retryable() && error.to_string().contains("no route"), "{error}");
 }
 
 #[tokio::test]

@@ -1,9 +1,12 @@
 //! A server that follows a script for policies and projects, and forwards all other calls to the
 //! emulator.
+//!
+//! Policies use gRPC over HTTP/2, and topics and subscriptions HTTP/1.1. The first bytes of a
+//! connection show the protocol.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
-use std::future::{poll_fn, ready};
+use std::future::ready;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
@@ -14,12 +17,13 @@ use googleapis_tonic_google_cloud_resourcemanager_v3::google::cloud::resourceman
 use googleapis_tonic_google_iam_v1::google::iam::v1::{
     GetIamPolicyRequest, Policy, SetIamPolicyRequest,
 };
-use tokio::net::TcpListener;
+use tokio::io::copy_bidirectional;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
-use tonic::transport::Channel;
-use tonic::transport::server::{Server, TcpIncoming};
+use tonic::transport::server::Server;
 use tonic::{Code, Status};
 
 use crate::unary::unary;
@@ -114,10 +118,11 @@ impl IamServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let endpoint = format!("http://{}", listener.local_addr().expect("an address"));
         let script = Arc::new(Mutex::new(Script::default()));
-        let emulator = Channel::from_shared(emulator.to_owned()).expect("a URL").connect_lazy();
-        let policies = Policies { script: Arc::clone(&script), emulator };
+        let (calls, accepted) = mpsc::channel(16);
+        let upstream = emulator.trim_start_matches("http://").to_owned();
         let mut tasks = JoinSet::new();
-        tasks.spawn(serve(policies, listener));
+        tasks.spawn(accept(listener, upstream, calls));
+        tasks.spawn(serve(Policies(Arc::clone(&script)), accepted));
         Self { endpoint, script, _tasks: tasks }
     }
 
@@ -126,16 +131,30 @@ impl IamServer {
     }
 }
 
-async fn serve(policies: Policies, listener: TcpListener) {
-    let streams = TcpIncoming::from(listener).with_nodelay(Some(true));
+async fn accept(listener: TcpListener, upstream: String, calls: mpsc::Sender<TcpStream>) {
+    let mut connections = JoinSet::new();
+    while let Ok((mut stream, _)) = listener.accept().await {
+        let (upstream, calls) = (upstream.clone(), calls.clone());
+        connections.spawn(async move {
+            let mut first = [0; 3];
+            if stream.peek(&mut first).await.is_ok() && &first == b"PRI" {
+                let _ = calls.send(stream).await;
+            } else if let Ok(mut emulator) = TcpStream::connect(&upstream).await {
+                let _ = copy_bidirectional(&mut stream, &mut emulator).await;
+            }
+        });
+    }
+}
+
+async fn serve(policies: Policies, accepted: mpsc::Receiver<TcpStream>) {
+    let streams = futures_util::stream::unfold(accepted, |mut accepted| async {
+        accepted.recv().await.map(|stream| (Ok::<_, std::io::Error>(stream), accepted))
+    });
     Server::builder().serve_with_incoming(policies, streams).await.expect("a server");
 }
 
 #[derive(Clone)]
-struct Policies {
-    script: Arc<Mutex<Script>>,
-    emulator: Channel,
-}
+struct Policies(Arc<Mutex<Script>>);
 
 impl Service<http::Request<Body>> for Policies {
     type Response = http::Response<Body>;
@@ -147,7 +166,7 @@ impl Service<http::Request<Body>> for Policies {
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let Self { script, mut emulator } = self.clone();
+        let script = Arc::clone(&self.0);
         Box::pin(async move {
             let script = || script.lock().expect("not poisoned");
             Ok(match request.uri().path() {
@@ -160,10 +179,7 @@ impl Service<http::Request<Body>> for Policies {
                 "/google.iam.v1.IAMPolicy/SetIamPolicy" => {
                     unary(request, |request| ready(script().set(request))).await
                 }
-                _ => {
-                    poll_fn(|context| emulator.poll_ready(context)).await.expect("a channel");
-                    emulator.call(request).await.expect("the emulator responds")
-                }
+                other => Status::unimplemented(other).into_http(),
             })
         })
     }
