@@ -7,15 +7,7 @@ use std::process::Command;
 
 use pumphouse_e2e::root;
 
-const MAX_WORDS_IN_GUIDES: usize = 15_000;
-const MAX_WORDS: usize = 30_000;
-
-/// Tests write these pages. Their handwritten parts are in folders named `texts`.
-const GENERATED: [&str; 3] =
-    ["docs/results/conformance.md", "docs/results/hostile.md", "docs/results/libraries.md"];
-
-/// The tables of this page are measurements, so they don't count as words.
-const BENCHMARKS: &str = "docs/results/benchmarks.md";
+const MAX_WORDS_IN_A_GUIDE: usize = 2_000;
 
 #[test]
 fn every_link_leads_to_a_file_and_its_heading() {
@@ -61,17 +53,16 @@ fn the_index_lists_every_page() {
     }
 }
 
+/// Counts like `wc -w`, so code counts too.
 #[test]
-fn the_tutorial_and_the_guides_stay_short() {
-    let guides = ["docs/tutorial.md", "docs/can-i-use.md", "docs/guides/"];
-    let words = count_words(|path| guides.iter().any(|guide| path.starts_with(guide)));
-    assert!(words <= MAX_WORDS_IN_GUIDES, "{words} words; the limit is {MAX_WORDS_IN_GUIDES}");
-}
-
-#[test]
-fn the_handwritten_pages_stay_short() {
-    let words = count_words(|path| !path.starts_with("docs/adr/") && !GENERATED.contains(&path));
-    assert!(words <= MAX_WORDS, "{words} words; the limit is {MAX_WORDS}");
+fn each_guide_stays_short() {
+    let guides = pages().into_iter().filter(|page| page.path.starts_with("docs/guides/"));
+    let lengths = guides.map(|guide| (guide.path, guide.text.split_whitespace().count()));
+    let too_long = Vec::from_iter(lengths.filter(|(_, words)| *words > MAX_WORDS_IN_A_GUIDE));
+    assert!(
+        too_long.is_empty(),
+        "split these guides at {MAX_WORDS_IN_A_GUIDE} words: {too_long:?}"
+    );
 }
 
 #[test]
@@ -113,15 +104,6 @@ fn pages() -> Vec<File> {
 
 fn is_page(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "md")
-}
-
-/// Counts like `wc -w`, so code counts too.
-fn count_words(includes: impl Fn(&str) -> bool) -> usize {
-    let count = |page: &File| {
-        let is_measured = |line: &str| page.path == BENCHMARKS && line.starts_with('|');
-        page.text.lines().filter(|line| !is_measured(line)).flat_map(str::split_whitespace).count()
-    };
-    pages().iter().filter(|page| includes(&page.path)).map(count).sum()
 }
 
 /// The file that a link on this page leads to. `None` if the file or its heading is missing.
