@@ -20,8 +20,16 @@ use host::Host;
 const CONFIGURATION: &str = include_str!("tour/tour.toml");
 
 /// The packages of the handlers that the tour shows.
-const HANDLERS: &[&str] =
-    &["orders", "checkout", "shipping", "retries", "version-one", "version-two", "faulty"];
+const HANDLERS: &[&str] = &[
+    "orders",
+    "checkout",
+    "shipping",
+    "retries",
+    "version-one",
+    "version-two",
+    "faulty",
+    "intruder",
+];
 
 pub(crate) fn tour() -> Result<()> {
     build(HANDLERS)?;
@@ -29,6 +37,7 @@ pub(crate) fn tour() -> Result<()> {
     let started = Instant::now();
     let mut host = prepare("quickstart", CONFIGURATION, HANDLERS)?;
     host.deploy("version_one.wasm", "greeter.wasm")?;
+    std::fs::write(host.path(steps::SECRET_FILE), "sk-live-12345678")?;
     steps::all(&mut host)?;
     host.stop()?;
     println!("\nEverything above was as expected; the tour took {:.0?}.", started.elapsed());

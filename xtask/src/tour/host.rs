@@ -35,7 +35,12 @@ impl Host {
     }
 
     pub(crate) fn configuration(&self) -> PathBuf {
-        self.folder.join("pumphouse.toml")
+        self.path("pumphouse.toml")
+    }
+
+    /// A file in the host's folder.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.join(name)
     }
 
     pub(crate) fn binary(&self) -> PathBuf {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::net::TcpListener;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::host::Host;
@@ -12,16 +13,22 @@ use super::host::Host;
 const UNDER_LOAD: usize = 400;
 /// Number of unfinished messages when the host is killed.
 const KILLED: usize = 50;
+/// Number of the neighbour's orders during each attempt of the untrusted tenant.
+const ORDERS_PER_ATTEMPT: u64 = 25;
+
+/// The file with a secret of the tenant `acme`, as the configuration names it.
+pub(crate) const SECRET_FILE: &str = "payment-key";
 
 pub(crate) fn all(host: &mut Host) -> Result<()> {
     title("starting the host with its durable broker");
     host.start()?;
-    println!("     ready: 7 subscriptions, 7 handlers; its log goes to {}", host.log().display());
+    println!("     ready: 2 tenants, 8 handlers; its log goes to {}", host.log().display());
     ack(host)?;
     pipeline(host)?;
     deferral(host)?;
     rejection(host)?;
     faults(host)?;
+    untrusted_tenant(host)?;
     swap(host)?;
     kill(host)
 }
@@ -103,6 +110,62 @@ fn faults(host: &Host) -> Result<()> {
     host.wait_for("the next order to be handled", |host| Ok(host.peek("orders")?.is_empty()))?;
     println!("     the host and the other handlers keep running");
     Ok(())
+}
+
+fn untrusted_tenant(host: &Host) -> Result<()> {
+    title("a tenant that nobody trusts: mallory's handler attacks, while acme handles its orders");
+    let server = TcpListener::bind("127.0.0.1:0")?;
+    let attempts = [
+        ("reads acme's secret", "secret payment_key".to_owned(), "grants.secrets"),
+        (
+            "reads that secret's file",
+            format!("file {}", host.path(SECRET_FILE).display()),
+            "No such file",
+        ),
+        ("calls a server", format!("fetch http://{}/", server.local_addr()?), "grants.http"),
+        ("takes a gigabyte", "allocate 1024".to_owned(), "limits.memory"),
+    ];
+
+    let orders = attempts.len() as u64 * ORDERS_PER_ATTEMPT;
+    let handled_before = count(host, "orders", "handled")?;
+    for (goal, body, expected) in attempts {
+        println!("     it {goal}:");
+        let order = "{\"id\":\"A-3\",\"quantity\":1}\n";
+        host.publish_lines("orders", &order.repeat(ORDERS_PER_ATTEMPT as usize))?;
+        host.publish("intruder", &body)?;
+
+        let refusal = wait_for_refusal(host, &body)?;
+        println!("     refused: {refusal}");
+        ensure!(refusal.contains(expected), "the refusal should contain {expected:?}");
+    }
+
+    server.set_nonblocking(true)?;
+    ensure!(server.accept().is_err(), "the handler reached the server");
+    host.wait_for("acme's orders to be handled", |host| {
+        Ok(count(host, "orders", "handled")? == handled_before + orders)
+    })?;
+    let failed = count(host, "orders", "failed")?;
+    println!(
+        "     meanwhile, acme handled {orders} of {orders} orders; calls that failed: {failed}"
+    );
+    ensure!(failed == 0, "the untrusted tenant disturbed its neighbour");
+    Ok(())
+}
+
+/// Returns the reason in the dead letter with this body.
+fn wait_for_refusal(host: &Host, body: &str) -> Result<String> {
+    host.wait_for("the attempt to end", |host| Ok(host.peek("intruder")?.is_empty()))?;
+    let dead_letters = host.peek("intruder-dead-letter")?;
+    let dead_letter = dead_letters.iter().find(|message| message["body"] == body);
+    Ok(header(dead_letter.context("the attempt succeeded")?, "rejectionMessage").to_owned())
+}
+
+/// One of a subscription's counters in the status.
+fn count(host: &Host, subscription: &str, counter: &str) -> Result<u64> {
+    let status = host.status()?;
+    let mut subscriptions = status["subscriptions"].as_array().into_iter().flatten();
+    let entry = subscriptions.find(|entry| entry["name"] == subscription);
+    entry.and_then(|entry| entry[counter].as_u64()).context("the status has no such counter")
 }
 
 fn swap(host: &Host) -> Result<()> {
