@@ -1,22 +1,27 @@
-//! Embeds folders of `guests/` in the program, as the constants in `src/guests.rs`.
+//! Embeds `wit/` and folders of `guests/` in the program, as the constants in `src/guests.rs`.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-/// Each constant, its folder in `guests/`, and the files and folders to take from there.
+/// Each constant, its folder in the repository, and the files and folders to take from there.
 const CONSTANTS: &[(&str, &str, &[&str])] = &[
-    ("C_SDK", "c/sdk", &[""]),
-    ("GO_SDK", "go/orders/pumphouse", &[""]),
-    ("PYTHON_SDK", "python/pumphouse", &[""]),
-    ("RUST_SDK", "rust", &["Cargo.toml", "src"]),
-    ("GO_OVERLAY", "go/overlay", &[""]),
-    ("GO_GOOGLE", "go/google", &[""]),
-    ("GO_LAMBDA", "go/lambda", &[""]),
-    ("PYTHON_BUILDER", "python", &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"]),
+    ("WIT", "wit", &["", "README.md", "other-hosts/README.md"]),
+    ("C_SDK", "guests/c/sdk", &[""]),
+    ("GO_SDK", "guests/go/orders/pumphouse", &[""]),
+    ("PYTHON_SDK", "guests/python/pumphouse", &[""]),
+    ("RUST_SDK", "guests/rust", &["Cargo.toml", "src"]),
+    ("GO_OVERLAY", "guests/go/overlay", &[""]),
+    ("GO_GOOGLE", "guests/go/google", &[""]),
+    ("GO_LAMBDA", "guests/go/lambda", &[""]),
+    (
+        "PYTHON_BUILDER",
+        "guests/python",
+        &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"],
+    ),
     (
         "JAVASCRIPT_BUILDER",
-        "javascript",
+        "guests/javascript",
         &[
             "build.js",
             "build",
@@ -37,9 +42,9 @@ const SOURCE_ENDINGS: [&str; 7] = [".c", ".h", ".go", ".js", ".py", ".rs", ".wit
 fn main() -> Result<(), Box<dyn Error>> {
     let mut code = String::new();
     for (name, folder, parts) in CONSTANTS {
-        code += &format!("/// Files of `guests/{folder}`.\npub const {name}: &Files = &[\n");
+        code += &format!("/// Files of `{folder}`.\npub const {name}: &Files = &[\n");
 
-        let folder = Path::new("../../guests").join(folder);
+        let folder = Path::new("../..").join(folder);
         for part in *parts {
             for file in list_sources(folder.join(part))? {
                 // Watching the folders would rebuild the program whenever Python writes a cache. A

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use crate::tools::{
     BROWSER, C, GO, GOOGLE, JAVASCRIPT, KAFKA, MOTO, NAMESPACES, OPENAPI, PGMQ_TOOLS, POSTGRES,
-    PROMTOOL, PUBSUB, PYTHON, RABBITMQ, REDIS_AND_SMTP, ROCKETMQ, SQS, Tool,
+    PROMTOOL, PUBSUB, PYTHON, RABBITMQ, REDIS_AND_SMTP, ROCKETMQ, SQS, Tool, WAC,
 };
 
 /// The tests that need only Rust and a C compiler.
@@ -32,7 +32,7 @@ pub(crate) const ALL: &[Group] = &[
     Group { name: "javascript", tools: &[&JAVASCRIPT, &MOTO, &POSTGRES, &REDIS_AND_SMTP] },
     Group { name: "go", tools: &[&GO, &C, &POSTGRES, &REDIS_AND_SMTP] },
     Group { name: "c", tools: &[&C, &POSTGRES, &REDIS_AND_SMTP] },
-    Group { name: "rust", tools: &[&REDIS_AND_SMTP] },
+    Group { name: "rust", tools: &[&REDIS_AND_SMTP, &WAC] },
     Group { name: "browser", tools: &[&BROWSER, &POSTGRES] },
     Group { name: "openapi", tools: &[&OPENAPI] },
     Group { name: "prometheus", tools: &[&PROMTOOL] },

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
-use crate::run::{check, root, target};
+use crate::run::{cargo, check, root, target};
 
 /// Installs servers by their names in `tests/brokers`. As a dependency, that crate would have to be
 /// compiled before every command of xtask, so this calls its program.
@@ -37,6 +37,15 @@ pub(crate) fn promtool() -> Result<()> {
 
     add_to_search_path(&packages.unpack()?.join("usr/bin/promtool"), "promtool")?;
     check_version()
+}
+
+/// The same as in `docs/guides/components.md`, but without optimizations, which take minutes.
+pub(crate) fn wac() -> Result<()> {
+    let folder = cache().join("wac");
+    // Does nothing if this version is installed.
+    let mut install = cargo(&["install", "--locked", "wac-cli@0.12.0", "--debug"]);
+    check(install.args(["--no-default-features", "--features", "wit", "--root"]).arg(&folder))?;
+    add_to_search_path(&folder.join("bin/wac"), "wac")
 }
 
 pub(crate) fn openapi_tools() -> Result<()> {

@@ -7,9 +7,10 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::builds::Build;
+use crate::cache::search_path;
 use crate::groups::{self, QUICK};
 use crate::run::{cargo, remove_package_variables, root, run};
-use crate::{guests, programs, tools};
+use crate::{guests, install, programs, tools};
 
 const BROKER_GROUPS: &[&str] = &[QUICK, "sqs", "pubsub", "rocketmq", "rabbitmq", "kafka", "pgmq"];
 const RUNS: &str = "20";
@@ -57,14 +58,17 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     run(&mut suite)
 }
 
-/// Runs the jobs of all libraries, or only the projects whose name contains `named`. A complete run
-/// writes their table.
+/// Runs the jobs of all libraries, and follows the guide to components with other toolchains than
+/// Rust's. `named` selects tests by a part of their name. A complete run writes the libraries' table.
 pub(crate) fn libraries(named: &[&str]) -> Result<()> {
+    guests::ensure_target()?;
+    install::wac()?;
     Build::Full.build_binaries()?;
 
-    let mut suite = Build::Full.cargo(&["test", "--test", "libraries"]);
+    let programs = ["test", "--no-fail-fast", "--test", "libraries", "--test", "embedded"];
+    let mut suite = Build::Full.cargo(&programs);
     suite.arg("--").args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
-    run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1"))
+    run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1").env("PATH", search_path()?))
 }
 
 /// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`

@@ -111,6 +111,9 @@ pub(crate) const PROMTOOL: Tool = Tool {
     install: install::promtool,
 };
 
+pub(crate) const WAC: Tool =
+    Tool { name: "wac", advice: "check that cargo can reach its registry", install: install::wac };
+
 pub(crate) const OPENAPI: Tool = Tool {
     name: "schemathesis and openapi-spec-validator",
     advice: PYTHON_ADVICE,

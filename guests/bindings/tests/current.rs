@@ -19,9 +19,16 @@ fn the_bindings_of_the_sdk_are_current() {
         export_macro_name: Some("export_handler".to_owned()),
         ..Opts::default()
     };
-    check("rust/src/wit/bindings.rs", &generate(&["../wit"], "handler", options));
+    let paths = [
+        "../wit",
+        "../wit/internal/aws.wit",
+        "../wit/internal/google.wit",
+        "../wit/internal/requests.wit",
+        "../wit/internal/runtime.wit",
+    ];
+    check("rust/src/wit/bindings.rs", &generate(&paths, "base", options));
 
-    let paths = ["../wit/wasi/io.wit", "../wit/tcp/tcp.wit", "bindings/tcp.wit"];
+    let paths = ["../wit", "bindings/tcp.wit"];
     check("rust/src/tcp/bindings.rs", &generate(&paths, "tcp", Opts::default()));
 }
 
@@ -29,25 +36,19 @@ fn the_bindings_of_the_sdk_are_current() {
 fn the_bindings_of_the_test_handlers_are_current() {
     for (package, wit, world) in [
         ("testing/hostile", "testing/hostile/wit", "calls"),
-        ("testing/worlds/messaging", "../wit/worlds/messaging", "messaging"),
-        ("testing/worlds/spin-sqs", "../wit/worlds/spin-sqs", "spin-sqs"),
+        ("testing/worlds/messaging", "../wit/other-hosts/messaging", "messaging"),
+        ("testing/worlds/spin-sqs", "../wit/other-hosts/spin-sqs", "spin-sqs"),
     ] {
         check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
     }
 
-    let paths = ["../wit/google/google.wit", "testing/random/wit/world.wit"];
+    let paths = ["../wit/internal/google.wit", "testing/random/wit/world.wit"];
     check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
 }
 
 #[test]
 fn the_bindings_for_requests_are_current() {
-    let paths = [
-        "../wit/wasi/io.wit",
-        "../wit/wasi/clocks.wit",
-        "../wit/wasi/http.wit",
-        "../wit/native/requests.wit",
-        "testing/requests/wit/world.wit",
-    ];
+    let paths = ["../wit", "../wit/internal/requests.wit", "testing/requests/wit/world.wit"];
 
     // The crate `wasip2` has the bindings of WASI.
     let mut options = Opts::default();

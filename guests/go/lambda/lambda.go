@@ -68,5 +68,5 @@ func Event() (string, error) {
 	return result.text.String(), nil
 }
 
-//go:wasmimport pumphouse:handler/lambda@1.0.0 event
+//go:wasmimport pumphouse:aws/lambda@1.0.0 event
 func abiEvent(to unsafe.Pointer)

@@ -29,7 +29,7 @@ const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" 
 const MAIN = `import { checkLoad, createHandler } from "./runtime.js";
 import libraries from "./libraries.js";
 export const incomingHandler = createHandler(libraries);
-export const pumphouseLoad = checkLoad;
+export const loader = { load: checkLoad };
 // The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.
 __cqjs.runGc();`;
 

@@ -1,5 +1,5 @@
 // node:os. It describes the sandbox, never the host's machine.
-import lambda from "pumphouse:handler/lambda@1.0.0";
+import lambda from "pumphouse:aws/lambda@1.0.0";
 
 import { throwIfBuilding } from "../runtime/snapshot.js";
 

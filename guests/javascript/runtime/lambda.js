@@ -2,7 +2,7 @@
 //
 // It can answer in three ways: with a promise, through the callback, or by running out of work. Where Lambda would
 // ignore a sign of failure, we don't, because an ack removes the message.
-import host from "pumphouse:handler/lambda@1.0.0";
+import host from "pumphouse:aws/lambda@1.0.0";
 
 import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "./event-loop.js";
 import { finishPublishes } from "./google/publishes.js";

@@ -48,8 +48,8 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
         raise Err(description)
 
 
-class WitWorld(wit_world.WitWorld):
-    def pumphouse_load(self):
+class Loader(wit_world.exports.Loader):
+    def load(self):
         """The host calls this to check that a new version imports. It uses an instance that gets no messages."""
         try:
             entry = start_instance()

@@ -1,4 +1,4 @@
-//! The files of `guests/` that are part of the program. `build.rs` chooses them.
+//! The files of `wit/` and `guests/` that are part of the program. `build.rs` chooses them.
 
 /// The relative paths of files, with their texts.
 pub type Files = [(&'static str, &'static str)];

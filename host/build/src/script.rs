@@ -15,15 +15,11 @@ use crate::guests::Files;
 use crate::project::Project;
 use crate::{tool, wit};
 
-/// The interface that only interpreters use.
-const NATIVE: &Files = &[("native.wit", include_str!("../../../wit/native/native.wit"))];
-
 /// `sdk` has the files that the script consists of, and those that it builds into the component.
 pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files) -> Result<Built> {
     let work = project.work_folder()?;
     replace_files(&work.join("sdk"), sdk)?;
-    write_files(&work.join("sdk/wit/deps"), &wit::PACKAGES)?;
-    write_files(&work.join("sdk/wit/deps"), NATIVE)?;
+    write_files(&work.join("sdk/wit/deps"), &wit::packages())?;
 
     let mut command = Command::new(program);
     command.arg(work.join("sdk").join(script));

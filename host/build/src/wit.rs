@@ -1,14 +1,13 @@
 //! The interfaces that handlers in all languages are built against.
 
-/// The names and texts of their files. Each comes after those that it uses.
-pub(crate) const PACKAGES: [(&str, &str); 9] = [
-    ("io.wit", include_str!("../../../wit/wasi/io.wit")),
-    ("clocks.wit", include_str!("../../../wit/wasi/clocks.wit")),
-    ("http.wit", include_str!("../../../wit/wasi/http.wit")),
-    ("requests.wit", include_str!("../../../wit/native/requests.wit")),
-    ("tcp.wit", include_str!("../../../wit/tcp/tcp.wit")),
-    ("google.wit", include_str!("../../../wit/google/google.wit")),
-    ("config.wit", include_str!("../../../wit/deps/config/config.wit")),
-    ("logging.wit", include_str!("../../../wit/deps/logging/logging.wit")),
-    ("handler.wit", include_str!("../../../wit/handler.wit")),
-];
+use crate::guests::WIT;
+
+/// The names and texts of the files in `wit/`, without those for other hosts. Each is one package.
+pub(crate) fn packages() -> Vec<(&'static str, &'static str)> {
+    let is_package = |path: &str| path.ends_with(".wit") && !path.starts_with("other-hosts/");
+    let name = |path: &'static str| path.rsplit_once('/').map_or(path, |(_, name)| name);
+    WIT.iter()
+        .filter(|(path, _)| is_package(path))
+        .map(|(path, text)| (name(path), *text))
+        .collect()
+}

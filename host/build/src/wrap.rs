@@ -14,16 +14,23 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 use crate::wit;
 
 /// The interfaces that a module may use. The component imports only those that the module imports.
-const WORLD: &str = "
+const WORLDS: &str = "
     package pumphouse:wrap;
 
-    world wrapped {
-        include pumphouse:handler/handler@1.0.0;
-        import pumphouse:requests/client@1.0.0;
-        import pumphouse:tcp/connections@1.0.0;
+    world without-loader {
+        include pumphouse:worlds/middleware;
+        import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
-        import wasi:http/outgoing-handler@0.2.12;
+        import pumphouse:requests/client@1.0.0;
+    }
+
+    world with-loader {
+        include without-loader;
+        export pumphouse:load/loader@1.0.0;
     }";
+
+/// The canonical ABI's name for the optional export. A world's exports are all required.
+const LOAD_FUNCTION: &str = "pumphouse:load/loader@1.0.0#load";
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
@@ -41,7 +48,8 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
     }
 
     let mut module = without_debug_info(module)?;
-    let (resolve, world) = world()?;
+    let has_loader = exports(&module, LOAD_FUNCTION);
+    let (resolve, world) = world(if has_loader { "with-loader" } else { "without-loader" })?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
 }
@@ -49,19 +57,23 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
 /// Whether Go built the module as a program. Its runtime would never be initialized, and every call
 /// would trap.
 fn is_go_program(module: &[u8]) -> bool {
-    let mut is_go = false;
-    let mut has_start = false;
-    for payload in Parser::new(0).parse_all(module).map_while(Result::ok) {
-        match payload {
-            Payload::CustomSection(section) => is_go |= section.name() == "go:buildid",
-            Payload::ExportSection(exports) => {
-                has_start = exports.into_iter().map_while(Result::ok).any(|it| it.name == "_start");
-            }
-            _ => {}
-        }
-    }
+    let is_go = payloads(module)
+        .any(|payload| matches!(payload, Payload::CustomSection(it) if it.name() == "go:buildid"));
+    is_go && exports(module, "_start")
+}
 
-    is_go && has_start
+fn exports(module: &[u8], name: &str) -> bool {
+    payloads(module).any(|payload| match payload {
+        Payload::ExportSection(all) => {
+            all.into_iter().map_while(Result::ok).any(|it| it.name == name)
+        }
+        _ => false,
+    })
+}
+
+/// Ends at the first invalid part.
+fn payloads(module: &[u8]) -> impl Iterator<Item = Payload<'_>> {
+    Parser::new(0).parse_all(module).map_while(Result::ok)
 }
 
 /// Removes DWARF, which the host doesn't read. Zig can only remove it together with the functions'
@@ -82,15 +94,16 @@ fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
     Ok(kept)
 }
 
-fn world() -> Result<(Resolve, WorldId)> {
+fn world(name: &str) -> Result<(Resolve, WorldId)> {
+    let parse = |(path, text)| {
+        UnresolvedPackageGroup::parse(Path::new(path), text)
+            .map_err(|(_, error)| anyhow!("{path}: {error}"))
+    };
+    let dependencies = wit::packages().into_iter().map(parse).collect::<Result<_>>()?;
+
     let mut resolve = Resolve::default();
-    let mut last = None;
-    for (path, text) in wit::PACKAGES.into_iter().chain([("world.wit", WORLD)]) {
-        let group = UnresolvedPackageGroup::parse(Path::new(path), text);
-        let group = group.map_err(|(_, error)| anyhow!("{path}: {error}"))?;
-        last = Some(resolve.push_group(group).map_err(|error| anyhow!("{path}: {error}"))?);
-    }
-    let world = resolve.select_world(last.as_slice(), None)?;
+    let package = resolve.push_groups(parse(("worlds.wit", WORLDS))?, dependencies)?;
+    let world = resolve.select_world(&[package], Some(name))?;
     Ok((resolve, world))
 }
 

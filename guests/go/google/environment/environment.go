@@ -61,7 +61,7 @@ func getContext() *abiContext {
 	return context
 }
 
-//go:wasmimport pumphouse:handler/lambda@1.0.0 get-context
+//go:wasmimport pumphouse:aws/lambda@1.0.0 get-context
 func abiGetContext(to unsafe.Pointer)
 
 //go:wasmimport pumphouse:google/events@1.0.0 cloud-event

@@ -1,6 +1,6 @@
 // Calls a Cloud Run function for Pub/Sub, as Google's Functions Framework does. See docs/adr/0107.
 import events from "pumphouse:google/events@1.0.0";
-import lambda from "pumphouse:handler/lambda@1.0.0";
+import lambda from "pumphouse:aws/lambda@1.0.0";
 
 import { finishPendingTimers, finishRequestsAndRetries, runUntil, sockets } from "../event-loop.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";

@@ -1,7 +1,7 @@
 // What happens to connections at the start and the end of a message. ADR 101 has the reasons.
 //
 // ../main.js reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
-import lambda from "pumphouse:handler/lambda@1.0.0";
+import lambda from "pumphouse:aws/lambda@1.0.0";
 
 import {
   expireMessageScope,

@@ -5,38 +5,8 @@
 #[rustfmt::skip]
 #[allow(dead_code, clippy::all)]
 pub mod pumphouse {
-    pub mod handler {
-        /// The subscription that delivered the current message.
-        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
-        pub mod subscription {
-            #[used]
-            #[doc(hidden)]
-            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
-            use super::super::super::_rt;
-            #[allow(unused_unsafe, clippy::all)]
-            /// Asks the subscription to start no calls for this many milliseconds, for example because a service answered with
-            /// "too many requests". The hold begins when `handle` returns. It lasts at least 100 ms and at most 10 minutes.
-            ///
-            /// If `handle` then answers `defer`, without a delay or with one that isn't longer, it gets the message again after
-            /// the hold. That doesn't count towards `max_deliveries`, until an hour after the message's first delivery.
-            #[allow(async_fn_in_trait)]
-            pub fn hold(milliseconds: u64) -> () {
-                unsafe {
-                    #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "pumphouse:handler/subscription@1.0.0")]
-                    unsafe extern "C" {
-                        #[link_name = "hold"]
-                        fn wit_import0(_: i64);
-                    }
-                    #[cfg(not(target_arch = "wasm32"))]
-                    unsafe extern "C" fn wit_import0(_: i64) {
-                        unreachable!()
-                    }
-                    wit_import0(_rt::as_i64(&milliseconds));
-                }
-            }
-        }
-        /// The current message and call in the form of AWS Lambda, for functions that were written for it.
+    pub mod aws {
+        /// The current message and call in the form of AWS Lambda. Needs no grant.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod lambda {
             #[used]
@@ -90,7 +60,7 @@ pub mod pumphouse {
                     );
                     let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "pumphouse:handler/lambda@1.0.0")]
+                    #[link(wasm_import_module = "pumphouse:aws/lambda@1.0.0")]
                     unsafe extern "C" {
                         #[link_name = "event"]
                         fn wit_import1(_: *mut u8);
@@ -165,7 +135,7 @@ pub mod pumphouse {
                     );
                     let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "pumphouse:handler/lambda@1.0.0")]
+                    #[link(wasm_import_module = "pumphouse:aws/lambda@1.0.0")]
                     unsafe extern "C" {
                         #[link_name = "event-and-body"]
                         fn wit_import1(_: *mut u8);
@@ -246,7 +216,7 @@ pub mod pumphouse {
                     );
                     let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
                     #[cfg(target_arch = "wasm32")]
-                    #[link(wasm_import_module = "pumphouse:handler/lambda@1.0.0")]
+                    #[link(wasm_import_module = "pumphouse:aws/lambda@1.0.0")]
                     unsafe extern "C" {
                         #[link_name = "get-context"]
                         fn wit_import1(_: *mut u8);
@@ -283,6 +253,38 @@ pub mod pumphouse {
                         remaining_milliseconds: l9 as u64,
                     };
                     result10
+                }
+            }
+        }
+    }
+    pub mod handler {
+        /// The subscription that delivered the current message.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod subscription {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            #[allow(unused_unsafe, clippy::all)]
+            /// Asks the subscription to start no calls for this many milliseconds, for example because a service answered with
+            /// "too many requests". The hold begins when `handle` returns. It lasts at least 100 ms and at most 10 minutes.
+            ///
+            /// If `handle` then answers `defer`, without a delay or with one that isn't longer, it gets the message again after
+            /// the hold. That doesn't count towards `max_deliveries`, until an hour after the message's first delivery.
+            #[allow(async_fn_in_trait)]
+            pub fn hold(milliseconds: u64) -> () {
+                unsafe {
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:handler/subscription@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "hold"]
+                        fn wit_import0(_: i64);
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import0(_: i64) {
+                        unreachable!()
+                    }
+                    wit_import0(_rt::as_i64(&milliseconds));
                 }
             }
         }
@@ -1782,7 +1784,7 @@ pub mod wasi {
         }
     }
     pub mod logging {
-        /// Writes to the host's log. Needs `grants.logging = true` in the host's configuration.
+        /// Writes to the host's log. Needs no grant.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod logging {
             #[used]
@@ -2333,7 +2335,7 @@ mod _rt {
 #[allow(unused_macros)]
 #[doc(hidden)]
 #[macro_export]
-macro_rules! __export_handler_impl {
+macro_rules! __export_base_impl {
     ($ty:ident) => {
         self::export_handler!($ty with_types_in self);
     };
@@ -2343,11 +2345,11 @@ macro_rules! __export_handler_impl {
         with_types_in $($path_to_types_root)*::
         exports::pumphouse::handler::incoming_handler); const _ : () = { #[rustfmt::skip]
         #[cfg(target_arch = "wasm32")] #[unsafe (link_section =
-        "component-type:wit-bindgen:0.61.1:pumphouse:handler@1.0.0:handler:imports and exports")]
+        "component-type:wit-bindgen:0.61.1:pumphouse:runtime:base:imports and exports")]
         #[doc(hidden)] #[allow(clippy::octal_escapes)] pub static
-        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 1913] = *
+        __WIT_BINDGEN_COMPONENT_TYPE : [u8; 1897] = *
         b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xfb\x0d\x01A\x02\x01\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xee\x0d\x01A\x02\x01\
 A\x16\x01B\x04\x01m\x06\x05trace\x05debug\x04info\x04warn\x05error\x08critical\x04\
 \0\x05level\x03\0\0\x01@\x03\x05level\x01\x07contexts\x07messages\x01\0\x04\0\x03\
 log\x01\x02\x03\0\x20wasi:logging/logging@0.1.0-draft\x05\0\x01B\x02\x01@\x01\x0c\
@@ -2355,54 +2357,54 @@ millisecondsw\x01\0\x04\0\x04hold\x01\0\x03\0$pumphouse:handler/subscription@1.0
 .0\x05\x01\x01B\x0b\x01r\x04\x0dfunction-names\x10function-versions\x0cmemory-li\
 mity\x16remaining-millisecondsw\x04\0\x07context\x03\0\0\x01j\x01s\x01s\x01@\0\0\
 \x02\x04\0\x05event\x01\x03\x01o\x02ss\x01j\x01\x04\x01s\x01@\0\0\x05\x04\0\x0ee\
-vent-and-body\x01\x06\x01@\0\0\x01\x04\0\x0bget-context\x01\x07\x03\0\x1epumphou\
-se:handler/lambda@1.0.0\x05\x02\x01B\x0b\x01q\x02\x08upstream\x01s\0\x02io\x01s\0\
-\x04\0\x05error\x03\0\0\x01ks\x01j\x01\x02\x01\x01\x01@\x01\x03keys\0\x03\x04\0\x03\
-get\x01\x04\x01o\x02ss\x01p\x05\x01j\x01\x06\x01\x01\x01@\0\0\x07\x04\0\x07get-a\
-ll\x01\x08\x03\0\x1cwasi:config/store@0.2.0-rc.1\x05\x03\x01B\x03\x01ks\x01@\x01\
-\x04names\0\0\x04\0\x03get\x01\x01\x03\0\x1fpumphouse:handler/secrets@1.0.0\x05\x04\
-\x01B\x0a\x01o\x02ss\x01p\0\x01p}\x01r\x04\x06methods\x03urls\x07headers\x01\x04\
-body\x02\x04\0\x07request\x03\0\x03\x01r\x03\x06status{\x07headers\x01\x04body\x02\
-\x04\0\x08response\x03\0\x05\x01j\x01\x06\x01s\x01@\x01\x07request\x04\0\x07\x04\
-\0\x05fetch\x01\x08\x03\0\x1cpumphouse:handler/http@1.0.0\x05\x05\x01B\x0a\x01p}\
-\x01o\x02ss\x01p\x01\x01ks\x01kw\x01r\x05\x04body\0\x07headers\x02\x0ccontent-ty\
-pe\x03\x0cordering-key\x03\x05delay\x04\x04\0\x10outgoing-message\x03\0\x05\x01j\
-\0\x01s\x01@\x02\x0bdestinations\x07message\x06\0\x07\x04\0\x07publish\x01\x08\x03\
-\0!pumphouse:handler/publisher@1.0.0\x05\x06\x01B\x16\x01ks\x01r\x02\x08type-oid\
-y\x05value\0\x04\0\x09parameter\x03\0\x01\x01r\x02\x04names\x08type-oidy\x04\0\x06\
-column\x03\0\x03\x01p\x04\x01p\0\x01p\x06\x01r\x04\x07columns\x05\x04rows\x07\x07\
-commands\x09row-countw\x04\0\x0cquery-result\x03\0\x08\x01r\x05\x04codes\x07mess\
-ages\x06detail\0\x04hint\0\x0aconstraint\0\x04\0\x0bquery-error\x03\0\x0a\x01m\x04\
-\x08per-call\x04idle\x04open\x06failed\x04\0\x12transaction-status\x03\0\x0c\x01\
-p\x02\x01j\x01\x09\x01\x0b\x01@\x02\x09statements\x0aparameters\x0e\0\x0f\x04\0\x05\
-query\x01\x10\x01@\0\0\x0d\x04\0\x16get-transaction-status\x01\x11\x01@\0\x01\0\x04\
-\0\x0dreport-commit\x01\x12\x03\0\x1bpumphouse:handler/sql@1.0.0\x05\x07\x01B\x0d\
-\x01o\x02ss\x01p\0\x01ks\x01kw\x01p}\x01r\x08\x02ids\x06sources\x0edelivery-coun\
-ty\x07headers\x01\x0ccontent-type\x02\x0cordering-key\x02\x0cpublished-at\x03\x04\
-body\x04\x04\0\x07message\x03\0\x05\x01m\x03\x0cunacceptable\x0edelivery-error\x04\
-none\x04\0\x10rejection-reason\x03\0\x07\x01r\x02\x06reason\x08\x0bdescriptions\x04\
-\0\x09rejection\x03\0\x09\x01q\x03\x03ack\0\0\x05defer\x01\x03\0\x06reject\x01\x0a\
-\0\x04\0\x07outcome\x03\0\x0b\x03\0\x1dpumphouse:handler/types@1.0.0\x05\x08\x02\
-\x03\0\x08\x07message\x02\x03\0\x08\x07outcome\x01B\x07\x02\x03\x02\x01\x09\x04\0\
-\x07message\x03\0\0\x02\x03\x02\x01\x0a\x04\0\x07outcome\x03\0\x02\x01j\x01\x03\x01\
-s\x01@\x01\x07message\x01\0\x04\x04\0\x06handle\x01\x05\x04\0(pumphouse:handler/\
-incoming-handler@1.0.0\x05\x0b\x04\0\x1fpumphouse:handler/handler@1.0.0\x04\0\x0b\
-\x0d\x01\0\x07handler\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-com\
-ponent\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+vent-and-body\x01\x06\x01@\0\0\x01\x04\0\x0bget-context\x01\x07\x03\0\x1apumphou\
+se:aws/lambda@1.0.0\x05\x02\x01B\x0b\x01q\x02\x08upstream\x01s\0\x02io\x01s\0\x04\
+\0\x05error\x03\0\0\x01ks\x01j\x01\x02\x01\x01\x01@\x01\x03keys\0\x03\x04\0\x03g\
+et\x01\x04\x01o\x02ss\x01p\x05\x01j\x01\x06\x01\x01\x01@\0\0\x07\x04\0\x07get-al\
+l\x01\x08\x03\0\x1cwasi:config/store@0.2.0-rc.1\x05\x03\x01B\x03\x01ks\x01@\x01\x04\
+names\0\0\x04\0\x03get\x01\x01\x03\0\x1fpumphouse:handler/secrets@1.0.0\x05\x04\x01\
+B\x0a\x01o\x02ss\x01p\0\x01p}\x01r\x04\x06methods\x03urls\x07headers\x01\x04body\
+\x02\x04\0\x07request\x03\0\x03\x01r\x03\x06status{\x07headers\x01\x04body\x02\x04\
+\0\x08response\x03\0\x05\x01j\x01\x06\x01s\x01@\x01\x07request\x04\0\x07\x04\0\x05\
+fetch\x01\x08\x03\0\x1cpumphouse:handler/http@1.0.0\x05\x05\x01B\x0a\x01p}\x01o\x02\
+ss\x01p\x01\x01ks\x01kw\x01r\x05\x04body\0\x07headers\x02\x0ccontent-type\x03\x0c\
+ordering-key\x03\x05delay\x04\x04\0\x10outgoing-message\x03\0\x05\x01j\0\x01s\x01\
+@\x02\x0bdestinations\x07message\x06\0\x07\x04\0\x07publish\x01\x08\x03\0!pumpho\
+use:handler/publisher@1.0.0\x05\x06\x01B\x16\x01ks\x01r\x02\x08type-oidy\x05valu\
+e\0\x04\0\x09parameter\x03\0\x01\x01r\x02\x04names\x08type-oidy\x04\0\x06column\x03\
+\0\x03\x01p\x04\x01p\0\x01p\x06\x01r\x04\x07columns\x05\x04rows\x07\x07commands\x09\
+row-countw\x04\0\x0cquery-result\x03\0\x08\x01r\x05\x04codes\x07messages\x06deta\
+il\0\x04hint\0\x0aconstraint\0\x04\0\x0bquery-error\x03\0\x0a\x01m\x04\x08per-ca\
+ll\x04idle\x04open\x06failed\x04\0\x12transaction-status\x03\0\x0c\x01p\x02\x01j\
+\x01\x09\x01\x0b\x01@\x02\x09statements\x0aparameters\x0e\0\x0f\x04\0\x05query\x01\
+\x10\x01@\0\0\x0d\x04\0\x16get-transaction-status\x01\x11\x01@\0\x01\0\x04\0\x0d\
+report-commit\x01\x12\x03\0\x1bpumphouse:handler/sql@1.0.0\x05\x07\x01B\x0d\x01o\
+\x02ss\x01p\0\x01ks\x01kw\x01p}\x01r\x08\x02ids\x06sources\x0edelivery-county\x07\
+headers\x01\x0ccontent-type\x02\x0cordering-key\x02\x0cpublished-at\x03\x04body\x04\
+\x04\0\x07message\x03\0\x05\x01m\x03\x0cunacceptable\x0edelivery-error\x04none\x04\
+\0\x10rejection-reason\x03\0\x07\x01r\x02\x06reason\x08\x0bdescriptions\x04\0\x09\
+rejection\x03\0\x09\x01q\x03\x03ack\0\0\x05defer\x01\x03\0\x06reject\x01\x0a\0\x04\
+\0\x07outcome\x03\0\x0b\x03\0\x1dpumphouse:handler/types@1.0.0\x05\x08\x02\x03\0\
+\x08\x07message\x02\x03\0\x08\x07outcome\x01B\x07\x02\x03\x02\x01\x09\x04\0\x07m\
+essage\x03\0\0\x02\x03\x02\x01\x0a\x04\0\x07outcome\x03\0\x02\x01j\x01\x03\x01s\x01\
+@\x01\x07message\x01\0\x04\x04\0\x06handle\x01\x05\x04\0(pumphouse:handler/incom\
+ing-handler@1.0.0\x05\x0b\x04\0\x16pumphouse:runtime/base\x04\0\x0b\x0a\x01\0\x04\
+base\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\
+\x10wit-bindgen-rust\x060.61.1";
         };
     };
 }
 #[doc(inline)]
-pub use __export_handler_impl as export_handler;
+pub use __export_base_impl as export_handler;
 #[rustfmt::skip]
 #[cfg(target_arch = "wasm32")]
 #[unsafe(
-    link_section = "component-type:wit-bindgen:0.61.1:pumphouse:handler@1.0.0:handler-with-all-of-its-exports-removed:encoded world"
+    link_section = "component-type:wit-bindgen:0.61.1:pumphouse:runtime:base-with-all-of-its-exports-removed:encoded world"
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1838] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x90\x0d\x01A\x02\x01\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1822] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x83\x0d\x01A\x02\x01\
 A\x12\x01B\x04\x01m\x06\x05trace\x05debug\x04info\x04warn\x05error\x08critical\x04\
 \0\x05level\x03\0\0\x01@\x03\x05level\x01\x07contexts\x07messages\x01\0\x04\0\x03\
 log\x01\x02\x03\0\x20wasi:logging/logging@0.1.0-draft\x05\0\x01B\x02\x01@\x01\x0c\
@@ -2410,37 +2412,37 @@ millisecondsw\x01\0\x04\0\x04hold\x01\0\x03\0$pumphouse:handler/subscription@1.0
 .0\x05\x01\x01B\x0b\x01r\x04\x0dfunction-names\x10function-versions\x0cmemory-li\
 mity\x16remaining-millisecondsw\x04\0\x07context\x03\0\0\x01j\x01s\x01s\x01@\0\0\
 \x02\x04\0\x05event\x01\x03\x01o\x02ss\x01j\x01\x04\x01s\x01@\0\0\x05\x04\0\x0ee\
-vent-and-body\x01\x06\x01@\0\0\x01\x04\0\x0bget-context\x01\x07\x03\0\x1epumphou\
-se:handler/lambda@1.0.0\x05\x02\x01B\x0b\x01q\x02\x08upstream\x01s\0\x02io\x01s\0\
-\x04\0\x05error\x03\0\0\x01ks\x01j\x01\x02\x01\x01\x01@\x01\x03keys\0\x03\x04\0\x03\
-get\x01\x04\x01o\x02ss\x01p\x05\x01j\x01\x06\x01\x01\x01@\0\0\x07\x04\0\x07get-a\
-ll\x01\x08\x03\0\x1cwasi:config/store@0.2.0-rc.1\x05\x03\x01B\x03\x01ks\x01@\x01\
-\x04names\0\0\x04\0\x03get\x01\x01\x03\0\x1fpumphouse:handler/secrets@1.0.0\x05\x04\
-\x01B\x0a\x01o\x02ss\x01p\0\x01p}\x01r\x04\x06methods\x03urls\x07headers\x01\x04\
-body\x02\x04\0\x07request\x03\0\x03\x01r\x03\x06status{\x07headers\x01\x04body\x02\
-\x04\0\x08response\x03\0\x05\x01j\x01\x06\x01s\x01@\x01\x07request\x04\0\x07\x04\
-\0\x05fetch\x01\x08\x03\0\x1cpumphouse:handler/http@1.0.0\x05\x05\x01B\x0a\x01p}\
-\x01o\x02ss\x01p\x01\x01ks\x01kw\x01r\x05\x04body\0\x07headers\x02\x0ccontent-ty\
-pe\x03\x0cordering-key\x03\x05delay\x04\x04\0\x10outgoing-message\x03\0\x05\x01j\
-\0\x01s\x01@\x02\x0bdestinations\x07message\x06\0\x07\x04\0\x07publish\x01\x08\x03\
-\0!pumphouse:handler/publisher@1.0.0\x05\x06\x01B\x16\x01ks\x01r\x02\x08type-oid\
-y\x05value\0\x04\0\x09parameter\x03\0\x01\x01r\x02\x04names\x08type-oidy\x04\0\x06\
-column\x03\0\x03\x01p\x04\x01p\0\x01p\x06\x01r\x04\x07columns\x05\x04rows\x07\x07\
-commands\x09row-countw\x04\0\x0cquery-result\x03\0\x08\x01r\x05\x04codes\x07mess\
-ages\x06detail\0\x04hint\0\x0aconstraint\0\x04\0\x0bquery-error\x03\0\x0a\x01m\x04\
-\x08per-call\x04idle\x04open\x06failed\x04\0\x12transaction-status\x03\0\x0c\x01\
-p\x02\x01j\x01\x09\x01\x0b\x01@\x02\x09statements\x0aparameters\x0e\0\x0f\x04\0\x05\
-query\x01\x10\x01@\0\0\x0d\x04\0\x16get-transaction-status\x01\x11\x01@\0\x01\0\x04\
-\0\x0dreport-commit\x01\x12\x03\0\x1bpumphouse:handler/sql@1.0.0\x05\x07\x01B\x0d\
-\x01o\x02ss\x01p\0\x01ks\x01kw\x01p}\x01r\x08\x02ids\x06sources\x0edelivery-coun\
-ty\x07headers\x01\x0ccontent-type\x02\x0cordering-key\x02\x0cpublished-at\x03\x04\
-body\x04\x04\0\x07message\x03\0\x05\x01m\x03\x0cunacceptable\x0edelivery-error\x04\
-none\x04\0\x10rejection-reason\x03\0\x07\x01r\x02\x06reason\x08\x0bdescriptions\x04\
-\0\x09rejection\x03\0\x09\x01q\x03\x03ack\0\0\x05defer\x01\x03\0\x06reject\x01\x0a\
-\0\x04\0\x07outcome\x03\0\x0b\x03\0\x1dpumphouse:handler/types@1.0.0\x05\x08\x04\
-\0?pumphouse:handler/handler-with-all-of-its-exports-removed@1.0.0\x04\0\x0b-\x01\
-\0'handler-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cproces\
-sed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+vent-and-body\x01\x06\x01@\0\0\x01\x04\0\x0bget-context\x01\x07\x03\0\x1apumphou\
+se:aws/lambda@1.0.0\x05\x02\x01B\x0b\x01q\x02\x08upstream\x01s\0\x02io\x01s\0\x04\
+\0\x05error\x03\0\0\x01ks\x01j\x01\x02\x01\x01\x01@\x01\x03keys\0\x03\x04\0\x03g\
+et\x01\x04\x01o\x02ss\x01p\x05\x01j\x01\x06\x01\x01\x01@\0\0\x07\x04\0\x07get-al\
+l\x01\x08\x03\0\x1cwasi:config/store@0.2.0-rc.1\x05\x03\x01B\x03\x01ks\x01@\x01\x04\
+names\0\0\x04\0\x03get\x01\x01\x03\0\x1fpumphouse:handler/secrets@1.0.0\x05\x04\x01\
+B\x0a\x01o\x02ss\x01p\0\x01p}\x01r\x04\x06methods\x03urls\x07headers\x01\x04body\
+\x02\x04\0\x07request\x03\0\x03\x01r\x03\x06status{\x07headers\x01\x04body\x02\x04\
+\0\x08response\x03\0\x05\x01j\x01\x06\x01s\x01@\x01\x07request\x04\0\x07\x04\0\x05\
+fetch\x01\x08\x03\0\x1cpumphouse:handler/http@1.0.0\x05\x05\x01B\x0a\x01p}\x01o\x02\
+ss\x01p\x01\x01ks\x01kw\x01r\x05\x04body\0\x07headers\x02\x0ccontent-type\x03\x0c\
+ordering-key\x03\x05delay\x04\x04\0\x10outgoing-message\x03\0\x05\x01j\0\x01s\x01\
+@\x02\x0bdestinations\x07message\x06\0\x07\x04\0\x07publish\x01\x08\x03\0!pumpho\
+use:handler/publisher@1.0.0\x05\x06\x01B\x16\x01ks\x01r\x02\x08type-oidy\x05valu\
+e\0\x04\0\x09parameter\x03\0\x01\x01r\x02\x04names\x08type-oidy\x04\0\x06column\x03\
+\0\x03\x01p\x04\x01p\0\x01p\x06\x01r\x04\x07columns\x05\x04rows\x07\x07commands\x09\
+row-countw\x04\0\x0cquery-result\x03\0\x08\x01r\x05\x04codes\x07messages\x06deta\
+il\0\x04hint\0\x0aconstraint\0\x04\0\x0bquery-error\x03\0\x0a\x01m\x04\x08per-ca\
+ll\x04idle\x04open\x06failed\x04\0\x12transaction-status\x03\0\x0c\x01p\x02\x01j\
+\x01\x09\x01\x0b\x01@\x02\x09statements\x0aparameters\x0e\0\x0f\x04\0\x05query\x01\
+\x10\x01@\0\0\x0d\x04\0\x16get-transaction-status\x01\x11\x01@\0\x01\0\x04\0\x0d\
+report-commit\x01\x12\x03\0\x1bpumphouse:handler/sql@1.0.0\x05\x07\x01B\x0d\x01o\
+\x02ss\x01p\0\x01ks\x01kw\x01p}\x01r\x08\x02ids\x06sources\x0edelivery-county\x07\
+headers\x01\x0ccontent-type\x02\x0cordering-key\x02\x0cpublished-at\x03\x04body\x04\
+\x04\0\x07message\x03\0\x05\x01m\x03\x0cunacceptable\x0edelivery-error\x04none\x04\
+\0\x10rejection-reason\x03\0\x07\x01r\x02\x06reason\x08\x0bdescriptions\x04\0\x09\
+rejection\x03\0\x09\x01q\x03\x03ack\0\0\x05defer\x01\x03\0\x06reject\x01\x0a\0\x04\
+\0\x07outcome\x03\0\x0b\x03\0\x1dpumphouse:handler/types@1.0.0\x05\x08\x04\06pum\
+phouse:runtime/base-with-all-of-its-exports-removed\x04\0\x0b*\x01\0$base-with-a\
+ll-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit\
+-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

@@ -90,7 +90,7 @@ fn run(command: &Value, message: &Message) -> Answer {
         }
         #[cfg(target_family = "wasm")]
         "lambda-event" => {
-            use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
+            use pumphouse_sdk::wit::bindings::pumphouse::aws::lambda;
             log::line(log::Level::Info, "lambda-event", &lambda::event()?);
             then(command, message)
         }

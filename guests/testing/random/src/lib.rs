@@ -17,7 +17,7 @@ use std::hint::black_box;
 use std::thread::sleep;
 use std::time::{Duration, UNIX_EPOCH};
 
-use pumphouse_sdk::wit::bindings::pumphouse::handler::lambda;
+use pumphouse_sdk::wit::bindings::pumphouse::aws::lambda;
 use pumphouse_sdk::{
     Message, Outcome, OutgoingMessage, Reason, Request, fetch, log, publish, secrets, sql,
 };

@@ -25,6 +25,8 @@ pub(crate) enum Language {
     Python,
     C,
     Go,
+    /// Only the interface, for any toolchain that builds components
+    Wit,
 }
 
 #[derive(Debug, Args)]

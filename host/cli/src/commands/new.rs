@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 
-use crate::args::{New, quote};
+use crate::args::{Language, New, quote};
 use crate::exit::{Exit, note, print};
 use crate::remote::target::{URL_VARIABLE, variable};
 
@@ -37,6 +37,9 @@ const NEXT_STEPS: &str = "  pumphouse dev      # try it with messages that you t
 
 To deploy to your team's host instead, set PUMPHOUSE_URL and PUMPHOUSE_TOKEN.";
 
+const NEXT_STEPS_WITH_WIT: &str = "
+The interface is in wit/handler.wit. README.md says how to build a component for it, and deploy it.";
+
 pub(crate) fn new(arguments: &New) -> Result<Exit> {
     let name = check_name(&arguments.name)?;
     let folder = Path::new(name);
@@ -50,7 +53,8 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
 
     let folder = arguments.folder.clone().unwrap_or_default().join(name);
     let folder = quote(&folder.to_string_lossy());
-    print(format!("created {folder}\n\n  cd {folder}\n{NEXT_STEPS}"));
+    let next_steps = if arguments.lang == Language::Wit { NEXT_STEPS_WITH_WIT } else { NEXT_STEPS };
+    print(format!("created {folder}\n\n  cd {folder}\n{next_steps}"));
     if let Some(url) = variable(URL_VARIABLE) {
         note(format!("warning: {URL_VARIABLE} is already set, so `deploy` goes to {url}"));
     }

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::common::format_size;
 
-/// An optional export, of the type `func() -> result<_, string>`. With it, the runtimes for Python
-/// and JavaScript import the handler's modules, which they otherwise do for the first message.
-pub const LOAD_EXPORT: &str = "pumphouse-load";
+/// The name of an optional export, without its version. With it, the runtimes for Python and
+/// JavaScript import the handler's modules, which they otherwise do for the first message.
+pub const LOAD_EXPORT: &str = "pumphouse:load/loader";
 
 const MIB: usize = 1024 * 1024;
 /// The size of a page of linear memory.

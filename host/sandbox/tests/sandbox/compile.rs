@@ -418,7 +418,8 @@ fn with_interpreter(address: u32) -> TempPath {
         r#"(core module $interpreter (func (export "load") i32.const {address} drop {}))
         (core instance $started (instantiate $interpreter))
         (func $load (canon lift (core func $started "load")))
-        (export "pumphouse-load" (func $load))
+        (instance $loader (export "load" (func $load)))
+        (export "pumphouse:load/loader@1.0.0" (instance $loader))
         {}"#,
         "nop ".repeat(500),
         common::read_wat("handlers/ack.wat")

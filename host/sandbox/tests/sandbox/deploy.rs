@@ -23,9 +23,8 @@ async fn load_error(path: &Path, grants: Grants) -> String {
 #[tokio::test]
 async fn incompatible_components_are_rejected_with_the_reason() {
     let ack = common::read_wat("handlers/ack.wat");
-    let http = handler_with(&format!(
-        r#"(import "wasi:http/types@0.2.4" (instance (export "go" (func)))) {ack}"#
-    ));
+    let with_ack = |fields: &str| handler_with(&format!("{fields} {ack}"));
+    let http = with_ack(r#"(import "wasi:http/types@0.2.4" (instance (export "go" (func))))"#);
     for (text, parts) in [
         (
             common::read_wat("incompatible/core-module.wat"),
@@ -43,15 +42,42 @@ async fn incompatible_components_are_rejected_with_the_reason() {
         (common::read_wat("incompatible/shape.wat"), &["type mismatch", "handle"]),
         (http, &["wasi:http/types@0.2.4", "`go`"]),
         (
-            handler_with(&common::read_wat("handlers/initial-memory.wat")),
-            &["1024MiB", "`limits.memory`"],
+            handler_with(&common::read_wat("handlers/import-unknown.wat")),
+            &["it imports acme:payments/charge@1.0.0"],
+        ),
+        (
+            with_ack(
+                r#"(import "pumphouse:handler/incoming-handler@1.0.0" (instance (export "handle" (func))))"#,
+            ),
+            &["it is middleware", "compose it"],
+        ),
+        (
+            with_ack(
+                r#"(instance $empty) (export "pumphouse:later/hook@1.0.0" (instance $empty))"#,
+            ),
+            &["it exports pumphouse:later/hook@1.0.0"],
+        ),
+        (
+            with_ack(
+                r#"(instance $empty) (export "pumphouse:load/loader@1.0.0" (instance $empty))"#,
+            ),
+            &["pumphouse:load/loader@1.0.0", "no function `load`"],
         ),
     ] {
         let path = component(&text);
         let error = load_error(&path, Grants::default()).await;
-        for part in parts.iter().chain([&path.to_str().unwrap()]) {
+        for part in parts.iter().chain([&path.to_str().unwrap(), &"docs/guides/components.md"]) {
             assert!(error.contains(part), "{part:?} in {error:?}");
         }
+    }
+}
+
+#[tokio::test]
+async fn initial_memory_above_every_limit_is_rejected() {
+    let path = component(&handler_with(&common::read_wat("handlers/initial-memory.wat")));
+    let error = load_error(&path, Grants::default()).await;
+    for part in ["1024MiB", "`limits.memory`", path.to_str().unwrap()] {
+        assert!(error.contains(part), "{part:?} in {error:?}");
     }
 }
 

@@ -41,6 +41,25 @@ async fn a_component_that_does_not_start_is_refused() {
     }
 }
 
+/// The loader's version is newer than the host's, but compatible.
+#[tokio::test]
+async fn a_component_whose_loader_returns_an_error_is_refused() {
+    let loader = r#"(core module $loader
+          (memory (export "memory") 1)
+          (data (i32.const 0) "\01\00\00\00" "\0c\00\00\00" "\08\00\00\00" "no model")
+          (func (export "load") (result i32) (i32.const 0)))
+        (core instance $loader (instantiate $loader))
+        (func $load (result (result (error string)))
+          (canon lift (core func $loader "load") (memory $loader "memory")))
+        (instance $loader (export "load" (func $load)))
+        (export "pumphouse:load/loader@1.1.0" (instance $loader))"#;
+    let text = common::handler_with(&(common::read_wat("handlers/ack.wat") + loader));
+
+    let handler = common::shared().load(uploads("loader")).await.unwrap();
+    let error = handler.prepare(&common::component(&text)).await.unwrap_err().to_string();
+    assert!(error.contains("does not start") && error.contains("no model"), "{error}");
+}
+
 #[tokio::test]
 async fn a_component_is_not_blamed_for_secrets_that_the_host_cannot_read() {
     let spec = HandlerSpec { grants: Default::default(), ..uploads("no-secrets") };

@@ -10,6 +10,7 @@
 
 mod access;
 mod activity;
+mod any_component;
 mod bodies;
 mod canary;
 mod commands;
@@ -65,11 +66,17 @@ mod versions;
 mod words;
 
 fn main() -> std::process::ExitCode {
+    // `cargo xtask libraries` sets this.
+    if std::env::var_os("PUMPHOUSE_ALL_LIBRARIES").is_some() {
+        return pumphouse_e2e::run_all(2, &[any_component::nightly::TESTS]);
+    }
+
     // The slowest tests start first.
     pumphouse_e2e::run_all(
         5,
         &[
             new_project::TESTS,
+            any_component::TESTS,
             pages::TESTS,
             consumers::TESTS,
             leaks::TESTS,

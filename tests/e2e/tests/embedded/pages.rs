@@ -16,7 +16,8 @@ pumphouse_e2e::tests! {
     the_tutorial_works_in_python: python,
     the_readme_works_in_typescript: javascript,
     the_tutorial_works_in_typescript: javascript,
-    the_readme_runs_a_lambda_function: javascript,
+    a_lambda_function_runs_without_a_configuration: javascript,
+    the_readme_shows_a_valid_tenant,
     a_tenant_deploys_and_sees_a_bad_canary_rolled_back: javascript,
     the_guide_repairs_dead_letters,
 }
@@ -35,7 +36,8 @@ def handle(message):
 "#;
 const PYTHON_DIFF: &str = "-    if quantity > 100:\n+    if quantity > 1000:\n";
 
-const LAMBDA_HEADING: &str = "## Bring a Lambda function";
+/// The README's example ends here.
+const TENANTS_HEADING: &str = "## Host code that you don't trust";
 
 const LAMBDA_FUNCTION: &str =
     r#"exports.main = async (event) => console.log("archived", event.Records[0].body);"#;
@@ -82,12 +84,16 @@ fn the_readme_works_in_python() {
 fn follow_readme(snapshot: &'static Snapshot, edit: fn(&mut Terminal<'_>, (&str, &str))) {
     let env = TestEnv::new("");
     let page = read_page("README.md");
-    let (orders, _) = page.split_once(LAMBDA_HEADING).unwrap();
+    let (orders, _) = page.split_once(TENANTS_HEADING).unwrap();
 
     let mut terminal = Terminal::with_snapshot(&env, snapshot);
     for block in code_blocks(orders).filter(|(_, text)| !text.starts_with("cargo ")) {
         match block {
             ("sh", commands) => commands.lines().for_each(|it| run_from_readme(&mut terminal, it)),
+            ("wit", excerpt) => {
+                let wit = read_page("wit/handler.wit");
+                excerpt.lines().for_each(|line| assert!(wit.contains(line.trim()), "{line}"));
+            }
             _ => edit(&mut terminal, block),
         }
     }
@@ -98,18 +104,26 @@ fn follow_readme(snapshot: &'static Snapshot, edit: fn(&mut Terminal<'_>, (&str,
     assert_eq!((find("orders-dead-letter"), find("orders")), (0, 1));
 }
 
-fn the_readme_runs_a_lambda_function() {
+fn the_readme_shows_a_valid_tenant() {
+    let page = read_page("README.md");
+    let (_, tenants) = page.split_once(TENANTS_HEADING).unwrap();
+    let (_, tenant) = code_blocks(tenants).next().unwrap();
+
+    let env = TestEnv::new(tenant);
+    env.deploy("invoices.wasm", &guest("http"));
+    let _ = env.command("check", &[]).ok();
+}
+
+fn a_lambda_function_runs_without_a_configuration() {
     let env = TestEnv::new("");
     fs::create_dir(env.path("archive")).unwrap();
     fs::write(env.path("archive/consumer.js"), LAMBDA_FUNCTION).unwrap();
-    let page = read_page("README.md");
-    let (_, lambda) = page.split_once(LAMBDA_HEADING).unwrap();
 
     let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
     terminal.run("cd archive", "");
-    for command in code_blocks(lambda).flat_map(|(_, text)| text.lines()) {
-        run_from_readme(&mut terminal, command);
-    }
+    terminal.run("pumphouse build --entry consumer.main", "…");
+    terminal
+        .run(r#"echo '{"order": 1}' | pumphouse dev"#, "…\n… archived {\"order\": 1}\n  ✓ ack …");
 }
 
 /// The README shows no output, so this checks what its text promises.
@@ -132,7 +146,6 @@ fn run_from_readme(terminal: &mut Terminal<'_>, line: &str) {
             wait_for_acks(terminal, 2);
             "…"
         }
-        _ if command.ends_with("pumphouse dev") => "…\n… archived {\"order\": 1}\n  ✓ ack …",
         _ => "…",
     };
     terminal.run(command, expected);

@@ -126,7 +126,11 @@ impl<'a> Terminal<'a> {
             run_within(COMMAND_TIMEOUT, &mut shell, input)
         };
         match self.snapshot {
-            Some(snapshot) if command == "pumphouse deploy" => snapshot.deploy(run),
+            Some(snapshot)
+                if matches!(command, "pumphouse deploy" | "pumphouse deploy orders.wasm") =>
+            {
+                snapshot.deploy(run)
+            }
             _ => run(),
         }
     }

@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// This file has the canonical ABI of wit/tcp/tcp.wit.
+// This file has the canonical ABI of wit/deps/pumphouse-tcp.wit.
 
 // MaxTransferBytes is the most that one read or write transfers.
 const MaxTransferBytes = 64 << 10

@@ -1,7 +1,7 @@
 //! The project templates by language. The SDKs are part of this program, so that a project matches
 //! the host that created it.
 
-use pumphouse_build::guests::{C_SDK, GO_SDK, PYTHON_SDK, RUST_SDK};
+use pumphouse_build::guests::{C_SDK, GO_SDK, PYTHON_SDK, RUST_SDK, WIT};
 
 use crate::args::Language;
 
@@ -90,6 +90,9 @@ const PYTHON: Files = &[
     ("README.md", template!("python/README.md.in")),
 ];
 
+const ANY_TOOLCHAIN: Files =
+    &[(".gitignore", "/state\n*.wasm\n"), ("README.md", template!("wit/README.md.in"))];
+
 /// The files that depend on the language, each group with its folder in the project.
 fn folders(language: Language) -> [(&'static str, Files); 2] {
     match language {
@@ -99,6 +102,7 @@ fn folders(language: Language) -> [(&'static str, Files); 2] {
         Language::Js => [("", JS), ("", NPM)],
         Language::Ts => [("", TS), ("", NPM)],
         Language::Python => [("", PYTHON), ("pumphouse/", PYTHON_SDK)],
+        Language::Wit => [("", ANY_TOOLCHAIN), ("wit/", WIT)],
     }
 }
 
@@ -122,8 +126,15 @@ fn fill(text: &str, name: &str) -> String {
 mod tests {
     use super::*;
 
-    const ALL: [Language; 6] =
-        [Language::Rust, Language::Js, Language::Ts, Language::Python, Language::C, Language::Go];
+    const ALL: [Language; 7] = [
+        Language::Rust,
+        Language::Js,
+        Language::Ts,
+        Language::Python,
+        Language::C,
+        Language::Go,
+        Language::Wit,
+    ];
 
     #[test]
     fn every_placeholder_is_replaced() {

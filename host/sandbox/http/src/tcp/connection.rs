@@ -42,7 +42,7 @@ pub(super) struct Shared {
     pub(super) is_used_by_call: AtomicBool,
 }
 
-/// A handle to a connection. `wit/tcp/tcp.wit` describes its functions.
+/// A handle to a connection. `wit/deps/pumphouse-tcp.wit` describes its functions.
 ///
 /// The non-blocking functions poll with a no-op waker, which replaces the task's waker. That is safe,
 /// because only the instance's task uses the connection, and it polls again before it sleeps.

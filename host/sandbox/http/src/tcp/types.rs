@@ -1,4 +1,4 @@
-//! The types of `wit/tcp/tcp.wit`.
+//! The types of `wit/deps/pumphouse-tcp.wit`.
 
 use wasmtime::component::{ComponentType, Lift, Lower};
 

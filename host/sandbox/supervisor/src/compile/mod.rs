@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::budget::{CompilerPermit, TenantBudget, UnnamedFile};
 use crate::cache::{DiskCache, artifact_key};
-use crate::component::{Fingerprint, file, split};
+use crate::component::{Fingerprint, file};
 use crate::digest::sha256;
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::settings::{CompileWorker, SandboxSettings};
@@ -64,6 +64,8 @@ pub(crate) struct CompileRequest<'a> {
     pub(crate) path: &'a Path,
     /// The digest of the code, without the bundled files.
     pub(crate) digest: &'a str,
+    /// The size of the code, with which the file starts.
+    pub(crate) code_bytes: usize,
     /// See [`JobInfo::has_priority`].
     pub(crate) has_priority: Arc<AtomicBool>,
 }
@@ -75,6 +77,7 @@ struct Job {
     functions_key: Arc<str>,
     /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
+    code_bytes: usize,
     /// The artifact's key in the cache.
     key: Arc<str>,
     /// Cancelled at the shutdown, and when the caller stops waiting.
@@ -128,7 +131,15 @@ impl Compiler {
         tenant: &Tenant,
         request: CompileRequest<'_>,
     ) -> Result<CompileOutput, ComponentError> {
-        let CompileRequest { namespace, series, interpreter, path, digest, has_priority } = request;
+        let CompileRequest {
+            namespace,
+            series,
+            interpreter,
+            path,
+            digest,
+            code_bytes,
+            has_priority,
+        } = request;
         let key = artifact_key(namespace, digest);
         // Separate for each tenant, so that the time to compile reveals nothing about the functions
         // of others.
@@ -146,6 +157,7 @@ impl Compiler {
             path: path.into(),
             functions_key,
             digest: digest.into(),
+            code_bytes,
             replaces_artifact: self.0.is_cached(&key),
             key,
             cancel: self.0.stop.child_token(),
@@ -246,7 +258,7 @@ impl Shared {
         permit: CompilerPermit,
     ) -> Result<CompileOutput, ComponentError> {
         let mut component = file::read(&job.path, self.max_component_bytes)?;
-        component.truncate(split(&component).0.len());
+        component.truncate(job.code_bytes);
         if sha256(&component) != job.digest {
             return Err(ComponentError::FileChanged);
         }
@@ -320,6 +332,7 @@ mod tests {
             // Reading this file would fail with another error.
             path: Path::new("missing.wasm"),
             digest: "digest",
+            code_bytes: 0,
             has_priority: Arc::default(),
         };
         let compile = || compiler.compile(&tenant, request());

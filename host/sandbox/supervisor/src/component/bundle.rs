@@ -1,6 +1,6 @@
 //! The files that come with a component.
 //!
-//! They are a tar archive in the component's last section. It isn't compressed, because the host
+//! They are a tar archive in a custom section. It isn't compressed, because the host
 //! would have to unpack it in calls that no tick can interrupt.
 
 use std::io::{self, Write as _};
@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use pumphouse_protocol::bundle::{BundleIndex, MAX_PATH_BYTES, is_temporary, resolve};
 use pumphouse_protocol::common::escape;
-use wasmparser::BinaryReader;
+use wasmparser::{Parser, Payload};
 
 use crate::budget::{TenantBudget, UnnamedFile};
 use crate::errors::ComponentError;
 
-/// The name of the custom section with a handler's files. It must be the component's last section,
-/// and hold a tar archive of regular files.
+/// The name of the custom section with a handler's files. It holds a tar archive of regular
+/// files. In a composed component, it may belong to one of the parts.
 pub const FILES_SECTION: &str = "pumphouse:files";
 
 // Limits for the list of files, which stays in the host's memory.
@@ -23,36 +23,40 @@ const MAX_ENTRIES: usize = 50_000;
 const MAX_TOTAL_PATH_BYTES: usize = 4 * 1024 * 1024;
 
 const HEADER_BYTES: usize = 8;
-const CUSTOM_SECTION: u8 = 0;
 const MAX_SHOWN_BYTES: usize = 200;
 
+const SEVERAL_ARCHIVES: &str = "several of its parts have bundled files, but a handler has only one \
+    file system; see docs/guides/components.md";
+
 /// Splits a component into its code, which is still a component, and the archive of its files.
-pub(crate) fn split(component: &[u8]) -> (&[u8], Option<&[u8]>) {
-    match find_archive(component) {
-        Some((code, archive)) => (code, Some(archive)),
-        None => (component, None),
-    }
-}
-
-fn find_archive(component: &[u8]) -> Option<(&[u8], &[u8])> {
-    let mut reader = BinaryReader::new(component, 0);
-    reader.read_bytes(HEADER_BYTES).ok()?;
-    loop {
-        let start = reader.current_position();
-        let id = reader.read_u8().ok()?;
-        let mut section = reader.read_reader().ok()?;
-        if !reader.eof() {
-            continue;
+///
+/// Only an archive at the very end can be cut off, which is where a build puts it. After a tool has
+/// composed or extended the component, the code still contains the archive.
+///
+/// Parse the component's `Requirements` first, because they limit its depth.
+pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), ComponentError> {
+    let (mut code, mut archive) = (component, None);
+    let (mut depth, mut section_start) = (0, HEADER_BYTES);
+    for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
+        match &payload {
+            Payload::Version { .. } => depth += 1,
+            Payload::End(_) => depth -= 1,
+            Payload::CustomSection(section) if section.name() == FILES_SECTION => {
+                if archive.replace(section.data()).is_some() {
+                    return Err(ComponentError::Incompatible(SEVERAL_ARCHIVES.to_owned()));
+                }
+                if depth == 1 && section.range().end == component.len() {
+                    code = component.get(..section_start).unwrap_or(component);
+                }
+            }
+            _ => {}
         }
 
-        if id != CUSTOM_SECTION || section.read_string().ok()? != FILES_SECTION {
-            return None;
+        if let (1, Some((_, content))) = (depth, payload.as_section()) {
+            section_start = content.end;
         }
-        return Some((
-            component.get(..start)?,
-            section.read_bytes(section.bytes_remaining()).ok()?,
-        ));
     }
+    Ok((code, archive))
 }
 
 /// The bundled files of one version of a handler.
@@ -145,17 +149,34 @@ mod tests {
         archive.into_inner().unwrap()
     }
 
-    #[test]
-    fn only_the_last_section_holds_files() {
-        let parse = |text: &str| wat::parse_str(format!("(component {text})")).unwrap();
-        let files = r#"(@custom "pumphouse:files" "archive")"#;
-        let code = parse("(core module)");
+    const FILES: &str = r#"(@custom "pumphouse:files" "archive")"#;
 
-        let with_files = parse(&format!("(core module) {files}"));
-        assert_eq!(split(&with_files), (&code[..], Some(&b"archive"[..])));
-        for other in [code, parse(&format!("{files} (core module)")), b"\0asm".to_vec()] {
-            assert_eq!(split(&other), (&other[..], None));
+    fn component(fields: &str) -> Vec<u8> {
+        wat::parse_str(format!("(component {fields})")).unwrap()
+    }
+
+    #[test]
+    fn files_at_the_end_are_cut_off_the_code() {
+        let code = component("(core module (func))");
+        assert_eq!(split(&code).unwrap(), (&code[..], None));
+
+        let with_files = component(&format!("(core module (func)) {FILES}"));
+        assert_eq!(split(&with_files).unwrap(), (&code[..], Some(&b"archive"[..])));
+    }
+
+    #[test]
+    fn files_are_found_after_a_tool_has_composed_or_extended_the_component() {
+        for fields in [format!("(component) (component {FILES})"), format!("{FILES} (core module)")]
+        {
+            let whole = component(&fields);
+            assert_eq!(split(&whole).unwrap(), (&whole[..], Some(&b"archive"[..])));
         }
+    }
+
+    #[test]
+    fn two_parts_with_files_are_refused() {
+        let error = split(&component(&format!("(component {FILES}) {FILES}"))).unwrap_err();
+        assert!(error.to_string().contains("only one file system"), "{error}");
     }
 
     #[test]

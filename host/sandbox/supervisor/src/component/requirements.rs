@@ -162,9 +162,8 @@ impl Requirements {
 fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
         Some([0x0d, 0, 1, 0]) => Ok(()),
-        Some([1, 0, 0, 0]) => Err(
-            "it is a core module; build it for the target wasm32-wasip2, or wrap it with `pumphouse wrap`",
-        ),
+        Some([1, 0, 0, 0]) => Err("it is a core module; build it for the target wasm32-wasip2, \
+             or wrap it with `pumphouse wrap`; see docs/guides/components.md"),
         Some(_) => Err("it has an unknown version of the binary format"),
         None if bytes.is_empty() => Err("the file is empty"),
         None => Err("the file has no WebAssembly header"),
@@ -184,7 +183,7 @@ pub(crate) fn interpreter_digest(component: &[u8]) -> Option<String> {
         match payload {
             Payload::ComponentExportSection(exports) => {
                 let mut exports = exports.into_iter().map_while(Result::ok);
-                has_interpreter |= exports.any(|export| export.name.name == LOAD_EXPORT);
+                has_interpreter |= exports.any(|export| export.name.name.starts_with(LOAD_EXPORT));
             }
             Payload::FunctionSection(section) => module_functions = section.range(),
             Payload::CodeSectionStart { range, .. } if range.len() > max_code_bytes => {

@@ -95,6 +95,8 @@ pub(super) struct ComponentFile {
     pub(super) digest: Arc<str>,
     /// The digest without the bundled files. Versions with the same code share an artifact.
     pub(super) code_digest: Arc<str>,
+    /// The size of the part that `code_digest` covers.
+    pub(super) code_bytes: usize,
     /// Identifies the interpreter, if the component has one.
     pub(super) interpreter: Option<Arc<str>>,
     pub(super) bundle: Option<Arc<Bundle>>,
@@ -285,6 +287,7 @@ impl LazyComponent {
             interpreter: interpreter.as_deref(),
             path,
             digest: code_digest,
+            code_bytes: self.file.code_bytes,
             has_priority: self.handler.has_priority.clone(),
         };
         let mut compiling = pin!(resources.compiler.compile(tenant, request));

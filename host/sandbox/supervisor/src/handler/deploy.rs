@@ -165,7 +165,7 @@ fn inspect(
     let HandlerContext { resources, spec, owner, .. } = &**handler;
     let bytes = file::read(path, resources.settings.max_component_bytes)?;
     let requirements = Requirements::parse(&bytes)?;
-    let (code, archive) = split(&bytes);
+    let (code, archive) = split(&bytes)?;
     requirements.check_memory(spec.limits.memory)?;
     let pool = resources.pool(requirements.profile()).map_err(ComponentError::NoPool)?;
 
@@ -182,6 +182,7 @@ fn inspect(
         path: path.into(),
         digest,
         code_digest,
+        code_bytes: code.len(),
         interpreter: interpreter_digest(code).map(Arc::from),
         bundle,
         default_policy: requirements.default_policy(),

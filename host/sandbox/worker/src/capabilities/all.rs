@@ -42,3 +42,30 @@ impl Capability {
 pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     ALL.iter().try_for_each(|capability| (capability.link)(linker))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PUBLIC_WORLDS: &str = include_str!("../../../../../wit/deps/pumphouse-worlds.wit");
+
+    /// The packages in `wit/internal`.
+    const INTERNAL: [&str; 4] =
+        ["pumphouse:aws", "pumphouse:google", "pumphouse:native", "pumphouse:requests"];
+
+    #[test]
+    fn the_world_full_lists_exactly_the_public_capabilities() {
+        let (full, _) = PUBLIC_WORLDS.split_once("world middleware").unwrap();
+        let imports = full.lines().filter_map(|line| line.trim().strip_prefix("import "));
+        let imports = Vec::from_iter(imports.map(|import| import.split_once('@').unwrap().0));
+        for import in &imports {
+            assert!(Capability::find(import).is_some(), "the host doesn't offer {import}");
+        }
+
+        for name in ALL.iter().map(|capability| capability.names[0]) {
+            let is_internal = INTERNAL.iter().any(|package| name.starts_with(package));
+            let is_listed = imports.iter().any(|import| import.starts_with(name));
+            assert_ne!(is_listed, is_internal, "{name} must be either in `full` or internal");
+        }
+    }
+}

@@ -3,8 +3,14 @@
 #![allow(missing_docs, unreachable_pub, reason = "generated")]
 
 wasmtime::component::bindgen!({
-    path: "../../../wit",
-    world: "handler",
+    path: [
+        "../../../wit",
+        "../../../wit/internal/aws.wit",
+        "../../../wit/internal/google.wit",
+        "../../../wit/internal/requests.wit",
+        "../../../wit/internal/runtime.wit",
+    ],
+    world: "pumphouse:runtime/base",
     ownership: Borrowing { duplicate_if_necessary: true },
     imports: {
         "pumphouse:handler/http.fetch": async | trappable,

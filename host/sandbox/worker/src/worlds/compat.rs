@@ -5,10 +5,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use pumphouse_protocol::common::escape;
-use pumphouse_protocol::{MAX_LIMITS, check_initial_memory};
+use pumphouse_protocol::{LOAD_EXPORT, MAX_LIMITS, check_initial_memory};
 use wasmtime::Engine;
 use wasmtime::component::types::ComponentItem;
-use wasmtime::component::{Component, ComponentExportIndex, InstancePre, Lift, Linker, Lower};
+use wasmtime::component::{
+    Component, ComponentExportIndex, ComponentNamedList, InstancePre, Lift, Linker, Lower,
+};
 use wasmtime::error::Context;
 
 use crate::capabilities::{Capability, Versions, WIT_VERSION};
@@ -16,6 +18,12 @@ use crate::guest::Guest;
 
 const MESSAGING_TYPES: Interface<'_> =
     Interface { name: "wasi:messaging/types", version: "0.2.0-draft" };
+
+/// The optional export with which a component checks that it can start.
+const LOADER: Interface<'_> = Interface { name: LOAD_EXPORT, version: "1.0.0" };
+
+/// Ends every error about imports and exports.
+const SEE_GUIDE: &str = "see docs/guides/components.md";
 
 /// Packages that this host will support later, and the configuration keys that are reserved for
 /// them.
@@ -64,6 +72,12 @@ pub(crate) enum Incompatibility {
     Reserved { import: String, grant: &'static str },
     #[error("it imports {0}, which this host does not offer")]
     UnknownImport(String),
+    #[error("it exports {0}, which this host would never call")]
+    UnknownExport(String),
+    #[error(
+        "it imports {0}, so it is middleware; compose it with a handler, and deploy the result"
+    )]
+    Middleware(String),
     #[error("it was built for {found}, but this host supports {supported}")]
     UnsupportedVersion { found: String, supported: String },
     #[error(
@@ -88,6 +102,24 @@ pub(crate) enum Incompatibility {
     Table { needed: u64, limit: u64 },
 }
 
+impl Incompatibility {
+    fn is_about_size(&self) -> bool {
+        matches!(self, Self::Memory(_) | Self::Table { .. })
+    }
+}
+
+/// Lists the problems in one line.
+pub(super) fn describe(problems: &[Incompatibility]) -> String {
+    let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
+    if problems.len() > MAX_LISTED {
+        texts.push(format!("and {} more", problems.len() - MAX_LISTED));
+    }
+    if !problems.iter().all(Incompatibility::is_about_size) {
+        texts.push(SEE_GUIDE.to_owned());
+    }
+    texts.join("; ")
+}
+
 /// Checks a component's imports, exports and sizes. Returns the world that it exports, or lists the
 /// incompatibilities.
 pub(super) fn check(component: &Component, max_memory: u64) -> Result<World, String> {
@@ -106,20 +138,14 @@ pub(super) fn check_names<'a>(
 ) -> Result<World, String> {
     let mut problems = Vec::new();
     let world = detect_world(exports).map_err(|problem| problems.push(problem)).ok();
+    problems.extend(exports.iter().filter_map(|name| check_export(name).err()));
     problems.extend(imports.filter_map(|name| check_import(name, world).err()));
     problems.extend(other_problems);
 
-    if let Some(world) = world
-        && problems.is_empty()
-    {
-        return Ok(world);
+    match world {
+        Some(world) if problems.is_empty() => Ok(world),
+        _ => Err(describe(&problems)),
     }
-
-    let mut texts: Vec<_> = problems.iter().take(MAX_LISTED).map(ToString::to_string).collect();
-    if problems.len() > MAX_LISTED {
-        texts.push(format!("and {} more", problems.len() - MAX_LISTED));
-    }
-    Err(texts.join("; "))
 }
 
 /// Offers our drafts under the names that the component imports. Copies the linker only if there
@@ -169,22 +195,36 @@ pub(super) fn find_export<P: Lower, R: Lift>(
     pre: &InstancePre<Guest>,
     world: World,
 ) -> wasmtime::Result<ComponentExportIndex> {
-    let component = pre.component();
     let export = world.export();
-    let (package, interface, name) = match world {
-        World::SpinSqs => ("fermyon:spin-sqs", None, export.name),
-        World::Handler | World::Messaging => {
-            let index = component.get_export_index(None, export.to_string().as_str());
-            (export.package(), Some(index.context("the export is missing")?), "handle")
-        }
-    };
+    if world == World::SpinSqs {
+        let function = find_function::<(P,), R>(pre, None, export.name);
+        return function.context("fermyon:spin-sqs");
+    }
 
-    match component.get_export(interface.as_ref(), name) {
+    let interface = export.find_in(pre.component()).context("the export is missing")?;
+    find_function::<(P,), R>(pre, Some(&interface), "handle").with_context(|| export.to_string())
+}
+
+/// Finds the function `load`, and checks its type. `None` if the component exports no loader.
+pub(super) fn find_load(
+    pre: &InstancePre<Guest>,
+) -> wasmtime::Result<Option<ComponentExportIndex>> {
+    let Some(loader) = LOADER.find_in(pre.component()) else { return Ok(None) };
+    let function = find_function::<(), Result<(), String>>(pre, Some(&loader), "load");
+    function.map(Some).with_context(|| LOADER.to_string())
+}
+
+fn find_function<P: ComponentNamedList + Lower, R: Lift>(
+    pre: &InstancePre<Guest>,
+    interface: Option<&ComponentExportIndex>,
+    name: &str,
+) -> wasmtime::Result<ComponentExportIndex> {
+    match pre.component().get_export(interface, name) {
         Some((ComponentItem::ComponentFunc(function), index)) => function
-            .typecheck::<(P,), (R,)>(&pre.instance_type())
+            .typecheck::<P, (R,)>(&pre.instance_type())
             .map(|()| index)
-            .with_context(|| format!("the function `{name}` of {package}")),
-        _ => Err(wasmtime::Error::msg(format!("{export} has no function `{name}`"))),
+            .with_context(|| format!("the function `{name}`")),
+        _ => Err(wasmtime::Error::msg(format!("it has no function `{name}`"))),
     }
 }
 
@@ -209,6 +249,19 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
     }
 }
 
+/// Refuses an export that only another release of Pumphouse would call. Its author relies on those
+/// calls, so ignoring it would be a silent failure. Exports for other hosts do no harm.
+fn check_export(name: &str) -> Result<(), Incompatibility> {
+    let export = Interface::parse(name);
+    if export.name == LOADER.name {
+        return export.check_version(LOADER.version);
+    }
+    if name.starts_with("pumphouse") && export.package() != "pumphouse:handler" {
+        return Err(Incompatibility::UnknownExport(export.to_string()));
+    }
+    Ok(())
+}
+
 fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
     match import.versions() {
@@ -221,6 +274,9 @@ fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility>
 
     if import.name == MESSAGING_TYPES.name && world == Some(World::Messaging) {
         return import.check_version(MESSAGING_TYPES.version);
+    }
+    if import.name == World::Handler.export().name {
+        return Err(Incompatibility::Middleware(import.to_string()));
     }
     if import.package() == "pumphouse:handler" {
         import.check_version(WIT_VERSION)?;
@@ -268,6 +324,11 @@ impl<'a> Interface<'a> {
 
     fn package(&self) -> &'a str {
         self.name.split_once('/').map_or(self.name, |(package, _)| package)
+    }
+
+    /// Finds the export with this name and a compatible version.
+    fn find_in(&self, component: &Component) -> Option<ComponentExportIndex> {
+        component.get_export_index(None, self.to_string().as_str())
     }
 
     /// The versions of this interface that the host offers.
@@ -407,6 +468,16 @@ mod tests {
         assert!(matches!(other, Incompatibility::UnsupportedVersion { .. }), "{other}");
         let two = detect_world(&[wasi, ours]).unwrap_err().to_string();
         assert_eq!(two, format!("it exports {ours} and {wasi}; it must export only one of them"));
+    }
+
+    #[test]
+    fn only_the_exports_for_another_release_of_pumphouse_are_rejected() {
+        let text = |name| check_export(name).err().map(|problem| problem.to_string());
+        for name in ["pumphouse:load/loader@1.2.0", "wasi:http/incoming-handler@0.2.4", "run"] {
+            assert_eq!(text(name), None);
+        }
+        assert!(text("pumphouse:load/loader@2.0.0").unwrap().contains("supports"));
+        assert!(text("pumphouse:later/hook@1.0.0").unwrap().contains("would never call"));
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub(crate) use bindings::wasi::messaging::types;
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
     wasmtime::component::bindgen!({
-        path: "../../../wit/worlds/messaging",
+        path: "../../../wit/other-hosts/messaging",
         world: "messaging",
         with: {
             "wasi:messaging/types.message": crate::worlds::messaging::MessageResource,

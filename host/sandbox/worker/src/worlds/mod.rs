@@ -13,7 +13,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_protocol::{LOAD_EXPORT, LoadError, Profile};
+use pumphouse_protocol::{LoadError, Profile};
 use wasmtime::component::{Component, ComponentExportIndex, Func, HasSelf, InstancePre, Linker};
 use wasmtime::error::Context as _;
 use wasmtime::{Engine, Store};
@@ -48,7 +48,7 @@ impl Linkers {
             .instantiate_pre(component)
             .and_then(|pre| LinkedComponent::new(pre, world))
             .map_err(|error| {
-                LoadError::Incompatible(compat::explain_link_error(&error).to_string())
+                LoadError::Incompatible(compat::describe(&[compat::explain_link_error(&error)]))
             })
     }
 
@@ -75,6 +75,8 @@ pub(crate) struct LinkedComponent {
     world: World,
     /// The function that takes messages.
     export: ComponentExportIndex,
+    /// The optional function that checks a new version.
+    load: Option<ComponentExportIndex>,
 }
 
 impl LinkedComponent {
@@ -85,7 +87,8 @@ impl LinkedComponent {
             World::Messaging => find_export::<messaging::Handle, messaging::Output>(&pre, world)?,
             World::SpinSqs => find_export::<spin_sqs::Input, spin_sqs::Output>(&pre, world)?,
         };
-        Ok(Self { pre, world, export })
+        let load = compat::find_load(&pre)?;
+        Ok(Self { pre, world, export, load })
     }
 
     /// Creates an instance, and returns the function that takes its messages.
@@ -97,9 +100,9 @@ impl LinkedComponent {
     /// Runs all code that an instance runs before it looks at its first message.
     pub(crate) async fn start(&self, store: &mut Store<Guest>) -> wasmtime::Result<()> {
         let instance = self.pre.instantiate_async(&mut *store).await?;
-        let Some(load) = instance.get_func(&mut *store, LOAD_EXPORT) else { return Ok(()) };
+        let Some(load) = self.load else { return Ok(()) };
 
-        let load = load.typed::<(), (Result<(), String>,)>(&*store)?;
+        let load = instance.get_typed_func::<(), (Result<(), String>,)>(&mut *store, load)?;
         let (result,) = load.call_async(store, ()).await?;
         Ok(result.map_err(HandlerError)?)
     }

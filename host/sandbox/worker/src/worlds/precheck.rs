@@ -29,7 +29,7 @@ pub fn used_grants(component: &[u8]) -> Result<BTreeSet<&'static str>, CompileEr
 pub(crate) fn check(component: &[u8]) -> Result<BTreeSet<&str>, CompileError> {
     for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
         if is_async(&payload, component) {
-            return Err(CompileError::Incompatible(Incompatibility::Async.to_string()));
+            return Err(CompileError::Incompatible(compat::describe(&[Incompatibility::Async])));
         }
         if let Payload::ElementSection(section) = payload {
             check_elements(section)?;

@@ -12,7 +12,7 @@ pub(crate) use bindings::fermyon::spin_sqs::sqs_types as types;
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
     wasmtime::component::bindgen!({
-        path: "../../../wit/worlds/spin-sqs",
+        path: "../../../wit/other-hosts/spin-sqs",
         world: "spin-sqs",
         imports: { default: trappable },
         exports: { default: async },

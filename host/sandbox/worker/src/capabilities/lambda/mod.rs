@@ -11,13 +11,13 @@ use pumphouse_contract::lambda::LambdaTrigger;
 use serde_json::Value;
 use wasmtime::component::HasSelf;
 
-use super::{Capability, Versions, WIT_VERSION};
-use crate::guest::bindings::pumphouse::handler::lambda;
+use super::{Capability, Versions};
+use crate::guest::bindings::pumphouse::aws::lambda;
 use crate::guest::{EventFormat, Guest, Services, environment};
 
 pub(super) const CAPABILITY: Capability = Capability {
-    names: &["pumphouse:handler/lambda"],
-    versions: Versions::Release(WIT_VERSION),
+    names: &["pumphouse:aws/lambda"],
+    versions: Versions::Release("1.0.0"),
     grant: None,
     link: |linker| lambda::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };

@@ -19,7 +19,7 @@ use bindings::pumphouse::native as wit;
 #[allow(missing_docs, unreachable_pub, reason = "generated")]
 mod bindings {
     wasmtime::component::bindgen!({
-        path: "../../../wit/native/native.wit",
+        path: "../../../wit/internal/native.wit",
         imports: { default: trappable },
         with: { "pumphouse:native/hashes.hasher": super::Hasher },
     });
