@@ -3,29 +3,68 @@
 //! A patch can appear without any change of ours, and the check needs the network. So only a release
 //! and the nightly workflow run it. The README's commands and `.ci/run` never do.
 
-use anyhow::{Context, Result};
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
 
-use crate::run::{cargo, check, run};
+use anyhow::{Context, Result, ensure};
+
+use crate::run::{cargo, check, recreate_folder, root};
 
 /// Their patches often fix faults in security, and not all of those get an advisory.
 const LIBRARIES: [&str; 5] =
     ["wasmtime", "wasmtime-wasi", "wasmtime-wasi-http", "rustls", "rustls-webpki"];
 
-/// Fails if `cargo update` would change one of the libraries, or if the registry doesn't answer.
-pub(crate) fn require_newest_patches() -> Result<()> {
-    let update = |option| {
-        let mut update = cargo(&["update", option, "--ignore-rust-version"]);
-        // Offline, cargo would only see the versions that it has downloaded.
-        update.args(LIBRARIES).env("CARGO_NET_OFFLINE", "false");
-        update
-    };
+/// The version of each library.
+type Versions = BTreeMap<&'static str, String>;
 
-    // The first command shows the newer versions. The second fails if there are any.
-    run(&mut update("--dry-run")).context("can't look up the newest patches")?;
-    check(&mut update("--locked")).with_context(|| {
-        let libraries = LIBRARIES.join(" ");
-        format!("a newer patch exists; run `cargo update {libraries}`, and commit Cargo.lock")
-    })?;
-    println!("These have their newest patches: {}", LIBRARIES.join(", "));
+/// Fails if a library has a newer, compatible release, or if the registry doesn't answer.
+pub(crate) fn require_newest_patches() -> Result<()> {
+    let current = read_versions(&root().join("Cargo.lock"))?;
+    let newest = find_newest(&current).context("can't look up the newest patches")?;
+
+    let outdated = newest.iter().filter(|(name, version)| current.get(*name) != Some(version));
+    let commands =
+        outdated.map(|(name, version)| format!("\n  cargo update {name} --precise {version}"));
+    let commands = String::from_iter(commands);
+    ensure!(commands.is_empty(), "newer patches exist; update, and commit Cargo.lock:{commands}");
+
+    for (name, version) in current {
+        println!("{name} {version} is the newest patch");
+    }
     Ok(())
+}
+
+/// Lets cargo choose the versions for an empty crate. In our workspace, `cargo update` would
+/// silently skip a patch that needs a newer version of another locked dependency.
+fn find_newest(current: &Versions) -> Result<Versions> {
+    let mut manifest = "[workspace]\n[package]\nname = 'updates'\nedition = '2024'\n".to_owned();
+    manifest += "[lib]\npath = 'lib.rs'\n[dependencies]\n";
+    for (name, version) in current {
+        manifest += &format!("{name} = {{ version = '{version}', default-features = false }}\n");
+    }
+    let folder = recreate_folder("updates")?;
+    fs::write(folder.join("Cargo.toml"), manifest)?;
+
+    let mut resolve = cargo(&["generate-lockfile", "--ignore-rust-version"]);
+    // Offline, cargo would see only the versions that it has downloaded.
+    check(resolve.current_dir(&folder).env("CARGO_NET_OFFLINE", "false"))?;
+    read_versions(&folder.join("Cargo.lock"))
+}
+
+fn read_versions(lock_file: &Path) -> Result<Versions> {
+    let text = fs::read_to_string(lock_file)?;
+    let mut versions = Versions::new();
+    for name in LIBRARIES {
+        let start = format!("name = \"{name}\"\nversion = \"");
+        let found =
+            Vec::from_iter(text.split(&start).skip(1).filter_map(|it| it.split('"').next()));
+        ensure!(
+            found.len() == 1,
+            "{} must have one {name}, but has {found:?}",
+            lock_file.display()
+        );
+        versions.insert(name, found.concat());
+    }
+    Ok(versions)
 }

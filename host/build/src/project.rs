@@ -67,7 +67,8 @@ impl Project {
         let Some(language) = detect_language(&names) else {
             bail!(
                 "{} has no project in Python, JavaScript, TypeScript, Go, C or Rust; \
-                 create one with `pumphouse new`",
+                 create one with `pumphouse new`, or name a finished component as in \
+                 `pumphouse deploy FILE` and `pumphouse test --component FILE`",
                 folder.display()
             );
         };

@@ -14,11 +14,13 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 use crate::wit;
 
 /// The interfaces that a module may use. The component imports only those that the module imports.
+/// But a module must have all exports of its world, so there are two.
 const WORLDS: &str = "
     package pumphouse:wrap;
 
     world without-loader {
         include pumphouse:worlds/middleware;
+        import pumphouse:load/loader@1.0.0;
         import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
         import pumphouse:requests/client@1.0.0;
@@ -28,9 +30,6 @@ const WORLDS: &str = "
         include without-loader;
         export pumphouse:load/loader@1.0.0;
     }";
-
-/// The canonical ABI's name for the optional export. A world's exports are all required.
-const LOAD_FUNCTION: &str = "pumphouse:load/loader@1.0.0#load";
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
@@ -48,8 +47,7 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
     }
 
     let mut module = without_debug_info(module)?;
-    let has_loader = exports(&module, LOAD_FUNCTION);
-    let (resolve, world) = world(if has_loader { "with-loader" } else { "without-loader" })?;
+    let (resolve, world) = world(choose_world(&module)?)?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
 }
@@ -59,16 +57,29 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
 fn is_go_program(module: &[u8]) -> bool {
     let is_go = payloads(module)
         .any(|payload| matches!(payload, Payload::CustomSection(it) if it.name() == "go:buildid"));
-    is_go && exports(module, "_start")
+    is_go && exports(module).any(|name| name == "_start")
 }
 
-fn exports(module: &[u8], name: &str) -> bool {
-    payloads(module).any(|payload| match payload {
-        Payload::ExportSection(all) => {
-            all.into_iter().map_while(Result::ok).any(|it| it.name == name)
+/// Refuses a module with other exports for Pumphouse, because the component would silently lack them.
+fn choose_world(module: &[u8]) -> Result<&'static str> {
+    let mut world = "without-loader";
+    // The canonical ABI has several spellings, but each contains the name of the interface.
+    for name in exports(module).filter(|name| name.contains("pumphouse:")) {
+        if name.contains("pumphouse:load/loader@") {
+            world = "with-loader";
+        } else if !name.contains("pumphouse:handler/incoming-handler@") {
+            bail!("it exports {name:?}, which this release would never call");
         }
-        _ => false,
-    })
+    }
+    Ok(world)
+}
+
+fn exports(module: &[u8]) -> impl Iterator<Item = &str> {
+    let sections = payloads(module).filter_map(|payload| match payload {
+        Payload::ExportSection(section) => Some(section),
+        _ => None,
+    });
+    sections.flatten().map_while(Result::ok).map(|export| export.name)
 }
 
 /// Ends at the first invalid part.
@@ -109,6 +120,8 @@ fn world(name: &str) -> Result<(Resolve, WorldId)> {
 
 #[cfg(test)]
 mod tests {
+    use wasm_encoder::{ExportKind, ExportSection, Module};
+
     use super::*;
 
     #[test]
@@ -125,6 +138,21 @@ mod tests {
     fn debug_info_is_removed_and_names_stay() {
         let module = b"\0asm\x01\0\0\0\0\x0b\x0a.debug_str\0\x05\x04name";
         assert_eq!(without_debug_info(module).unwrap(), b"\0asm\x01\0\0\0\0\x05\x04name");
+    }
+
+    #[test]
+    fn no_export_for_pumphouse_is_dropped() {
+        let choose = |name: &str| {
+            let (mut module, mut section) = (Module::new(), ExportSection::new());
+            module.section(section.export(name, ExportKind::Func, 0));
+            choose_world(&module.finish()).map_err(|error| error.to_string())
+        };
+
+        assert_eq!(choose("pumphouse:handler/incoming-handler@1.0.0#handle"), Ok("without-loader"));
+        assert_eq!(choose("pumphouse:load/loader@1.0.0#load"), Ok("with-loader"));
+        assert_eq!(choose("cm32p2|pumphouse:load/loader@1|load"), Ok("with-loader"));
+        assert!(choose("pumphouse:later/hook@1.0.0#run").unwrap_err().contains("never call"));
+        world("with-loader").unwrap();
     }
 
     #[test]

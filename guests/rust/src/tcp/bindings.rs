@@ -4,11 +4,17 @@
 #[allow(dead_code, clippy::all)]
 pub mod pumphouse {
     pub mod tcp {
-        /// A connection belongs to its instance, and stays open between calls. Only `wait` blocks.
+        /// Only `wait` blocks. A client calls `connect`, and waits for the direction `write` until `is-established`. Then it calls
+        /// `write` and `read`, and waits whenever they transfer nothing.
         ///
-        /// The host never closes the connections of an instance that it calls again, but a server may. An instance that has called
-        /// `connect` for a granted server is dropped after a call that doesn't answer `ack`. After `reject` it stays, if that call
-        /// neither connected nor wrote. An idle instance is also dropped if other calls need its connections.
+        /// A connection belongs to its instance, and stays open between calls, unless the server closes it. But after a failed
+        /// call, a connection could hold half a reply. So once an instance has connected to a granted server:
+        ///
+        /// - After `ack`, the instance stays.
+        /// - After `reject`, it stays only if that call neither connected nor wrote.
+        /// - After anything else, the host drops it.
+        ///
+        /// The host also drops an idle instance if other calls need its connections.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod connections {
             #[used]
@@ -145,7 +151,7 @@ pub mod pumphouse {
             }
             #[derive(Clone)]
             pub struct TlsOptions {
-                /// The name that the server's certificate must have. The default is the connection's host.
+                /// The name that the server's certificate must have. The default is the name that was passed to `connect`.
                 pub server_name: ::core::option::Option<_rt::String>,
                 /// In PEM, up to 512 KiB. They replace the host's certificate authorities.
                 pub certificate_authorities: ::core::option::Option<_rt::String>,
@@ -207,7 +213,7 @@ pub mod pumphouse {
             impl Connection {
                 #[allow(unused_unsafe, clippy::all)]
                 /// Whether the connection, and the handshake of `start-tls`, are complete. Until then, `read` and `write` transfer
-                /// nothing. Wait for the direction `write`.
+                /// nothing. To wait for that, call `wait` with the direction `write`.
                 #[allow(async_fn_in_trait)]
                 pub fn is_established(&self) -> ::core::result::Result<bool, Failure> {
                     unsafe {
@@ -277,8 +283,8 @@ pub mod pumphouse {
             }
             impl Connection {
                 #[allow(unused_unsafe, clippy::all)]
-                /// Starts a handshake, which always verifies the server. It may directly follow `connect`. Earlier input is never
-                /// returned afterwards. `is-established` reports failures, also that of a second `start-tls`.
+                /// Starts a handshake, which always verifies the server. It may directly follow `connect`. Unread plain text
+                /// is discarded. `is-established` reports failures. A second `start-tls` fails the connection.
                 #[allow(async_fn_in_trait)]
                 pub fn start_tls(&self, options: &TlsOptions) -> () {
                     unsafe {
@@ -363,8 +369,8 @@ pub mod pumphouse {
             }
             impl Connection {
                 #[allow(unused_unsafe, clippy::all)]
-                /// Returns the bytes that have arrived, but at most 64 KiB. The list is empty if there are none yet, and missing
-                /// if the server has closed the connection.
+                /// Returns the bytes that have arrived, but at most `max-length` and at most 64 KiB. The list is empty if there are
+                /// no bytes yet, or if `max-length` is 0. Returns `none` if the server has closed the connection.
                 #[allow(async_fn_in_trait)]
                 pub fn read(
                     &self,
@@ -564,7 +570,7 @@ pub mod pumphouse {
             impl Connection {
                 #[allow(unused_unsafe, clippy::all)]
                 /// Blocks until `read` or `write` would transfer bytes, fail or report the end. Returns false after the timeout,
-                /// in milliseconds. With 0, it only checks.
+                /// in milliseconds. With 0, it only checks. With `none`, it waits until the call's deadline.
                 #[allow(async_fn_in_trait)]
                 pub fn wait(
                     &self,
@@ -603,8 +609,8 @@ pub mod pumphouse {
             }
             impl Connection {
                 #[allow(unused_unsafe, clippy::all)]
-                /// The pollable is ready whenever `wait` would return true, so it can be reused. It has no parent handle, and is
-                /// always ready after the connection is dropped.
+                /// The pollable is ready whenever `wait` would return true, so it can be reused. You may drop the connection
+                /// first; the pollable is then always ready.
                 #[allow(async_fn_in_trait)]
                 pub fn subscribe(&self, direction: Direction) -> Pollable {
                     unsafe {
@@ -629,7 +635,7 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Starts to connect. `host` is a name or an address, without brackets. The connection reports all failures.
+            /// Starts to connect. `host` is the server's name or address, without brackets. The connection reports all failures.
             #[allow(async_fn_in_trait)]
             pub fn connect(host: &str, port: u16) -> Connection {
                 unsafe {

@@ -267,10 +267,11 @@ pub mod pumphouse {
             use super::super::super::_rt;
             #[allow(unused_unsafe, clippy::all)]
             /// Asks the subscription to start no calls for this many milliseconds, for example because a service answered with
-            /// "too many requests". The hold begins when `handle` returns. It lasts at least 100 ms and at most 10 minutes.
+            /// "too many requests". The hold begins when the call ends, whatever its outcome. It lasts at least 100 ms and at most
+            /// 10 minutes. If a call asks several times, the longest hold applies.
             ///
-            /// If `handle` then answers `defer`, without a delay or with one that isn't longer, it gets the message again after
-            /// the hold. That doesn't count towards `max_deliveries`, until an hour after the message's first delivery.
+            /// If `handle` defers the message for no longer than the hold, or without a delay, the message returns when the hold
+            /// ends. In the first hour after its first delivery, such retries don't count towards `max_deliveries`.
             #[allow(async_fn_in_trait)]
             pub fn hold(milliseconds: u64) -> () {
                 unsafe {
@@ -296,9 +297,9 @@ pub mod pumphouse {
             static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
             use super::super::super::_rt;
             #[allow(unused_unsafe, clippy::all)]
-            /// Returns the secret with this name, or none if the configuration doesn't grant it.
+            /// Returns the secret with this name, or `none` if the configuration doesn't grant it.
             ///
-            /// If the value appears in a log line, an error or a rejection, Pumphouse replaces it with `[secret NAME]`. It
+            /// If the value appears in a log line, an error or a rejection, the host replaces it with `[secret NAME]`. It
             /// doesn't recognize a value that the handler has encoded or split.
             #[allow(async_fn_in_trait)]
             pub fn get(name: &str) -> ::core::option::Option<_rt::String> {
@@ -404,7 +405,8 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Sends a request and waits for the whole response.
+            /// Sends a request and waits for the whole response, at most until the call's deadline. It follows no redirects, and
+            /// decompresses gzip. The request may have up to 1 MiB, and the response must fit into the handler's memory.
             ///
             /// A response with a status such as 404 or 500 isn't an error. The error says why there is no response, for example
             /// because the configuration doesn't grant the request.
@@ -614,13 +616,13 @@ pub mod pumphouse {
             #[derive(Clone)]
             pub struct OutgoingMessage {
                 pub body: _rt::Vec<u8>,
-                /// Pairs of name and value. Pumphouse removes those that are its own metadata, such as `rejectionReason`, so a
+                /// Pairs of name and value. The host removes those that are its own metadata, such as `rejectionReason`, so a
                 /// handler can pass on all headers that it got. It sets `idempotency-key`, and continues the trace.
                 pub headers: _rt::Vec<(_rt::String, _rt::String)>,
                 /// The body's media type.
                 pub content_type: ::core::option::Option<_rt::String>,
-                /// Messages with the same key stay in order, if the destination supports it. Without a key, the message gets
-                /// that of the current message. An empty key means none.
+                /// Messages with the same key stay in order, if the destination supports it. With `none`, the message gets
+                /// the key of the current message. With an empty string, it gets no key.
                 pub ordering_key: ::core::option::Option<_rt::String>,
                 /// The broker delivers the message only after this many milliseconds. Not every destination can do that.
                 pub delay: ::core::option::Option<u64>,
@@ -643,8 +645,8 @@ pub mod pumphouse {
             /// Adds a message to those that leave if `handle` answers `ack`. The current message is acknowledged only after
             /// their destinations have confirmed them.
             ///
-            /// A message can leave more than once, but always has the same header `idempotency-key`. That depends on the current
-            /// message, the destination, and the number of messages that this call has published to it before.
+            /// A message can leave more than once, but always has the same header `idempotency-key`. The header's value is derived
+            /// from the current message, the destination, and the number of messages that this call has already published there.
             ///
             /// The error says why the message can't be published: the destination isn't granted or would refuse it, or the call
             /// has published too much. The other messages aren't affected.
@@ -837,10 +839,10 @@ pub mod pumphouse {
             pub struct Parameter {
                 /// The OID of the value's type. With 0, the server infers the type.
                 ///
-                /// With 705 (`unknown`), it does so too, and a value such as `\x7b7d` stands for its bytes. A `bytea` gets those bytes,
-                /// and a type such as `text` or `jsonb` reads them as text.
+                /// With 705 (`unknown`), the server also infers the type, and a value such as `\x7b7d` is decoded as hexadecimal
+                /// bytes. A `bytea` gets those bytes, and a type such as `text` or `jsonb` reads them as text.
                 pub type_oid: u32,
-                /// None for `NULL`.
+                /// `none` for `NULL`.
                 pub value: ::core::option::Option<_rt::String>,
             }
             impl ::core::fmt::Debug for Parameter {
@@ -874,7 +876,7 @@ pub mod pumphouse {
             pub struct QueryResult {
                 /// Empty if the statement is of a kind that returns no rows.
                 pub columns: _rt::Vec<Column>,
-                /// Each row has one value for each column. None is `NULL`.
+                /// Each row has one value for each column, with `none` for `NULL`.
                 pub rows: _rt::Vec<_rt::Vec<::core::option::Option<_rt::String>>>,
                 /// The kind of statement, such as `SELECT` or `UPDATE`.
                 pub command: _rt::String,
@@ -897,7 +899,7 @@ pub mod pumphouse {
             /// The fields are those of PostgreSQL's errors.
             #[derive(Clone)]
             pub struct QueryError {
-                /// The SQLSTATE, such as `23505`.
+                /// The SQLSTATE, such as `23505`. The host's own errors have one too, such as `08003` for a missing grant.
                 pub code: _rt::String,
                 pub message: _rt::String,
                 pub detail: ::core::option::Option<_rt::String>,
@@ -1326,8 +1328,8 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// For drivers that imitate commits while the status is `per-call`: the program now takes some of its changes for
-            /// committed. If the call is rolled back, the host warns about that.
+            /// For database drivers. While the status is `per-call`, a driver can only pretend to commit. It calls this function
+            /// when it does so. If the call is then rolled back, the host warns that changes were lost.
             #[allow(async_fn_in_trait)]
             pub fn report_commit() -> () {
                 unsafe {
@@ -1355,15 +1357,17 @@ pub mod pumphouse {
             /// A message, as the broker delivered it this time.
             #[derive(Clone)]
             pub struct Message {
-                /// The broker's ID for the message. It stays the same when the message is delivered again.
+                /// The broker's ID for the message. It stays the same when the message is delivered again. Messages from
+                /// different sources may have the same ID.
                 pub id: _rt::String,
                 /// The queue or subscription that the message came from, by its name in the host's configuration.
                 pub source: _rt::String,
-                /// How often the message was delivered before: 0 the first time.
+                /// The number of earlier deliveries of this message: 0 the first time.
                 ///
                 /// The broker counts. Amazon SQS sometimes counts too many, never too few.
                 pub delivery_count: u32,
-                /// The sender's headers, as pairs of name and value. Binary values are in base64, numbers are in decimal.
+                /// The sender's headers, as pairs of name and value. They are in the broker's order, and names are
+                /// case-sensitive. Binary values are in base64 and numbers in decimal, without a mark that says so.
                 pub headers: _rt::Vec<(_rt::String, _rt::String)>,
                 /// The body's media type, if the sender named one.
                 pub content_type: ::core::option::Option<_rt::String>,
@@ -1391,7 +1395,8 @@ pub mod pumphouse {
                         .finish()
                 }
             }
-            /// Why a message is rejected. The reason decides where it goes.
+            /// Why a message is rejected. The reason decides where it goes. If the subscription has no such destination and no
+            /// `dead_letter`, the message is discarded.
             #[repr(u8)]
             #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
             pub enum RejectionReason {
@@ -1400,7 +1405,7 @@ pub mod pumphouse {
                 Unacceptable,
                 /// The message is valid, but handling it failed and another try won't help. It goes to `dead_letter`.
                 DeliveryError,
-                /// No reason. It goes to `dead_letter`.
+                /// The handler gives no reason. The message goes to `dead_letter`.
                 None,
             }
             impl ::core::fmt::Debug for RejectionReason {
@@ -1457,14 +1462,15 @@ pub mod pumphouse {
             /// The handler's answer.
             #[derive(Clone)]
             pub enum Outcome {
-                /// Success. Pumphouse removes the message.
+                /// Success. The host commits the call's SQL, then sends the messages that the call has published, and then removes
+                /// the message. If one of the first two steps fails, the message counts as not handled.
                 Ack,
-                /// Try again later: after this many milliseconds or, without a number, after the subscription's `retry` delay.
+                /// Try again later: after this many milliseconds or, with `none`, after the subscription's `retry` delay.
                 ///
                 /// If the broker can't delay the message that long, it comes back earlier. When the message has used up its
                 /// `max_deliveries`, it goes to `dead_letter` instead.
                 Defer(::core::option::Option<u64>),
-                /// Give up. Pumphouse moves the message to another destination, which depends on the reason.
+                /// Give up. The host moves the message to another destination, which depends on the reason.
                 Reject(Rejection),
             }
             impl ::core::fmt::Debug for Outcome {
@@ -2152,17 +2158,20 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Handles one message.
+                    /// Handles one message. The host never calls an instance again before its previous call has returned.
                     ///
                     /// The same message can arrive more than once, so handling it twice must do no harm. Don't rely on variables that
                     /// an earlier call has set: the next message may reach another instance of the component.
                     ///
-                    /// An error means that the handler failed. Its first line says what went wrong and where, for example
-                    /// `KeyError: 'currency' (handler.py:17)`. The text may go on for more lines. It ends at the stack trace, whose
-                    /// lines look like `price (handler.py:17)`, or at a line that starts with `caused by `.
+                    /// An error means that the handler failed. Its text has up to three parts:
                     ///
-                    /// If the handler fails, crashes or exceeds a limit, such as its deadline, the message is tried again later. With
-                    /// `on_fault = "reject"` in the subscription's configuration it is rejected instead.
+                    /// 1. One line that says what went wrong and where, such as `KeyError: 'currency' (handler.py:17)`.
+                    /// 2. Optionally, more lines of explanation.
+                    /// 3. Optionally, a stack trace. It starts at the first line that looks like `price (handler.py:17)`, or that starts
+                    ///    with `caused by `.
+                    ///
+                    /// If the handler fails, crashes or exceeds a limit, such as its deadline, the message is tried again later, until it
+                    /// has used up its `max_deliveries`. With `on_fault = "reject"`, it is rejected immediately.
                     #[allow(async_fn_in_trait)]
                     fn handle(
                         message: Message,

@@ -56,16 +56,20 @@ pub(crate) fn call_grpc<T>(
 }
 
 /// Classifies an error of Google's library.
-///
-/// A response without Google's status comes from something in between, such as a proxy. It says
-/// nothing about the resource, so even a 404 counts as an outage.
 pub(crate) fn from_library(error: Error) -> CallError {
     if let Some(status) = error.status() {
         return from_status(Status::new(Code::from(status.code as i32), &status.message));
     }
 
-    if let Some(error) = error.source().and_then(|cause| cause.downcast_ref()) {
-        return from_credentials(error);
+    // This response says nothing about the resource, so even a 404 counts as an outage. Its body is
+    // left out, because an error page may repeat the request with its access token.
+    if let Some(code) = error.http_status_code() {
+        let text = format!("HTTP status {code} without Google's error format, as from a proxy");
+        return CallError::unavailable(text);
+    }
+
+    if let Some(cause) = error.source().and_then(|it| it.downcast_ref::<CredentialsError>()) {
+        return from_credentials(cause);
     }
 
     let is_invalid_request = error.is_binding() || error.is_serialization();

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
 use pumphouse_sandbox::SandboxSettings;
 
@@ -70,8 +70,9 @@ fn size_warning(size: u64) -> Option<String> {
 pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let module = read(&arguments.module)?;
     let path = arguments.module.display();
-    let component =
-        wrap_module(&module).with_context(|| format!("can't turn {path} into a component"))?;
+    let component = wrap_module(&module).map_err(|error| {
+        anyhow!("can't turn {path} into a component: {error:#}; see docs/guides/components.md")
+    })?;
 
     let output = &arguments.output;
     std::fs::write(output, &component)

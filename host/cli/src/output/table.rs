@@ -17,13 +17,16 @@ impl Column {
     }
 }
 
+/// `format!` panics with a larger width. A longer cell is still shown completely.
+const MAX_PADDED_WIDTH: usize = u16::MAX as usize;
+
 /// Formats the headings and rows, one per line.
 pub(crate) fn table(columns: &[Column], rows: &[Vec<String>]) -> String {
     let headings: Vec<String> = columns.iter().map(|one| one.heading().to_owned()).collect();
     let all: Vec<&Vec<String>> = std::iter::once(&headings).chain(rows).collect();
     let width = |index: usize| {
         let cells = all.iter().filter_map(|row| row.get(index));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
+        cells.map(|cell| cell.chars().count()).max().unwrap_or_default().min(MAX_PADDED_WIDTH)
     };
 
     let widths: Vec<usize> = (0..columns.len()).map(width).collect();
@@ -47,5 +50,11 @@ mod tests {
         let rows = [vec!["acme".to_owned(), "12".to_owned(), String::new()]];
         let columns = [Column::Left("TENANT"), Column::Right("CALLS"), Column::Left("NOTES")];
         assert_eq!(table(&columns, &rows), "TENANT  CALLS  NOTES\nacme       12");
+    }
+
+    #[test]
+    fn a_very_long_cell_is_shown() {
+        let cell = "x".repeat(100_000);
+        assert!(table(&[Column::Left("PROBLEM")], &[vec![cell.clone()]]).ends_with(&cell));
     }
 }

@@ -101,7 +101,7 @@ impl RequestBody {
 async fn read_start(source: &mut WasiBody, length: &mut Length) -> Result<(Bytes, bool), Error> {
     let mut collected = Vec::new();
     while !length.is_reached() {
-        let frame = source.frame().await.transpose()?;
+        let frame = source.frame().await.transpose().map_err(|error| length.explain(error))?;
         let Some(data) = frame.and_then(|frame| frame.into_data().ok()) else {
             length.end()?;
             break;
@@ -140,6 +140,12 @@ impl Length {
         self.fail_if(|announced| self.seen != announced)
     }
 
+    /// The engine aborts a body whose guest has written too much or too little, but its error doesn't
+    /// say why.
+    fn explain(&self, error: Error) -> Error {
+        if self.announced.is_some() { Error::HttpRequestBodySize(Some(self.seen)) } else { error }
+    }
+
     fn is_reached(&self) -> bool {
         self.announced == Some(self.seen)
     }
@@ -165,7 +171,8 @@ impl Body for RequestBody {
         }
 
         let Some(rest) = &mut self.rest else { return Poll::Ready(None) };
-        let frame = ready!(Pin::new(&mut rest.source).poll_frame(cx)).transpose()?;
+        let frame = ready!(Pin::new(&mut rest.source).poll_frame(cx)).transpose();
+        let frame = frame.map_err(|error| rest.length.explain(error))?;
         *rest.progress.lock() = Instant::now();
         match frame.as_ref().and_then(Frame::data_ref) {
             Some(data) => {

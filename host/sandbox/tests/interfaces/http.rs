@@ -269,6 +269,7 @@ async fn a_large_request_arrives_unless_its_length_is_false() {
         ("", "1000000 bytes"),
         (r#"["content-length","1000000"]"#, "1000000 bytes"),
         (r#"["content-length","100000"]"#, "HttpRequestBodySize"),
+        (r#"["content-length","2000000"]"#, "HttpRequestBodySize"),
     ] {
         let options = format!(r#","method":"POST","body":1000000,"headers":[{headers}]"#);
         let answer = run(&handler, &plan(&server.to_string(), &options)).await;

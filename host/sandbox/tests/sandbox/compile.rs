@@ -415,9 +415,12 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
 /// Creates a component that counts as an interpreter, with a snapshot's address in its code.
 fn with_interpreter(address: u32) -> TempPath {
     let text = handler_with(&format!(
-        r#"(core module $interpreter (func (export "load") i32.const {address} drop {}))
+        r#"(core module $interpreter
+          (memory (export "memory") 1)
+          (func (export "load") (result i32) i32.const {address} drop {} i32.const 0))
         (core instance $started (instantiate $interpreter))
-        (func $load (canon lift (core func $started "load")))
+        (func $load (result (result (error string)))
+          (canon lift (core func $started "load") (memory (core memory $started "memory"))))
         (instance $loader (export "load" (func $load)))
         (export "pumphouse:load/loader@1.0.0" (instance $loader))
         {}"#,

@@ -50,7 +50,7 @@ async fn a_component_whose_loader_returns_an_error_is_refused() {
           (func (export "load") (result i32) (i32.const 0)))
         (core instance $loader (instantiate $loader))
         (func $load (result (result (error string)))
-          (canon lift (core func $loader "load") (memory $loader "memory")))
+          (canon lift (core func $loader "load") (memory (core memory $loader "memory"))))
         (instance $loader (export "load" (func $load)))
         (export "pumphouse:load/loader@1.1.0" (instance $loader))"#;
     let text = common::handler_with(&(common::read_wat("handlers/ack.wat") + loader));

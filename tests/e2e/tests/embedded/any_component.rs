@@ -44,7 +44,7 @@ pub(crate) mod nightly {
         terminal.run("pumphouse build && cp -R ../other/wit .", "…");
         follow(&mut terminal, &section("6. Put middleware around it"));
 
-        let compose = section("Around a handler from `pumphouse build`");
+        let compose = section("Put middleware around one of our builds");
         follow(&mut terminal, &compose);
         terminal.run("pumphouse run", "");
         terminal.run("pumphouse deploy guarded.wasm", "…");

@@ -92,7 +92,9 @@ fn follow_readme(snapshot: &'static Snapshot, edit: fn(&mut Terminal<'_>, (&str,
             ("sh", commands) => commands.lines().for_each(|it| run_from_readme(&mut terminal, it)),
             ("wit", excerpt) => {
                 let wit = read_page("wit/handler.wit");
-                excerpt.lines().for_each(|line| assert!(wit.contains(line.trim()), "{line}"));
+                for line in excerpt.lines() {
+                    assert!(wit.contains(line.split("//").next().unwrap().trim()), "{line}");
+                }
             }
             _ => edit(&mut terminal, block),
         }

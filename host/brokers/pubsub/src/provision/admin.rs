@@ -50,13 +50,13 @@ impl<'a> Admin<'a> {
 
     /// `None` if the topic doesn't exist.
     pub(crate) async fn find_topic(&self, name: &str) -> Result<Option<Topic>, ProvisionError> {
-        let call = self.clients().await?.topics.get_topic().set_topic(name).send();
+        let call = self.clients().await?.topics.get_topic().set_topic(to_path(name)).send();
         none_if_missing(self.call(call).await).map_err(self.error_of("GetTopic"))
     }
 
     /// Succeeds if the topic already exists.
     pub(crate) async fn create_topic(&self, name: &str) -> Result<(), ProvisionError> {
-        let call = self.clients().await?.topics.create_topic().set_name(name).send();
+        let call = self.clients().await?.topics.create_topic().set_name(to_path(name)).send();
         match self.call(call).await {
             Ok(_) => tracing::info!(topic = name, "topic created"),
             Err(error) if status_code(&error) == Some(Code::AlreadyExists) => {}
@@ -75,9 +75,9 @@ impl<'a> Admin<'a> {
         topic: &str,
         mut is_wanted: impl FnMut(&String) -> bool,
     ) -> Result<Option<String>, ProvisionError> {
-        let mut token = String::new();
+        let (topics, mut token) = (&self.clients().await?.topics, String::new());
         for _ in 0..MAX_PAGES {
-            let call = self.clients().await?.topics.list_topic_subscriptions().set_topic(topic);
+            let call = topics.list_topic_subscriptions().set_topic(to_path(topic));
             let page = self.call(call.set_page_token(token).send()).await;
             let page = page.map_err(self.error_of("ListTopicSubscriptions"))?;
             if let Some(name) = page.subscriptions.into_iter().find(&mut is_wanted) {
@@ -96,8 +96,8 @@ impl<'a> Admin<'a> {
         &self,
         name: &str,
     ) -> Result<Option<Subscription>, ProvisionError> {
-        let call =
-            self.clients().await?.subscriptions.get_subscription().set_subscription(name).send();
+        let call = self.clients().await?.subscriptions.get_subscription();
+        let call = call.set_subscription(to_path(name)).send();
         none_if_missing(self.call(call).await).map_err(self.error_of("GetSubscription"))
     }
 
@@ -107,13 +107,8 @@ impl<'a> Admin<'a> {
         subscription: Subscription,
     ) -> Result<Option<Subscription>, ProvisionError> {
         let name = subscription.name.clone();
-        let call = self
-            .clients()
-            .await?
-            .subscriptions
-            .create_subscription()
-            .with_request(subscription)
-            .send();
+        let call = self.clients().await?.subscriptions.create_subscription();
+        let call = call.with_request(subscription).set_name(to_path(&name)).send();
         match self.call(call).await {
             Ok(created) => {
                 tracing::info!(subscription = name, topic = created.topic, "subscription created");
@@ -132,7 +127,7 @@ impl<'a> Admin<'a> {
         let clients = self.pubsub.admin.get_or_try_init(build).await;
         clients.map_err(|error| ProvisionError::Refused {
             resource: self.resource.to_owned(),
-            call: "creating a client",
+            call: "connecting",
             text: with_causes(&error),
         })
     }
@@ -150,4 +145,10 @@ impl<'a> Admin<'a> {
     fn error_of(&self, call: &'static str) -> impl Fn(CallError) -> ProvisionError {
         move |error| error.into_provision_error(self.resource, call)
     }
+}
+
+/// The library copies a name into the URL unchanged. Of the characters that an id may contain, only
+/// `%` has another meaning there.
+fn to_path(name: &str) -> String {
+    name.replace('%', "%25")
 }

@@ -121,7 +121,7 @@ async fn start_proxy(emulator: &str) -> String {
                 head.push(client.read_u8().await.expect("a request"));
             }
             let is_tunnel = head.starts_with(b"CONNECT ");
-            let mut server = connect(if is_tunnel { &emulator } else { &rest.endpoint }).await;
+            let mut server = connect(if is_tunnel { &emulator } else { rest.endpoint() }).await;
             if is_tunnel {
                 client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("a response");
             } else {

@@ -21,7 +21,7 @@ type Rule = Box<dyn Fn(Response) -> Response + Send>;
 
 /// Stops when it is dropped.
 pub(crate) struct RestProxy {
-    pub(crate) endpoint: String,
+    endpoint: String,
     /// By the full name of a resource.
     rules: Arc<Mutex<HashMap<String, Rule>>>,
     _server: AbortOnDropHandle<()>,
@@ -43,6 +43,10 @@ impl RestProxy {
         });
         let server = tokio::spawn(async { axum::serve(listener, router).await.expect("a server") });
         Self { endpoint, rules, _server: AbortOnDropHandle::new(server) }
+    }
+
+    pub(crate) fn endpoint(&self) -> &str {
+        &self.endpoint
     }
 
     /// Changes the topic or subscription with this name in every response.

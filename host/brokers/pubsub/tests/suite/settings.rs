@@ -113,7 +113,7 @@ async fn subject(endpoint: &str, provision: &str, name: &str, native: &str) -> S
 #[tokio::test]
 async fn each_field_works_or_causes_a_warning_or_is_refused() {
     let (proxy, name) = (RestProxy::start(&emulator().await).await, unique("theirs"));
-    let subject = subject(&proxy.endpoint, "create", &name, "").await;
+    let subject = subject(proxy.endpoint(), "create", &name, "").await;
     assert_eq!(subject.open().await.expect("created").counts_deliveries, Some(false));
     subject.assert_decides("what the host creates", WORKS).await;
 
@@ -140,7 +140,7 @@ async fn s_7_a_policy_is_followed_although_the_file_does_not_describe_it() {
     created.assert_decides("what the host creates", &[UNKNOWN_DEPTH]).await;
 
     let proxy = RestProxy::start(&endpoint).await;
-    let plain = subject(&proxy.endpoint, "validate", &name, "").await;
+    let plain = subject(proxy.endpoint(), "validate", &name, "").await;
     proxy.deny(&topic(&target));
     let info = plain.open().await.expect("the host needs no access to the policy's topic");
     assert_eq!((info.counts_deliveries, info.native_limit), (Some(true), Some(7)));

@@ -90,8 +90,10 @@ const PYTHON: Files = &[
     ("README.md", template!("python/README.md.in")),
 ];
 
-const ANY_TOOLCHAIN: Files =
-    &[(".gitignore", "/state\n*.wasm\n"), ("README.md", template!("wit/README.md.in"))];
+const ANY_TOOLCHAIN: Files = &[
+    (".gitignore", "/.venv\n/node_modules\n/state\ntarget\n*.wasm\n"),
+    ("README.md", template!("wit/README.md.in")),
+];
 
 /// The files that depend on the language, each group with its folder in the project.
 fn folders(language: Language) -> [(&'static str, Files); 2] {

@@ -73,7 +73,13 @@ pub(super) fn read_all(folder: &Path, filter: Option<&str>) -> Result<Vec<Case>>
     );
     if let Some(filter) = filter {
         files.retain(|name, _| name.contains(filter));
-        ensure!(!files.is_empty(), "no case in {} has {filter:?} in its name", folder.display());
+        let advice =
+            if filter.ends_with(".wasm") { "; name a component with --component" } else { "" };
+        ensure!(
+            !files.is_empty(),
+            "no case in {} has {filter:?} in its name{advice}",
+            folder.display()
+        );
     }
 
     let is_terminal = std::io::stderr().is_terminal();

@@ -36,7 +36,9 @@ const SEVERAL_ARCHIVES: &str = "several of its parts have bundled files, but a h
 /// Parse the component's `Requirements` first, because they limit its depth.
 pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), ComponentError> {
     let (mut code, mut archive) = (component, None);
-    let (mut depth, mut section_start) = (0, HEADER_BYTES);
+    let mut depth = 0;
+    // Where the previous section of the outermost component ends.
+    let mut previous_end = HEADER_BYTES;
     for payload in Parser::new(0).parse_all(component).map_while(Result::ok) {
         match &payload {
             Payload::Version { .. } => depth += 1,
@@ -46,14 +48,16 @@ pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), Componen
                     return Err(ComponentError::Incompatible(SEVERAL_ARCHIVES.to_owned()));
                 }
                 if depth == 1 && section.range().end == component.len() {
-                    code = component.get(..section_start).unwrap_or(component);
+                    code = component.get(..previous_end).unwrap_or(component);
                 }
             }
             _ => {}
         }
 
-        if let (1, Some((_, content))) = (depth, payload.as_section()) {
-            section_start = content.end;
+        if depth == 1
+            && let Some((_id, content)) = payload.as_section()
+        {
+            previous_end = content.end;
         }
     }
     Ok((code, archive))

@@ -24,6 +24,7 @@ pub fn read_component(path: &Path, max_memory: u64) -> Result<(Vec<u8>, Profile)
     let bytes = file::read(path, SandboxSettings::default().max_component_bytes)?;
     let requirements = Requirements::parse(&bytes)?;
     requirements.check_memory(max_memory)?;
+    // Fails if several parts have files.
     split(&bytes)?;
     Ok((bytes, requirements.profile()))
 }

@@ -170,7 +170,8 @@ fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     }
 }
 
-/// Identifies the interpreter of a Python or JavaScript handler. Returns `None` for other components.
+/// Identifies the interpreter of a Python or JavaScript handler. Our runtimes always export a
+/// loader, so this returns `None` for a component without one.
 ///
 /// Hashes the list of functions in the module with the most code. The code itself differs, because
 /// a JavaScript build writes its snapshot's addresses into a function. A wrong match only costs

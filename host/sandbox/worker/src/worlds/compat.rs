@@ -72,7 +72,9 @@ pub(crate) enum Incompatibility {
     Reserved { import: String, grant: &'static str },
     #[error("it imports {0}, which this host does not offer")]
     UnknownImport(String),
-    #[error("it exports {0}, which this host would never call")]
+    #[error(
+        "it exports {0}, which this host would never call; rebuild it for this host, or update the host"
+    )]
     UnknownExport(String),
     #[error(
         "it imports {0}, so it is middleware; compose it with a handler, and deploy the result"
@@ -103,8 +105,8 @@ pub(crate) enum Incompatibility {
 }
 
 impl Incompatibility {
-    fn is_about_size(&self) -> bool {
-        matches!(self, Self::Memory(_) | Self::Table { .. })
+    fn is_about_interface(&self) -> bool {
+        !matches!(self, Self::Memory(_) | Self::Table { .. })
     }
 }
 
@@ -114,7 +116,7 @@ pub(super) fn describe(problems: &[Incompatibility]) -> String {
     if problems.len() > MAX_LISTED {
         texts.push(format!("and {} more", problems.len() - MAX_LISTED));
     }
-    if !problems.iter().all(Incompatibility::is_about_size) {
+    if problems.iter().any(Incompatibility::is_about_interface) {
         texts.push(SEE_GUIDE.to_owned());
     }
     texts.join("; ")
@@ -256,7 +258,9 @@ fn check_export(name: &str) -> Result<(), Incompatibility> {
     if export.name == LOADER.name {
         return export.check_version(LOADER.version);
     }
-    if name.starts_with("pumphouse") && export.package() != "pumphouse:handler" {
+    // `detect_world` checks the handler's version. `types` has no function to call.
+    let is_known = [World::Handler.export().name, "pumphouse:handler/types"].contains(&export.name);
+    if name.starts_with("pumphouse") && !is_known {
         return Err(Incompatibility::UnknownExport(export.to_string()));
     }
     Ok(())
@@ -477,7 +481,9 @@ mod tests {
             assert_eq!(text(name), None);
         }
         assert!(text("pumphouse:load/loader@2.0.0").unwrap().contains("supports"));
-        assert!(text("pumphouse:later/hook@1.0.0").unwrap().contains("would never call"));
+        for name in ["pumphouse:later/hook@1.0.0", "pumphouse:handler/later@1.1.0"] {
+            assert!(text(name).unwrap().contains("would never call"));
+        }
     }
 
     #[test]

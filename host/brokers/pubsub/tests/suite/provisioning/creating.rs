@@ -12,6 +12,7 @@ use super::{
     UNREACHABLE, assert_each, clients, connect, differences, emulator, native, settings, spec,
     subscription, topic, unique,
 };
+use crate::common;
 use crate::rest_proxy::RestProxy;
 
 #[tokio::test]
@@ -180,11 +181,26 @@ async fn an_unreachable_or_silent_broker_is_a_retryable_error() {
 #[tokio::test]
 async fn the_error_page_of_a_proxy_does_not_mean_that_a_subscription_is_missing() {
     let (proxy, name) = (RestProxy::start(&emulator().await).await, unique("page"));
-    proxy.respond(&subscription(&name), StatusCode::NOT_FOUND, "<html>no route</html>");
+    proxy.respond(
+        &subscription(&name),
+        StatusCode::NOT_FOUND,
+        "<html>no route for Bearer ya29</html>",
+    );
 
-    let pubsub = connect(&proxy.endpoint).await;
+    let pubsub = connect(proxy.endpoint()).await;
     let error = pubsub.source(spec(&name, Provision::Create)).await.err().expect("an error");
-    assert!(error.is_retryable() && error.to_string().contains("no route"), "{error}");
+    let text = error.to_string();
+    assert!(error.is_retryable() && text.contains("404") && !text.contains("Bearer"), "{text}");
+}
+
+#[tokio::test]
+async fn a_percent_sign_in_an_id_names_the_same_resource_in_rest_and_grpc() {
+    let (pubsub, name) = (connect(&emulator().await).await, unique("half") + "%41+50%");
+    let source = common::open(&pubsub, common::spec(&name)).await;
+    pubsub.source(spec(&name, Provision::Validate)).await.expect("it exists");
+
+    common::sink(&pubsub, &name).await.publish(common::outgoing("a")).await.expect("published");
+    common::receive_one(source.as_ref()).await;
 }
 
 #[tokio::test]
