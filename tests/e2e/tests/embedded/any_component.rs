@@ -39,9 +39,10 @@ pub(crate) mod nightly {
     fn middleware_keeps_the_files_and_the_loader_of_our_own_builds() {
         let env = TestEnv::new("");
         let mut terminal = Terminal::new(&env);
-        terminal.run("pumphouse new orders --lang js && pumphouse new other --lang wit", "…");
-        terminal.run("cd orders", "");
-        terminal.run("pumphouse build && cp -R ../other/wit .", "…");
+        let build = "(cd ../app && pumphouse build --output ../orders/orders.wasm)";
+        terminal.run("pumphouse new app --lang js", "…");
+        follow(&mut terminal, &section("1. Get the interface"));
+        terminal.run(build, "…");
         follow(&mut terminal, &section("6. Put middleware around it"));
 
         let compose = section("Put middleware around one of our builds");
@@ -51,7 +52,8 @@ pub(crate) mod nightly {
         terminal.run(r#"pumphouse publish orders --body '{"quantity": 2}'"#, "…");
         wait_for_count(&terminal, "handled", 1);
 
-        terminal.run("echo 'throw new Error(`too early`);' >> handler.js && pumphouse build", "…");
+        terminal.run("echo 'throw new Error(`too early`);' >> ../app/handler.js", "");
+        terminal.run(build, "…");
         follow(&mut terminal, &compose);
         terminal.run("pumphouse deploy guarded.wasm", "…\nerror: … too early …\n…");
     }

@@ -22,18 +22,21 @@ static GUEST: LazyLock<(Vec<u8>, usize)> = LazyLock::new(|| {
     (bytes, start + VERSION_MARKER.find('0').unwrap())
 });
 
-/// Components that differ only in their padding have different digests, but the same code.
+/// Components that differ only in their padding have different digests, but behave the same.
 pub(super) fn build(version: u32, padding: usize) -> Vec<u8> {
     let (mut bytes, digits) = GUEST.clone();
     bytes[digits..][..4].copy_from_slice(format!("{version:04}").as_bytes());
 
+    let mut files = if padding > 0 { custom_section(FILES_SECTION, padding) } else { Vec::new() };
     // The host runs these versions as composed components, although nothing calls their second part.
     if version % 2 == 1 {
-        let part = [EMPTY_COMPONENT, &section(CORE_MODULE, EMPTY_MODULE)].concat();
+        let mut part = [EMPTY_COMPONENT, &section(CORE_MODULE, EMPTY_MODULE)].concat();
+        // In half of them, that part has the files, as a handler inside middleware does.
+        if version % 4 == 3 {
+            part.append(&mut files);
+        }
         bytes.extend(section(COMPONENT, &part));
     }
-    if padding > 0 {
-        bytes.extend(custom_section(FILES_SECTION, padding));
-    }
+    bytes.extend(files);
     bytes
 }
