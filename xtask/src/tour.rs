@@ -48,7 +48,7 @@ pub(crate) fn tour() -> Result<()> {
 /// Builds the host and the handlers concurrently, because each build leaves processors idle.
 fn build(handlers: &[&str]) -> Result<()> {
     println!("Building Pumphouse with its embedded broker, and the handlers of the tour.");
-    println!("The first time, this takes 7 to 20 minutes on two cores.");
+    println!("The first time, this takes 4 to 20 minutes on two cores.");
     guests::ensure_target()?;
 
     thread::scope(|scope| {
