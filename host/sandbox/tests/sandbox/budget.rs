@@ -106,7 +106,8 @@ async fn a_timeout_after_a_wait_for_memory_is_the_hosts_fault() {
 
     let body =
         r#"{"do":"sleep","ms":200,"then":{"do":"fill","mib":200,"then":{"do":"sleep","ms":9000}}}"#;
-    let reports = join_all((0..3).map(|_| call(&handler, body))).await;
+    // Three of these calls would fit, unless other tests have made this process large.
+    let reports = join_all((0..4).map(|_| call(&handler, body))).await;
     let faults: Vec<_> = reports.into_iter().map(|it| it.result.unwrap_err()).collect();
     assert!(
         faults.iter().any(|it| it.kind == FaultKind::Starved && it.detail.contains("for memory")),
