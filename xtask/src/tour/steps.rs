@@ -163,8 +163,7 @@ fn wait_for_refusal(host: &Host, body: &str) -> Result<String> {
 /// One of a subscription's counters in the status.
 fn count(host: &Host, subscription: &str, counter: &str) -> Result<u64> {
     let status = host.status()?;
-    let mut subscriptions = status["subscriptions"].as_array().into_iter().flatten();
-    let entry = subscriptions.find(|entry| entry["name"] == subscription);
+    let entry = find_named(&status["subscriptions"], subscription);
     entry.and_then(|entry| entry[counter].as_u64()).context("the status has no such counter")
 }
 
@@ -242,9 +241,13 @@ fn word<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 }
 
 fn digest(status: &Value) -> Option<String> {
-    let handlers = status["handlers"].as_array()?;
-    let greeter = handlers.iter().find(|entry| entry["name"] == "acme/greeter")?;
+    let greeter = find_named(&status["handlers"], "acme/greeter")?;
     Some(greeter["digest"].as_str()?.to_owned())
+}
+
+/// Finds an entry in one of the status's lists.
+fn find_named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+    list.as_array()?.iter().find(|entry| entry["name"] == name)
 }
 
 fn header<'a>(message: &'a Value, name: &str) -> &'a str {

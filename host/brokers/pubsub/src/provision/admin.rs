@@ -123,6 +123,7 @@ impl<'a> Admin<'a> {
 
     /// Builds the clients at their first use, because a host that provisions nothing needs none.
     async fn clients(&self) -> Result<&'a AdminClients, ProvisionError> {
+        // Without the box, the future of a publish exceeds the compiler's recursion limit.
         let build = || AdminClients::build(self.pubsub).boxed();
         let clients = self.pubsub.admin.get_or_try_init(build).await;
         clients.map_err(|error| ProvisionError::Refused {
