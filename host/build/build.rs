@@ -37,7 +37,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// Only these files are taken from a folder, so that caches and editors' backups stay out.
-const SOURCE_ENDINGS: [&str; 7] = [".c", ".h", ".go", ".js", ".py", ".rs", ".wit"];
+const SOURCE_ENDINGS: [&str; 8] = [".c", ".h", ".go", ".js", ".py", ".rs", ".txt", ".wit"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut code = String::new();

@@ -50,8 +50,8 @@ def digest(*values) -> str:
 
 
 def sdk_digest() -> str:
-    """Changes with our own code, so that a new release of Pumphouse doesn't reuse the results of an older one."""
-    paths = sorted(path for path in SDK.rglob("*") if path.suffix in (".py", ".wit"))
+    """Changes with our code and our tools, so that a new release of Pumphouse doesn't reuse an older one's results."""
+    paths = sorted(path for path in SDK.rglob("*") if path.suffix in (".py", ".txt", ".wit"))
     return digest([path.read_bytes() for path in paths])
 
 

@@ -12,7 +12,8 @@ from .tools import pip_install
 
 TARGET = "wasm32-wasip2"
 
-#: Keep this the same as in host/build/src/c.rs, which shares Zig's folder and lock with us.
+#: Keep this the same as in requirements/ziglang.txt, and as in host/build/src/c.rs, which shares Zig's folder and lock
+#: with us.
 ZIG_VERSION = "0.17.1"
 
 #: PyO3 needs types for WASI that older releases of the crate `libc` lack.
@@ -175,7 +176,7 @@ def install_zig(tools_folder: Path) -> Path:
         if not folder.exists():
             say("installing the C compiler")
             remove(download)
-            pip_install([f"ziglang=={ZIG_VERSION}"], download)
+            pip_install(["ziglang"], download)
             (download / "ziglang").rename(folder)
             remove(download)
     return folder

@@ -15,9 +15,6 @@ from . import PYTHON_VERSION, BuildError, tools
 OUR_VERSION = "%d.%d" % sys.version_info[:2]
 IS_OLDER = sys.version_info[:2] < tuple(map(int, PYTHON_VERSION.split(".")))
 
-#: LibCST has a separate build for each version of Python. The marker gives each a separate folder.
-LIBCST = f"libcst==1.10.0; python_version == '{OUR_VERSION}'"
-
 
 def parse(source: bytes, path: str, tools_folder: Path | None) -> ast.Module:
     try:
@@ -55,7 +52,8 @@ def describe(error: Exception, path: str) -> str:
 
 @functools.cache
 def load_libcst(tools_folder: Path):
-    sys.path.insert(0, str(tools.install(tools_folder, [LIBCST])))
+    # LibCST has a separate build for each version of Python.
+    sys.path.insert(0, str(tools.install(tools_folder, ["libcst"], OUR_VERSION)))
     import libcst
 
     return libcst

@@ -14,6 +14,8 @@ use crate::wrap::wrap_module;
 
 /// `guests/python/builder/cargo.py` installs the same version into the same folder.
 const ZIG_VERSION: &str = "0.17.1";
+const ZIG_REQUIREMENTS: &str =
+    include_str!("../../../guests/python/builder/requirements/ziglang.txt");
 
 /// The folders with the sources, as in the template's Makefile.
 const SOURCE_FOLDERS: [&str; 2] = ["", "sdk"];
@@ -76,9 +78,12 @@ fn install_zig(tools: &Path) -> Result<PathBuf> {
             "installing the C compiler; the first build also compiles its library, for a minute or two",
         );
         let download = tempfile::tempdir_in(tools)?;
+        let requirements = download.path().join("requirements.txt");
+        fs::write(&requirements, ZIG_REQUIREMENTS)?;
         let mut pip = Command::new("python3");
         pip.args(["-m", "pip", "install", "--quiet", "--no-deps", "--only-binary=:all:"]);
-        pip.arg("--target").arg(download.path()).arg(format!("ziglang=={ZIG_VERSION}"));
+        pip.args(["--require-hashes", "--requirement"]).arg(requirements);
+        pip.arg("--target").arg(download.path());
         tool::run(&mut pip)?;
         fs::rename(download.path().join("ziglang"), &folder)?;
     }

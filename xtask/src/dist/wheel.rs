@@ -6,9 +6,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use super::contents::{Contents, LICENSE, README, SUMMARY, VERSION, copy_tracked, write};
-use crate::run::{check, run};
-
-const PACKER: &str = "wheel==0.45.1";
+use crate::run::{check, root, run};
 
 pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<()> {
     // Python's tools read `0.1.0rc.1` as the pre-release `0.1.0-rc.1`.
@@ -27,7 +25,9 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
 
     let venv = staging.join("venv");
     check(Command::new("python3").args(["-m", "venv"]).arg(&venv))?;
-    check(Command::new(venv.join("bin/pip")).args(["install", PACKER]))?;
+    let mut pip = Command::new(venv.join("bin/pip"));
+    pip.args(["install", "--only-binary=:all:", "--require-hashes", "--requirement"]);
+    check(pip.arg(root().join("xtask/dist/requirements.txt")))?;
     run(Command::new(venv.join("bin/wheel")).args(["pack", "--dest-dir"]).arg(dist).arg(folder))
 }
 

@@ -243,6 +243,7 @@ fn the_tests_in_plain_python_pass() {
         "builder.libraries_test",
         "builder.sources_test",
         "builder.sql_test",
+        "builder.tools_test",
         "builder.unused_test",
         "sdk_test",
     ]);
