@@ -68,14 +68,19 @@ jobs:
     permissions:
       contents: write
       packages: write
+      # To sign the attestations, and to store them.
+      id-token: write
+      attestations: write
     env:
       GH_TOKEN: ${{ github.token }}
       GH_REPO: ${{ github.repository }}
     steps:
       - uses: actions/download-artifact@v5
       - name: Push one image for both architectures
+        id: push
         run: |
-          image="ghcr.io/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          name="ghcr.io/${GITHUB_REPOSITORY,,}"
+          image="$name:${GITHUB_REF_NAME#v}"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
           for arch in amd64 arm64; do
             docker load --input "image-$arch/image.tar"
@@ -83,12 +88,25 @@ jobs:
             docker push "$image-$arch"
           done
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-      - name: Create a draft release
+          digest=$(docker buildx imagetools inspect "$image" --format '{{json .Manifest}}' | jq --raw-output .digest)
+          printf 'name=%s\ndigest=%s\n' "$name" "$digest" >> "$GITHUB_OUTPUT"
+      - name: Attest the image
+        uses: actions/attest-build-provenance@v4
+        with:
+          subject-name: ${{ steps.push.outputs.name }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+      - name: Collect the packages
         run: |
           mkdir release
           # Every platform has packed npm's launcher. The last copy stays.
           for folder in dist-*; do cp "$folder"/pumphouse-* release; done
           cd release
           sha256sum pumphouse-* > SHA256SUMS
+      - name: Attest the packages
+        uses: actions/attest-build-provenance@v4
+        with:
+          subject-path: release/*
+      - name: Create a draft release
+        run: |
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" \
-            --notes "See CHANGELOG.md. docs/can-i-use.md says which platforms are tested." ./*
+            --notes "See CHANGELOG.md. docs/can-i-use.md says which platforms are tested." release/*
