@@ -69,8 +69,10 @@ spec:
           # The host, its workers and its compilers share the memory limit. Near it, new work waits.
           # After a very fast peak, Kubernetes may kill the host too; see docs/how-it-works/security.md.
           resources:
-            requests: { cpu: "1", memory: 2Gi }
-            limits: { memory: 6Gi }
+            # Keep both equal: the host plans with the limit, and a node may evict a pod that exceeds its request.
+            # 4Gi has room for a compiler, which may use 2 GiB, next to the host and its workers.
+            requests: { cpu: "1", memory: 4Gi }
+            limits: { memory: 4Gi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -11,6 +11,7 @@ use crate::common::work;
 pumphouse_e2e::tests! {
     the_configuration_for_compose_is_valid,
     the_configuration_for_kubernetes_is_valid,
+    a_pod_requests_as_much_memory_as_its_limit,
     a_host_is_killed_ten_seconds_after_its_shutdown_timeout,
     systemd_is_notified_when_the_handlers_are_compiled,
 }
@@ -65,6 +66,11 @@ fn the_configuration_for_kubernetes_is_valid() {
 
     let printed = env.command("check", &[]).ok().stdout;
     assert!(printed.ends_with("0 errors, 0 warnings\n"), "{printed}");
+}
+
+fn a_pod_requests_as_much_memory_as_its_limit() {
+    let memory = |key| value(DEPLOYMENT, key).split_once("memory: ").unwrap().1.to_owned();
+    assert_eq!(memory("requests: "), memory("limits: "));
 }
 
 fn a_host_is_killed_ten_seconds_after_its_shutdown_timeout() {
