@@ -52,6 +52,7 @@ jobs:
       - uses: ./.github/actions/setup
       # Only root may create a cgroup.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask memory
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask random --with short-memory,embedded,no-database,no-shared-store
 
   libraries:
     runs-on: ubuntu-24.04

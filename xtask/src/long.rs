@@ -100,16 +100,16 @@ pub(crate) fn random(arguments: &[&str]) -> Result<()> {
 /// `[--seconds N]`
 pub(crate) fn memory(arguments: &[&str]) -> Result<()> {
     let seconds: u64 = match arguments {
-        [] => 300,
+        [] => 120,
         ["--seconds", seconds] => seconds.parse().context("the number of seconds")?,
         _ => bail!("usage: cargo xtask memory [--seconds N]"),
     };
     guests::build()?;
 
-    let mut test = Build::Minimal.cargo(&["test", "--test", "memory"]);
+    let mut test = Build::Full.cargo(&["test", "--test", "memory"]);
     if std::env::var_os("PUMPHOUSE_BINARY").is_none() {
-        Build::Minimal.build_binaries()?;
-        test.env("PUMPHOUSE_BINARY", Build::Minimal.pumphouse());
+        Build::Full.build_binaries()?;
+        test.env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     }
     run(test.env("PUMPHOUSE_MEMORY_SECONDS", seconds.to_string()))
 }

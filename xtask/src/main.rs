@@ -65,7 +65,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]
                            check that no message is lost, with random features, faults and commands;
                            see tests/e2e/tests/random/README.md
-  memory [--seconds N]     attack a host that has 1 GiB of memory, for five minutes; needs root for a cgroup
+  memory [--seconds N]     attack hosts that have 512 MiB and 1 GiB of memory, for two minutes each;
+                           needs Kafka, and root for a cgroup
   packages                 test the image, Compose and the Kubernetes manifests; needs a local Docker engine
                            without a registry, set PUMPHOUSE_BINARY to a finished program, for stand-in base images
   fuzz [TARGET] [--seconds N]

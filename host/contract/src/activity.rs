@@ -49,8 +49,11 @@ pub struct DeliveryRecord {
     pub outcome: Outcome,
     /// `None` if the handler wasn't called, or its call was aborted.
     pub call: Option<CallRecord>,
-    /// The handler's messages that their destinations have confirmed, in the handler's order.
+    /// The first of the handler's messages that their destinations have confirmed, in the handler's
+    /// order.
     pub published: Vec<PublishedMessage>,
+    /// How many messages were confirmed, including those that `published` omits.
+    pub published_count: usize,
 }
 
 /// A message that a handler has published.

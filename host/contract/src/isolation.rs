@@ -176,7 +176,7 @@ impl fmt::Display for WorkerFailure {
             Self::Deadline => "kept computing after a deadline",
             Self::Cpu => "exceeded its limit on processor time",
             Self::Memory => "exceeded its memory limit",
-            Self::OutOfMemory => "was the largest worker when memory ran short",
+            Self::OutOfMemory => "had more than its tenant's share when memory ran out",
             Self::Protocol => "sent invalid data to the host",
             Self::Crashed => "crashed",
             Self::Unresponsive => "stopped responding",
@@ -194,6 +194,8 @@ pub enum Shortage {
     Threads,
     /// File descriptors.
     OpenFiles,
+    /// The `max_connections` of an entry of `grants.tcp`.
+    Connections,
 }
 
 impl Shortage {
@@ -204,6 +206,7 @@ impl Shortage {
             Self::Memory => "memory",
             Self::Threads => "threads",
             Self::OpenFiles => "open-files",
+            Self::Connections => "connections",
         }
     }
 }
@@ -214,6 +217,7 @@ impl fmt::Display for Shortage {
             Self::Memory => "memory",
             Self::Threads => "threads",
             Self::OpenFiles => "open files",
+            Self::Connections => "connections",
         })
     }
 }
@@ -229,6 +233,9 @@ pub struct WorkerStatus {
     pub failures: Vec<(WorkerFailure, u64)>,
     /// The most recent failure, with its time.
     pub last_failure: Option<(WorkerFailure, Timestamp)>,
-    /// What the host has run short of, if the tenant's calls or deployments wait for it now.
+    /// What the host has run short of, if the tenant's calls or deployments wait for it now,
+    /// or were just aborted for it.
     pub waits_for: Option<Shortage>,
+    /// For memory and connections, the figures behind `waits_for`, and what helps.
+    pub shortage_cause: Option<String>,
 }

@@ -59,6 +59,7 @@ pub mod isolation;
 pub mod lambda;
 pub mod lease;
 pub mod message;
+pub mod message_memory;
 pub mod names;
 pub mod network;
 pub mod observe;

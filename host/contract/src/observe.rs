@@ -33,8 +33,10 @@ pub enum Event<'a> {
         usage: CallUsage,
     },
     /// A handler's call ended without a decision, because a conflict or an outage ended its
-    /// transaction. The delivery goes on (T-3, T-4).
+    /// transaction, or the host aborted it. The delivery goes on (T-3, T-4).
     CallInterrupted { took: Duration, usage: CallUsage },
+    /// The host aborted a call, because its tenant lacked memory or connections.
+    CallAborted,
     /// A message was rejected without calling the handler.
     RejectedWithoutCall { reason: Reason },
     /// A message was released without calling the handler (C-18).

@@ -126,7 +126,8 @@ pub enum FaultKind {
     Exit,
     /// The deadline passed, in guest code or in a host call.
     Deadline,
-    /// The deadline passed while the guest waited for a processor or memory. The host is to blame.
+    /// The deadline passed while the guest waited for a processor, or the host aborted the call for
+    /// lack of memory or connections. The host is to blame.
     Starved,
     /// The guest used more processor time than its limit.
     Cpu,
@@ -248,6 +249,9 @@ pub struct CallReport {
     /// How long the handler wants its subscription to start no calls. Within the limits of
     /// [`crate::hold`].
     pub hold: Option<Duration>,
+    /// Whether the host ended the call early, because its tenant lacked memory or connections. The
+    /// fault is then `starved`, and the same call may succeed later.
+    pub was_aborted: bool,
 }
 
 impl CallReport {
@@ -260,6 +264,7 @@ impl CallReport {
             waited: Duration::ZERO,
             output: Vec::new(),
             hold: None,
+            was_aborted: false,
         }
     }
 

@@ -34,8 +34,9 @@ pub enum TcpRuleError {
 }
 
 impl TcpRule {
-    /// Two hosts stay below the 151 connections that MySQL allows by default.
-    pub const DEFAULT_MAX_CONNECTIONS: usize = 64;
+    /// Three hosts stay below the 151 connections that MySQL allows by default. And 16 calls can run
+    /// with a client for MongoDB, which opens three.
+    pub const DEFAULT_MAX_CONNECTIONS: usize = 48;
 
     /// Parses `HOST:PORT`. The rule allows only public addresses.
     ///
@@ -79,10 +80,11 @@ impl TcpRule {
 }
 
 impl fmt::Display for TcpRule {
-    /// `redis.internal:6379 (max_connections 64)`.
+    /// `redis.internal:6379 (up to 48 connections from each host)`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let private = if self.allows_private() { ", private addresses too" } else { "" };
-        write!(f, "{} (max_connections {}{private})", self.server(), self.max_connections)
+        let (server, max) = (self.server(), self.max_connections);
+        write!(f, "{server} (up to {max} connections from each host{private})")
     }
 }
 

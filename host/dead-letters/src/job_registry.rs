@@ -1,5 +1,6 @@
 //! The jobs that a host has started, and how long it keeps their results.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use pumphouse_store::dead_letters::tenant_of_job;
@@ -14,6 +15,9 @@ const MAX_RUNNING_PER_TENANT: usize = 4;
 const MAX_LATER_JOBS: usize = 100;
 /// A job is also forgotten when the results of the later jobs reach this size.
 const MAX_LATER_BYTES: usize = 32 << 20;
+/// The limit for the results of all tenants. The job that has ended last doesn't count, because its
+/// client may still be reading them.
+const MAX_TOTAL_BYTES: usize = 48 << 20;
 
 #[derive(Default)]
 pub(crate) struct JobRegistry {
@@ -46,7 +50,7 @@ impl JobRegistry {
     /// Records a job's end. Forgets older jobs to make room, and returns their ids.
     ///
     /// A job displaces only jobs of the same tenant. Dry runs and scans never displace a redrive or
-    /// discard, whose results can't be produced again.
+    /// discard, whose results can't be produced again. Only [`MAX_TOTAL_BYTES`] overrides that.
     pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
         self.running.retain(|other| other.id != job.id);
         self.ended.push(job.clone());
@@ -64,7 +68,29 @@ impl JobRegistry {
         }
 
         self.ended.retain(|other| !forgotten.contains(&other.id));
+        while let Some(id) = self.find_excess(job) {
+            self.ended.retain(|other| other.id != id);
+            forgotten.push(id);
+        }
         forgotten
+    }
+
+    /// The id of a job to forget, if all results together are too large. It is the largest job of
+    /// the tenant that uses the most. Dry runs and scans go first.
+    fn find_excess(&self, last: &Progress) -> Option<String> {
+        let earlier = || self.ended.iter().filter(|it| it.id != last.id && it.result_bytes() > 0);
+        let mut by_tenant = HashMap::<_, usize>::new();
+        for job in earlier() {
+            *by_tenant.entry(tenant_of_job(&job.id)).or_default() += job.result_bytes();
+        }
+        if by_tenant.values().sum::<usize>() <= MAX_TOTAL_BYTES {
+            return None;
+        }
+
+        let excess = earlier().rev().max_by_key(|job| {
+            (by_tenant.get(&tenant_of_job(&job.id)), !job.is_action(), job.result_bytes())
+        });
+        excess.map(|job| job.id.clone())
     }
 }
 
@@ -99,6 +125,23 @@ mod tests {
             }
             assert_eq!(added, expected, "{tenant:?}");
         }
+    }
+
+    #[test]
+    fn the_tenant_with_the_most_results_loses_some_if_all_are_too_large() {
+        let mut jobs = JobRegistry::default();
+        let mut finish = |tenant, dry_run, mib: usize| {
+            let job = discard(Some(tenant), dry_run);
+            let (result, detail) = (DeadLetterResult::Failed, "x".repeat(mib << 20));
+            job.add_result(DeadLetterReport { id: String::new(), result, detail });
+            (job.id.clone(), jobs.finish(&job))
+        };
+
+        finish("globex", false, 20);
+        let (action, _) = finish("acme", false, 16);
+        let (preview, _) = finish("acme", true, 15);
+        assert_eq!(finish("initech", false, 1).1, [preview]);
+        assert!(jobs.get(&action).is_some());
     }
 
     #[test]

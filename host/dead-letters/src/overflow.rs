@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use pumphouse_store::dead_letters::DeadLetter;
 
-const MAX_BYTES: usize = 64 << 20;
+const MAX_BYTES: usize = 32 << 20;
 /// An estimate for the entry.
 const OVERHEAD_BYTES: usize = 4 << 10;
 
@@ -52,4 +52,22 @@ impl Overflow {
 
 fn size(DeadLetter { message, .. }: &DeadLetter) -> usize {
     OVERHEAD_BYTES + message.footprint()
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_contract::{Message, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn a_job_keeps_only_the_dead_letters_that_fit() {
+        let mut overflow = Overflow::default();
+        for id in ["a", "b", "c", "d"] {
+            let body = vec![0; 10 << 20].into();
+            let message = Message { id: id.into(), body, ..Message::default() };
+            overflow.insert("job", DeadLetter::new("dead", message, Timestamp(1)));
+        }
+        assert_eq!(overflow.letters.len(), 3);
+    }
 }

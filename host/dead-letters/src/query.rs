@@ -8,7 +8,8 @@ use futures_util::future::try_join;
 use futures_util::stream::FuturesUnordered;
 use pumphouse_contract::ports::StoreError;
 use pumphouse_store::dead_letters::{
-    DestinationCount, Entry, EntryCount, EntryState, Filter, Page, Query, Stored, Summary,
+    DestinationCount, Entry, EntryCount, EntryState, Filter, MAX_GROUPS, Page, Query, Stored,
+    Summary,
 };
 use tokio::time::sleep;
 
@@ -76,8 +77,15 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
         }
     }
 
-    let total = groups.iter().map(|group| group.count).sum();
+    let mut total: u64 = groups.iter().map(|group| group.count).sum();
     let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
+    if groups.len() == MAX_GROUPS {
+        // The index may have omitted groups. A job may also have removed dead letters since, but
+        // the total must not be less than the sum of the groups.
+        let matches = context.index.count_matches(query_for(context, filter)).await?;
+        total = total.max(matches.values().sum());
+        with_matches.extend(matches.into_keys());
+    }
     if *filter == Filter::default() {
         // Also tells the operator about the copies from a renamed or removed destination.
         let with_missing = counts.values().filter(|count| count.missing > 0);

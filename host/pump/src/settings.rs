@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{Database, Handler, KeyStore, Observer, Sink, Source, Tracer};
 use pumphouse_contract::routing::{BindingStates, MessageCondition, Unmatched, all_handlers};
@@ -197,6 +198,8 @@ pub struct Subscription {
     pub observer: Arc<dyn Observer>,
     /// Records spans. `None` if traces are off.
     pub tracer: Option<Arc<dyn Tracer>>,
+    /// Limits the size of the messages that all pumps have received.
+    pub message_memory: MessageMemory,
     /// Records deliveries while someone watches.
     pub tail: Arc<Tail>,
     /// The clock.

@@ -86,6 +86,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 
     // Either may be the cause of the other, so the operator needs both.
     let problems = problem.into_iter().chain(context.subscription.source.problem());
+    let problems = problems.chain(context.limits.memory.problem());
     (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
 }
 

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::isolation::Isolation;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, WorkerProgram, run_worker};
 
 const CONFIG: &str = r#"
@@ -34,7 +35,10 @@ async fn run_host(worker: Option<WorkerProgram>) -> Result<(), Box<dyn std::erro
     // Relative paths start at the directory of this path. `load` would read a file instead.
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("pumphouse.toml");
     let brokers = Brokers::new().with(EmbeddedBroker::default());
-    let config = pumphouse_config::parse(CONFIG, &path, &brokers)?.config;
+    let mut config = pumphouse_config::parse(CONFIG, &path, &brokers)?.config;
+    if worker.is_none() {
+        config.host.isolation = Isolation::None;
+    }
     let mut builder = Host::builder(config);
     if let Some(program) = worker {
         builder = builder.worker_program(program);

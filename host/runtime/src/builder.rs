@@ -98,8 +98,8 @@ impl Builder {
     }
 
     /// Compiles components and runs each tenant's handlers in confined processes of this program.
-    /// Set this if you don't trust the components. Without it, both happen in this process, whatever
-    /// `host.isolation` says.
+    /// Without it, both happen in this process, and the host starts only with
+    /// `host.isolation = "none"`.
     pub fn worker_program(mut self, worker: WorkerProgram) -> Self {
         self.worker_program = Some(worker);
         self
@@ -297,11 +297,7 @@ async fn create_sandbox(
         store_servers,
         ..handlers::sandbox_settings(config, worker)
     })?;
-    if sandbox.check_isolation().await?.isolation != config.host.isolation {
-        tracing::warn!(
-            "handlers are not isolated: call `Builder::worker_program`, or set `host.isolation = \"none\"`"
-        );
-    }
+    sandbox.check_isolation().await?;
 
     let loaded = config.handlers.len().min(defaults.max_loaded);
     for warning in pumphouse_sandbox::check_system_limits(loaded) {

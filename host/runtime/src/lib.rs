@@ -2,13 +2,15 @@
 //! `pumphouse run` and the conformance suite both use it.
 //!
 //! ```no_run
-//! use pumphouse_runtime::{EmbeddedBroker, Host, Brokers};
+//! use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, WorkerProgram};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let brokers = Brokers::new().with(EmbeddedBroker::default());
 //! let config = pumphouse_config::load("pumphouse.toml".as_ref(), &brokers)?.config;
 //!
-//! let host = Host::builder(config).start().await?;
+//! // With this argument, `main` must call `run_worker`. See `examples/embed.rs`.
+//! let worker = WorkerProgram::this_program("worker");
+//! let host = Host::builder(config).worker_program(worker).start().await?;
 //! tokio::signal::ctrl_c().await?;
 //! host.stop().await;
 //! # Ok(())

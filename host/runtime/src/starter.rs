@@ -329,6 +329,7 @@ impl Starter {
             on_hold: services.store.cluster.is_some().then(|| services.membership.on_hold(name)),
             observer,
             tracer: services.tracer.clone(),
+            message_memory: active.connections.message_memory().clone(),
             tail: services.tail.clone(),
             clock: services.clock.clone(),
         })

@@ -45,14 +45,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use pumphouse_protocol::Profile;
+use pumphouse_protocol::compile::Summary;
+use pumphouse_protocol::{Profile, check_initial_memory};
 use pumphouse_worker::ThreadWorkers;
 
 pub use pumphouse_protocol as protocol;
 pub use pumphouse_protocol::MIN_SECRET_BYTES;
+pub use pumphouse_protocol::bundle::FILES_SECTION;
 pub use pumphouse_protocol::network::{HttpGrant, HttpHost, HttpRule, HttpScheme, TcpRule};
 pub use pumphouse_supervisor::*;
-pub use pumphouse_worker::{HttpMock, run_worker};
+pub use pumphouse_worker::{HttpMock, has_seccomp, run_worker};
 
 /// Starts a sandbox. Needs no Tokio runtime.
 ///
@@ -73,7 +75,8 @@ pub fn start_with_mock(
     Sandbox::new(settings, Arc::new(ThreadWorkers::new(mock)))
 }
 
-/// Checks a component's file without compiling it. Blocks. Returns the keys of the grants that it
+/// Checks a component's file in this process, without compiling it. A running host never calls
+/// this. Blocks. Returns the keys of the grants that it
 /// seems to use, such as `http`. Returns none for a component with an interpreter, because those
 /// import everything, or for a composed one.
 ///
@@ -85,7 +88,9 @@ pub fn check_component(
     max_memory: u64,
 ) -> Result<BTreeSet<&'static str>, DeployError> {
     let check = || {
-        let (bytes, profile) = read_component(path, max_memory)?;
+        let bytes = read_component(path)?;
+        let (Summary { profile, memory_pages, .. }, _) = pumphouse_worker::inspect(&bytes)?;
+        check_initial_memory(memory_pages, max_memory).map_err(ComponentError::Incompatible)?;
         let grants = pumphouse_worker::used_grants(&bytes)?;
         Ok(if profile == Profile::Lean { grants } else { BTreeSet::new() })
     };

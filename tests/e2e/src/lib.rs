@@ -16,6 +16,7 @@
 
 mod admin;
 mod build;
+mod cgroup;
 mod cli;
 mod disk;
 mod host;
@@ -32,6 +33,7 @@ pub use admin::{
     Metrics, Response, get, get_with_token, post, publish_to, request, sign_in, try_post,
 };
 pub use build::{binary, digest, guest, guests, remove_binary_link, root, shared_user_cache};
+pub use cgroup::Cgroup;
 pub use cli::{Output, run, run_within};
 pub use disk::{SmallDisk, is_root};
 pub use host::{Host, Signal};

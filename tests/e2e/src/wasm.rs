@@ -15,7 +15,13 @@ pub fn section(id: u8, content: &[u8]) -> Vec<u8> {
 /// A custom section that contains this many zeros.
 #[must_use]
 pub fn custom_section(name: &str, zeros: usize) -> Vec<u8> {
-    section(CUSTOM, &[with_length(name.as_bytes()), vec![0; zeros]].concat())
+    custom_section_with(name, &vec![0; zeros])
+}
+
+/// A custom section with this content.
+#[must_use]
+pub fn custom_section_with(name: &str, content: &[u8]) -> Vec<u8> {
+    section(CUSTOM, &[&with_length(name.as_bytes()), content].concat())
 }
 
 /// Prepends the length, as four bytes of LEB128.

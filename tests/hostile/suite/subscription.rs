@@ -76,6 +76,7 @@ impl TestSubscription {
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             tracer: None,
+            message_memory: Default::default(),
             clock,
             settings: settings(),
         };

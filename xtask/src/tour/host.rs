@@ -14,6 +14,8 @@ use crate::run::{output, root, target};
 
 /// Time limit for each expected event.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// A part of the error with which a host refuses to start.
+const NO_SECCOMP: &str = "isolation requires seccomp";
 
 pub(crate) struct Host {
     folder: PathBuf,
@@ -71,7 +73,27 @@ impl Host {
         self.wait_until_ready()
     }
 
+    /// Starts the host. If this machine has no seccomp, starts it again without isolation.
     pub(crate) fn spawn(&mut self) -> Result<()> {
+        self.spawn_process()?;
+        let is_refused = |host: &Self| {
+            std::fs::read_to_string(host.log()).is_ok_and(|log| log.contains(NO_SECCOMP))
+        };
+        self.wait_for("the host to start", |host| Ok(is_refused(host) || host.status().is_ok()))?;
+        if !is_refused(self) {
+            return Ok(());
+        }
+
+        println!("This machine has no seccomp, so the tour sets `host.isolation = \"none\"`.\n");
+        self.kill()?;
+        std::fs::remove_file(self.log())?;
+        let configuration = std::fs::read_to_string(self.configuration())?;
+        let unconfined = configuration.replace("[host]\n", "[host]\nisolation = \"none\"\n");
+        std::fs::write(self.configuration(), unconfined)?;
+        self.spawn_process()
+    }
+
+    fn spawn_process(&mut self) -> Result<()> {
         let log = File::options().create(true).append(true).open(self.log())?;
         let child = Command::new(self.binary())
             .args(["run", "--config"])

@@ -65,6 +65,11 @@ fn handle(message: Message) -> Result<Outcome> {
     // A few calls outgrow their reservation, so their worker asks the supervisor for memory.
     let extra_bytes = if body.number % 100 >= 97 { 8 << 20 } else { 0 };
     let _filled = black_box(vec![1_u8; extra_bytes]);
+    // These come in bursts, so that the host expects too little, and must abort some.
+    if env::var("FILLS_MEMORY").is_ok() && body.number % 50 < 20 {
+        let _filled = black_box(vec![1_u8; 28 << 20]);
+        sleep(Duration::from_millis(100));
+    }
     sleep(Duration::from_millis(body.sleep_ms));
 
     match call.failure {

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
+use axum::body::HttpBody;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use axum::middleware::Next;
@@ -142,15 +143,26 @@ pub(crate) async fn check(
 
     let Some(tenant) = tenant else {
         connection.set_client(Client::Operator);
-        return Ok(next.run(request).await);
+        return respond(&connection, request, next).await;
     };
     connection.set_client(Client::Tenant(tenant.clone()));
     let _permit = access.acquire_request(&tenant)?;
 
     tokio::select! {
-        response = next.run(request) => Ok(response),
+        response = respond(&connection, request, next) => response,
         () = access.wait_until_revoked(&secret) => Err(ApiError::unauthorized()),
     }
+}
+
+/// Runs the endpoint, and reserves memory for its response, which the client may read slowly.
+async fn respond(connection: &StageTracker, request: Request, next: Next) -> ApiResult {
+    let is_read_only = request.method().is_safe();
+    let response = next.run(request).await;
+
+    let bytes = response.body().size_hint().lower().try_into().unwrap_or(usize::MAX);
+    // The client must learn the result of a change. Such a response is never large.
+    connection.reserve_body(if is_read_only { bytes } else { 0 })?;
+    Ok(response)
 }
 
 /// The `From` header as one word, so that it can't imitate the address and the token that follow it

@@ -7,6 +7,7 @@
 use std::convert::Infallible;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use axum::Json;
 use axum::body::{Body, HttpBody};
@@ -16,6 +17,7 @@ use pumphouse_store::dead_letters::MAX_IDS_PER_JOB;
 use serde::de::DeserializeOwned;
 
 use crate::http::response::{ApiError, ApiResult};
+use crate::http::stages::{MAX_SMALL_BODY_BYTES, StageTracker};
 use crate::json::strict::Object;
 
 /// Enough for a setting of 8 KiB in which every character is escaped.
@@ -47,7 +49,8 @@ impl JsonBody {
             return Err(ApiError(StatusCode::UNSUPPORTED_MEDIA_TYPE, error.into()));
         }
 
-        let json = collect(self.0.into_body(), max_bytes).await?;
+        let (head, body) = self.0.into_parts();
+        let json = collect(body, max_bytes, head.extensions.get()).await?;
         if has_more_items(&json, MAX_ITEMS) {
             let error = "the body has too many items; send several requests";
             return Err(ApiError(StatusCode::BAD_REQUEST, error.into()));
@@ -67,9 +70,24 @@ impl JsonBody {
 }
 
 /// Copies each chunk. Axum's `to_bytes` keeps them all, at over 32 bytes for a chunk of one byte.
-async fn collect(mut body: Body, max_bytes: usize) -> ApiResult<Vec<u8>> {
-    let mut bytes = Vec::new();
-    while body.size_hint().lower().saturating_add(bytes.len() as u64) <= max_bytes as u64 {
+async fn collect(
+    mut body: Body,
+    max_bytes: usize,
+    connection: Option<&Arc<StageTracker>>,
+) -> ApiResult<Vec<u8>> {
+    let (mut bytes, mut reserved) = (Vec::new(), MAX_SMALL_BODY_BYTES);
+    while let Ok(unread) = usize::try_from(body.size_hint().lower())
+        && let expected = unread.saturating_add(bytes.len())
+        && expected <= max_bytes
+    {
+        if expected > reserved
+            && let Some(connection) = connection
+        {
+            // Reserves in steps, because a chunk may have only one byte.
+            reserved = expected.next_multiple_of(MAX_SMALL_BODY_BYTES);
+            connection.reserve_body(reserved)?;
+        }
+
         match poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
             None => return Ok(bytes),
             Some(Ok(frame)) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),

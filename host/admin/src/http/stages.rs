@@ -2,13 +2,23 @@
 //! connections there loses its oldest one.
 //!
 //! So a slow or greedy client evicts only itself, and fast requests are served.
+//!
+//! Also limits the memory of large bodies. See [`StageTracker::reserve_body`].
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use axum::http::StatusCode;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+
+use crate::http::response::{ApiError, ApiResult};
+
+/// The memory for the bodies of all open requests and responses.
+const MAX_BODY_MEMORY: usize = 64 << 20;
+/// Bodies up to this size are never refused. The number of connections limits their memory.
+pub(crate) const MAX_SMALL_BODY_BYTES: usize = 64 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
@@ -51,6 +61,8 @@ pub(crate) enum Client {
 struct Connection {
     stage: Stage,
     client: Client,
+    /// Its part of [`MAX_BODY_MEMORY`].
+    body_bytes: usize,
     evicted: Arc<Notify>,
 }
 
@@ -69,6 +81,17 @@ fn find_excess(all: &[Connection], stage: Stage) -> Option<usize> {
     at_stage().for_each(|it| *counts.entry(&it.client).or_default() += 1);
     let most = counts.values().max();
     all.iter().position(|it| it.stage == stage && counts.get(&it.client) == most)
+}
+
+/// Whether a client may have another body of this size. It may hold as much as it leaves free.
+fn has_room(all: &[Connection], client: &Client, bytes: usize) -> bool {
+    let total: usize = all.iter().map(|it| it.body_bytes).sum();
+    let own: usize = all.iter().filter(|it| it.client == *client).map(|it| it.body_bytes).sum();
+
+    // One body at a time may be larger, or the largest messages could never be read. The operator
+    // always gets one, so that tenants can't block the metrics.
+    let may_exceed = own == 0 && (total < MAX_BODY_MEMORY / 2 || *client == Client::Operator);
+    may_exceed || own + bytes <= MAX_BODY_MEMORY.saturating_sub(total + bytes)
 }
 
 /// Tracks the stage of one connection until it is dropped.
@@ -90,8 +113,9 @@ impl StageTracker {
     pub(crate) fn enter(&self, stage: Stage) {
         let mut all = self.stages.0.lock();
         let earlier = all.iter().position(|it| self.tracks(it)).map(|index| all.remove(index));
-        let client = earlier.map_or(Client::Unknown, |it| it.client);
-        all.push(Connection { stage, client, evicted: self.evicted.clone() });
+        let (client, body_bytes) =
+            earlier.map_or((Client::Unknown, 0), |it| (it.client, it.body_bytes));
+        all.push(Connection { stage, client, body_bytes, evicted: self.evicted.clone() });
 
         if let Some(excess) = find_excess(&all, stage) {
             all.remove(excess).evicted.notify_one();
@@ -103,6 +127,28 @@ impl StageTracker {
         if let Some(own) = self.stages.0.lock().iter_mut().find(|it| self.tracks(it)) {
             own.client = client;
         }
+    }
+
+    /// Reserves memory for a body until the connection closes. Replaces the earlier reservation.
+    pub(crate) fn reserve_body(&self, bytes: usize) -> ApiResult<()> {
+        let mut all = self.stages.0.lock();
+        // An evicted connection is about to close.
+        let Some(own) = all.iter_mut().find(|it| self.tracks(it)) else { return Ok(()) };
+        own.body_bytes = 0;
+        if bytes <= MAX_SMALL_BODY_BYTES {
+            return Ok(());
+        }
+
+        let client = own.client.clone();
+        if !has_room(&all, &client, bytes) {
+            let error = "too many large requests and responses are open; send fewer at a time, and try again";
+            return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
+        }
+        if let Some(own) = all.iter_mut().find(|it| self.tracks(it)) {
+            // Even a huge body must leave room for other clients.
+            own.body_bytes = bytes.min(MAX_BODY_MEMORY / 2);
+        }
+        Ok(())
     }
 
     fn tracks(&self, connection: &Connection) -> bool {
@@ -128,5 +174,32 @@ impl StageTracker {
 impl Drop for StageTracker {
     fn drop(&mut self) {
         self.stages.0.lock().retain(|it| !self.tracks(it));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tenant_leaves_memory_for_the_bodies_of_others() {
+        let stages = Arc::<Stages>::default();
+        let open = |client, bytes| {
+            let tracker = StageTracker::new(stages.clone());
+            tracker.set_client(client);
+            tracker.reserve_body(bytes).ok()?;
+            tracker.enter(Stage::Response);
+            Some(tracker)
+        };
+        let tenant = |name: &str| Client::Tenant(name.to_owned());
+
+        for (mib, expected) in [(4, 8), (100, 1)] {
+            let greedy = Vec::from_iter((0..20).map_while(|_| open(tenant("acme"), mib << 20)));
+            assert_eq!(greedy.len(), expected);
+            assert!(open(tenant("acme"), MAX_SMALL_BODY_BYTES).is_some());
+            assert!(open(tenant("globex"), 16 << 20).is_some());
+            assert!(open(tenant("globex"), 100 << 20).is_none());
+            assert!(open(Client::Operator, 100 << 20).is_some());
+        }
     }
 }

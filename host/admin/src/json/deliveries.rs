@@ -26,6 +26,8 @@ pub struct Delivery {
     pub version: String,
     pub delivery_count: u32,
     pub published: Vec<PublishedMessage>,
+    #[serde(default)]
+    pub published_count: usize,
     #[serde(flatten)]
     pub result: CallResult,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,6 +89,7 @@ impl Delivery {
             version: record.version.clone(),
             delivery_count: record.count.0,
             published: published.collect(),
+            published_count: record.published_count,
             result: CallResult {
                 outcome: Some(JsonOutcome::from(&record.outcome)),
                 fault: fault.map(|(kind, detail)| JsonFault::new(*kind, detail)),

@@ -13,6 +13,9 @@ use utoipa::ToSchema;
 
 use crate::json::strict::whole_number;
 
+/// JSON takes six bytes for most control characters, so a body with more of them uses base64.
+const MAX_CONTROL_CHARACTERS: usize = 1_000;
+
 /// The messages in a queue.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct MessageList {
@@ -76,10 +79,11 @@ pub enum InvalidMessage {
 }
 
 impl JsonMessage {
-    /// Uses base64 for binary headers, and for a body that isn't UTF-8.
+    /// Uses base64 for binary headers, and for a body that isn't UTF-8 or has many control
+    /// characters.
     #[must_use]
     pub fn new(message: &Message, source: &str) -> Self {
-        let text = std::str::from_utf8(&message.body).ok().map(str::to_owned);
+        let text = as_text(&message.body).map(str::to_owned);
         let headers = message.headers.iter().map(|(name, value)| match value {
             HeaderValue::Text(text) | HeaderValue::Number(text) => (name.to_owned(), text.clone()),
             HeaderValue::Binary(bytes) => (name.to_owned(), STANDARD.encode(bytes)),
@@ -126,6 +130,11 @@ impl JsonMessage {
             body: body.into(),
         })
     }
+}
+
+fn as_text(body: &[u8]) -> Option<&str> {
+    let controls = body.iter().filter(|byte| **byte < b' ' && !byte.is_ascii_whitespace());
+    std::str::from_utf8(body).ok().filter(|_| controls.count() <= MAX_CONTROL_CHARACTERS)
 }
 
 /// Refuses lists and objects before they take memory.
@@ -187,5 +196,22 @@ impl<'a> Visitor<'a> for HeadersVisitor {
 
     fn visit_seq<A: SeqAccess<'a>>(self, mut list: A) -> Result<Self::Value, A::Error> {
         std::iter::from_fn(|| list.next_element().transpose()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_body_with_many_control_characters_uses_base64() {
+        for (part, count, is_text) in
+            [("\0", 1_000, true), ("\0", 1_001, false), ("\r\n\t", 9_999, true)]
+        {
+            let message = Message { body: part.repeat(count).into(), ..Message::default() };
+            let json = JsonMessage::new(&message, "");
+            assert_eq!(json.body.is_some(), is_text, "{count} of {part:?}");
+            assert_eq!(json.into_message().unwrap(), message);
+        }
     }
 }

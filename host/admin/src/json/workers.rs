@@ -41,9 +41,9 @@ pub struct TenantShortage {
     /// Missing for a single host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// `memory`, `threads` or `open-files`.
+    /// `memory`, `connections`, `threads` or `open-files`.
     pub waits_for: String,
-    /// What the operator can do.
+    /// The cause, and what the operator can do.
     pub advice: String,
 }
 
@@ -84,14 +84,19 @@ impl TenantShortage {
             tenant: tenant.name.clone(),
             host: None,
             waits_for: shortage.label().to_owned(),
-            advice: advice(shortage).to_owned(),
+            advice: tenant
+                .workers
+                .shortage_cause
+                .clone()
+                .unwrap_or_else(|| advice(shortage).to_owned()),
         })
     }
 }
 
 fn advice(shortage: Shortage) -> &'static str {
     match shortage {
-        Shortage::Memory => "give the host more memory, or lower limits.memory or concurrency",
+        Shortage::Memory => "give the host more memory, or lower the tenant's concurrency",
+        Shortage::Connections => "raise the grant's max_connections, or lower the concurrency",
         Shortage::Threads => "raise the container's pids limit, systemd's TasksMax or `ulimit -u`",
         Shortage::OpenFiles => "raise the host's `ulimit -n`, or systemd's LimitNOFILE",
     }

@@ -222,6 +222,7 @@ async fn failed_workers_shortages_and_missing_confinement_are_shown_with_their_h
         failures: vec![(WorkerFailure::Cpu, 1), (WorkerFailure::Memory, 2)],
         last_failure: Some((WorkerFailure::Memory, Timestamp(1_000))),
         waits_for: Some(Shortage::Memory),
+        shortage_cause: Some("it uses 9MiB; give the host more memory".into()),
     };
     let b = heartbeat("b", IsolationStatus { isolation: Isolation::Process, missing }, failed);
     let c = heartbeat("c", IsolationStatus::NONE, WorkerStatus::default());
@@ -233,7 +234,7 @@ async fn failed_workers_shortages_and_missing_confinement_are_shown_with_their_h
         ],
         "shortages": [{
             "tenant": "t0000", "host": "b", "waits_for": "memory",
-            "advice": "give the host more memory, or lower limits.memory or concurrency",
+            "advice": "it uses 9MiB; give the host more memory",
         }],
         "failures": [{
             "tenant": "t0000", "host": "b", "times": 2, "at": Timestamp(1_000).rfc3339(),

@@ -237,12 +237,36 @@ async fn slow_clients_do_not_delay_health_checks() {
                 stream.write_all(request.as_bytes()).await.unwrap();
                 slow.push(stream);
             }
-            for path in ["/healthz", "/readyz", "/metrics"] {
+            // Unread responses use up the memory for their caller's large responses.
+            let other = if request.starts_with("GET /metrics") { "/status" } else { "/metrics" };
+            for path in ["/healthz", "/readyz", other] {
                 assert_eq!(admin.get(path).await.status, 200, "{path} during {request:?}");
             }
         })
         .await;
     }
+}
+
+#[tokio::test]
+async fn large_requests_and_responses_are_refused_until_the_earlier_ones_are_read() {
+    let admin = Admin::with_metrics(Arc::new(|| "x".repeat(30 << 20))).await;
+    let upload = head("POST", "/v1/queues/orders/messages")
+        + "content-type: application/json\r\ncontent-length: 5000000\r\n\r\n";
+
+    with_stopped_clock(async {
+        let mut slow = admin.connect().await;
+        slow.write_all((head("GET", "/metrics") + "\r\n").as_bytes()).await.unwrap();
+        slow.read_u8().await.unwrap();
+
+        for refused in [admin.get("/metrics").await, admin.send(upload.as_bytes()).await] {
+            assert_eq!((refused.status, refused.header("retry-after")), (429, Some("1")));
+        }
+        assert_eq!(admin.get("/status").await.status, 200);
+
+        slow.read_to_end(&mut Vec::new()).await.unwrap();
+        assert_eq!(admin.get("/metrics").await.status, 200);
+    })
+    .await;
 }
 
 #[tokio::test]

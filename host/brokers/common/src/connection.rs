@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::Clock;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{BoxFuture, Queues, Sink, Source};
 
 use crate::{ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
@@ -18,6 +19,8 @@ pub struct ConnectContext {
     pub clock: Arc<dyn Clock>,
     /// `host.state`.
     pub state_directory: PathBuf,
+    /// Limits what the sources of all connections read ahead.
+    pub message_memory: MessageMemory,
 }
 
 /// Opens the sources and destinations of one connection. All its subscriptions share it.

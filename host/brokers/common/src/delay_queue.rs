@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_contract::message_memory::{MessageHolder, MessageMemory};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 /// The number of deferred messages at which a queue is full.
 pub const MAX_MESSAGES: usize = 10_000;
-/// The size of the deferred messages at which a queue is full.
+/// The size of the deferred messages at which a queue is full, on a host with plenty of memory.
 pub const MAX_BYTES: usize = 64 << 20;
 
 /// The deferred messages of one source.
@@ -20,6 +21,8 @@ pub const MAX_BYTES: usize = 64 << 20;
 pub struct DelayQueue<T> {
     state: Mutex<State<T>>,
     first_changed: Notify,
+    /// Counts the messages' sizes towards the host's limit.
+    memory: MessageHolder,
 }
 
 #[derive(Debug)]
@@ -27,23 +30,22 @@ struct State<T> {
     /// Each message with its size. The serial number keeps equal times in the order of insertion.
     messages: BTreeMap<(Instant, u64), (T, usize)>,
     last_serial: u64,
-    bytes: usize,
-}
-
-impl<T> Default for DelayQueue<T> {
-    fn default() -> Self {
-        let state = State { messages: BTreeMap::new(), last_serial: 0, bytes: 0 };
-        Self { state: Mutex::new(state), first_changed: Notify::new() }
-    }
 }
 
 impl<T> DelayQueue<T> {
+    /// An empty queue.
+    #[must_use]
+    pub fn new(memory: &MessageMemory) -> Self {
+        let state = Mutex::new(State { messages: BTreeMap::new(), last_serial: 0 });
+        Self { state, first_changed: Notify::new(), memory: memory.add_holder() }
+    }
+
     /// Adds a message that occupies `bytes` of memory. Even a full queue accepts it, because the
     /// alternative would be to skip its delay.
     pub fn insert(&self, message: T, bytes: usize, delay: Duration) {
         let mut state = self.state.lock();
         state.last_serial += 1;
-        state.bytes += bytes;
+        self.memory.add(bytes);
 
         let key = (Instant::now() + delay, state.last_serial);
         state.messages.insert(key, (message, bytes));
@@ -55,14 +57,15 @@ impl<T> DelayQueue<T> {
     /// Whether the source must stop receiving until some messages are due.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        let state = self.state.lock();
-        state.messages.len() >= MAX_MESSAGES || state.bytes >= MAX_BYTES
+        let messages = self.state.lock().messages.len();
+        messages >= MAX_MESSAGES || (self.memory.held() > 0 && !self.has_room_for(0))
     }
 
-    /// Whether a message of this size leaves the queue below [`MAX_BYTES`].
+    /// Whether a message of this size leaves the queue below [`MAX_BYTES`], and within its part of
+    /// the host's memory.
     #[must_use]
     pub fn has_room_for(&self, bytes: usize) -> bool {
-        self.state.lock().bytes + bytes < MAX_BYTES
+        self.memory.held() + bytes < MAX_BYTES.min(self.memory.limit())
     }
 
     /// Waits until messages are due, and removes them. Only one task may wait. Cancel-safe.
@@ -86,10 +89,10 @@ impl<T> DelayQueue<T> {
     }
 
     fn take_until(&self, time: Instant) -> Vec<T> {
-        let State { messages, bytes, .. } = &mut *self.state.lock();
+        let messages = &mut self.state.lock().messages;
         let mut taken = Vec::new();
         for (_, (message, size)) in messages.extract_if(..(time, u64::MAX), |_, _| true) {
-            *bytes -= size;
+            self.memory.remove(size);
             taken.push(message);
         }
         taken
@@ -104,7 +107,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_message_that_is_due_sooner_ends_a_longer_wait() {
-        let (queue, start) = (DelayQueue::default(), Instant::now());
+        let (queue, start) = (DelayQueue::new(&MessageMemory::default()), Instant::now());
         queue.insert("late", 0, 60 * SECOND);
         let insert = async {
             tokio::time::sleep(SECOND).await;
@@ -120,7 +123,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_queue_is_full_by_number_or_size_until_messages_leave() {
         for (messages, bytes) in [(MAX_MESSAGES, 0), (2, MAX_BYTES / 2)] {
-            let queue = DelayQueue::default();
+            let queue = DelayQueue::new(&MessageMemory::default());
             queue.insert((), bytes, SECOND);
             for _ in 1..messages {
                 assert!(!queue.is_full());
@@ -132,5 +135,15 @@ mod tests {
             assert!(!queue.is_full());
             assert_eq!(queue.take_all().len(), messages - 1);
         }
+    }
+
+    #[tokio::test]
+    async fn the_queues_of_a_small_host_are_full_sooner() {
+        let queue = DelayQueue::new(&MessageMemory::new(16 << 20));
+        queue.insert((), 1 << 20, Duration::ZERO);
+        assert!(queue.is_full());
+
+        assert_eq!(queue.take_all().len(), 1);
+        assert!(!queue.is_full());
     }
 }

@@ -81,7 +81,10 @@ impl Broker for EmbeddedBroker {
         Box::pin(async {
             let queues = match &self.shared {
                 Some(queues) => queues.clone(),
-                None if config.section.is_volatile => EmbeddedQueues::memory(context.clock.clone()),
+                None if config.section.is_volatile => EmbeddedQueues::memory_with_limits(
+                    context.clock.clone(),
+                    Limits::MEMORY.within(context.message_memory.capacity()),
+                ),
                 None => open_durable(context).await?,
             };
             let connection = EmbeddedConnection { queues, is_shared: self.shared.is_some() };
@@ -101,9 +104,15 @@ fn parse_queue(name: &str) -> Result<String, TextError> {
 
 async fn open_durable(context: &ConnectContext) -> Result<EmbeddedQueues, OpenError> {
     let directory = EmbeddedBroker::directory(&context.state_directory);
-    EmbeddedQueues::open(&directory, context.clock.clone()).await.map_err(|error| {
-        OpenError::fatal(format!("the embedded broker can't be opened: {}", with_causes(&error)))
-    })
+    let limits = Limits::DURABLE.within(context.message_memory.capacity());
+    EmbeddedQueues::open_with_limits(&directory, context.clock.clone(), limits).await.map_err(
+        |error| {
+            OpenError::fatal(format!(
+                "the embedded broker can't be opened: {}",
+                with_causes(&error)
+            ))
+        },
+    )
 }
 
 fn source_info() -> SourceInfo {

@@ -18,6 +18,8 @@ pub(crate) const MAX_PEEK_MESSAGES: usize = 100;
 /// Maximum number of bytes in one peek. The first message is included even if it is larger.
 pub(crate) const MAX_PEEK_BYTES: usize = 8 << 20;
 
+const INDEX_BYTES_PER_MESSAGE: usize = 300;
+
 /// The limits of a broker. A queue and its dead letters may use a third of the messages and bytes
 /// that the other queues leave. The durable broker shares its disk in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,4 +44,11 @@ impl Limits {
     /// cached in memory.
     pub const DURABLE: Self =
         Self { message_bytes: 4 << 20, messages: 5_000_000, memory_bytes: 64 << 20 };
+
+    /// Lowers the limits, so that neither the bodies nor the index take more than `bytes` of memory.
+    #[must_use]
+    pub fn within(self, bytes: usize) -> Self {
+        let messages = self.messages.min(bytes / INDEX_BYTES_PER_MESSAGE);
+        Self { messages, memory_bytes: self.memory_bytes.min(bytes), ..self }
+    }
 }

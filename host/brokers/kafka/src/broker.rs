@@ -111,7 +111,11 @@ impl Broker for KafkaBroker {
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
         Box::pin(async {
             let settings = config.settings::<ClientSettings>()?.clone();
-            let client = Arc::new(Client::new(settings, context.clock.clone()));
+            let client = Arc::new(Client::new(
+                settings,
+                context.clock.clone(),
+                context.message_memory.clone(),
+            ));
 
             // Reads the secrets and the certificates, without waiting for a server.
             let created = client.run(|client| client.inspector().map(drop)).await;

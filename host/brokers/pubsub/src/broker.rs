@@ -156,7 +156,9 @@ impl Broker for PubsubBroker {
         Box::pin(async {
             let settings = config.settings::<PubsubSettings>()?.clone();
             let pubsub = Pubsub::connect(settings, context.clock.clone()).await;
-            Ok(Arc::new(pubsub.map_err(OpenError::fatal)?) as Arc<dyn Connection>)
+            let mut pubsub = pubsub.map_err(OpenError::fatal)?;
+            pubsub.message_memory = context.message_memory.clone();
+            Ok(Arc::new(pubsub) as Arc<dyn Connection>)
         })
     }
 }

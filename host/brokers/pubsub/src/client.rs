@@ -15,6 +15,7 @@ use hyper_util::client::proxy::matcher::Matcher;
 use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_broker_common::environment::{InvalidVariable, check_variables, variable};
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, TextError};
 use tokio::sync::OnceCell;
 use tonic::metadata::MetadataValue;
@@ -72,6 +73,8 @@ pub struct Pubsub {
     /// confirms and discards what is published to a topic without one, so sinks check these topics
     /// before they publish.
     pub(crate) unsubscribed: Arc<Mutex<HashSet<String>>>,
+    /// Limits what the service pushes to a stream.
+    pub(crate) message_memory: MessageMemory,
     /// The project for ids without one.
     project: Option<String>,
     /// The URL of Pub/Sub.
@@ -122,6 +125,7 @@ impl Pubsub {
             admin: Arc::default(),
             credentials,
             unsubscribed: Arc::default(),
+            message_memory: MessageMemory::default(),
             project,
             endpoint,
             resource_manager,

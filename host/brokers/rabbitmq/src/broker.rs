@@ -170,7 +170,8 @@ impl Broker for RabbitmqBroker {
     ) -> BoxFuture<'a, Result<Arc<dyn Connection>, OpenError>> {
         Box::pin(async {
             let settings = config.settings::<ClientSettings>()?.clone();
-            let client = Client::new(settings, context.clock.clone());
+            let client =
+                Client::new(settings, context.clock.clone(), context.message_memory.clone());
             client.read_credentials().await.map_err(OpenError::fatal)?;
             Ok(Arc::new(Rabbitmq::new(client)) as Arc<dyn Connection>)
         })

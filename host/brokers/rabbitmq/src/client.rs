@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, Timeouts, with_timeout};
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, TextError, with_causes};
 use pumphouse_reader::SecretError;
 use tokio::net::TcpStream;
@@ -24,6 +25,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(6);
 
 pub(crate) struct Client {
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) message_memory: MessageMemory,
     pub(crate) timeouts: Timeouts,
     pub(crate) tasks: Tasks,
     /// The idle sessions for management requests.
@@ -39,9 +41,14 @@ pub(crate) struct Credentials {
 }
 
 impl Client {
-    pub(crate) fn new(settings: ClientSettings, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(
+        settings: ClientSettings,
+        clock: Arc<dyn Clock>,
+        message_memory: MessageMemory,
+    ) -> Self {
         Self {
             clock,
+            message_memory,
             timeouts: Timeouts::default(),
             tasks: Tasks::default(),
             management: Mutex::default(),

@@ -11,7 +11,7 @@ use serde_json::json;
 use crate::args::Tail;
 use crate::exit::{Exit, note, try_print};
 use crate::input::check_name;
-use crate::output::render::{count, escape, first_messages, indented, result};
+use crate::output::render::{count, escape, first_messages_of, indented, result};
 use crate::remote::client::Client;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -57,7 +57,11 @@ fn describe(delivery: &Delivery) -> String {
     let output = indented(delivery.output.as_deref().unwrap_or_default());
     let mut lines =
         vec![format!("{time}  {receiver}  {id}  delivery {attempt}  {took:>7}  {result}{output}")];
-    lines.extend(first_messages(&delivery.published, describe_published));
+    lines.extend(first_messages_of(
+        delivery.published_count,
+        &delivery.published,
+        describe_published,
+    ));
     lines.join("\n  → ")
 }
 

@@ -9,7 +9,7 @@ use pumphouse_config::Host;
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_sandbox::{
     CompileWorker, HandlerSpec, HttpMock, LoadedHandler, Sandbox, SandboxError, SandboxSettings,
-    start_with_mock,
+    has_seccomp, start_with_mock,
 };
 
 use crate::exit::note;
@@ -65,8 +65,8 @@ pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         max_heavy_instances: 2,
         // A pool that is too small for the component would hide what the component needs.
         max_memory: max_memory.max(SandboxSettings::default().max_memory),
-        workers: (isolation == Isolation::Process).then(host::worker_program),
-        requires_seccomp: host.is_some_and(|host| host.requires_seccomp),
+        // The user runs their own handler here, so a machine without seccomp is no reason to refuse.
+        workers: (isolation == Isolation::Process && has_seccomp()).then(host::worker_program),
         compile_worker: Some(worker),
         ..SandboxSettings::default()
     }

@@ -38,11 +38,20 @@ pub(crate) fn backtrace(report: &CallReport) -> String {
 
 /// One line for each of a call's first messages, and one for the number of the others.
 pub(crate) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> Vec<String> {
+    first_messages_of(messages.len(), messages, line)
+}
+
+/// Like [`first_messages`], if `messages` has only the first ones of `total`.
+pub(crate) fn first_messages_of<T>(
+    total: usize,
+    messages: &[T],
+    line: impl Fn(&T) -> String,
+) -> Vec<String> {
     const MAX_SHOWN: usize = 10;
 
     let mut lines: Vec<_> = messages.iter().take(MAX_SHOWN).map(line).collect();
-    if messages.len() > MAX_SHOWN {
-        lines.push(format!("and {} more", messages.len() - MAX_SHOWN));
+    if total > lines.len() {
+        lines.push(format!("and {} more", total - lines.len()));
     }
     lines
 }

@@ -43,8 +43,6 @@ pub struct Host {
     pub max_instances: usize,
     /// Where handlers run.
     pub isolation: Isolation,
-    /// Whether the file says `isolation = "process"`. Otherwise, missing seccomp is only a warning.
-    pub requires_seccomp: bool,
     /// `http.ca_file`.
     pub http_ca_file: Option<PathBuf>,
 }
@@ -52,7 +50,7 @@ pub struct Host {
 impl Host {
     pub(super) fn read(table: &Table<'_>) -> Self {
         let isolations = [Isolation::Process, Isolation::None].map(|it| (it.label(), it));
-        let isolation = table.optional("isolation", one_of(isolations));
+        let isolation = table.optional("isolation", one_of(isolations)).unwrap_or_default();
         Self {
             state: table.optional_path("state").unwrap_or_else(|| table.directory().join("state")),
             store: table.optional("store", Secret::parser(table.directory())),
@@ -72,8 +70,7 @@ impl Host {
                 .unwrap_or(30 * SECOND),
             log: Log::read(&table.table("log")),
             max_instances: table.optional("max_instances", integer(1..=10_000)).unwrap_or(512),
-            isolation: isolation.unwrap_or_default(),
-            requires_seccomp: isolation == Some(Isolation::Process),
+            isolation,
             http_ca_file: table.table("http").optional_file("ca_file"),
         }
     }
@@ -104,7 +101,6 @@ impl Host {
             log,
             max_instances,
             isolation,
-            requires_seccomp,
             http_ca_file,
         } = self;
         vec![
@@ -118,10 +114,7 @@ impl Host {
             ("host.shutdown_timeout", *shutdown_timeout != new.shutdown_timeout),
             ("host.log", *log != new.log),
             ("host.max_instances", *max_instances != new.max_instances),
-            (
-                "host.isolation",
-                *isolation != new.isolation || *requires_seccomp != new.requires_seccomp,
-            ),
+            ("host.isolation", *isolation != new.isolation),
             ("host.http.ca_file", *http_ca_file != new.http_ca_file),
         ]
     }

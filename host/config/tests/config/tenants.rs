@@ -330,7 +330,10 @@ fn every_key_of_a_tcp_rule_is_read() {
     let rules = config.handlers["acme/orders"].grants.tcp.iter().map(ToString::to_string);
     assert_eq!(
         rules.collect::<Vec<_>>(),
-        ["db:3306 (max_connections 8, private addresses too)", "*:25 (max_connections 64)"]
+        [
+            "db:3306 (up to 8 connections from each host, private addresses too)",
+            "*:25 (up to 48 connections from each host)"
+        ]
     );
 }
 

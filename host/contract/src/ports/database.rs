@@ -166,6 +166,15 @@ pub trait Queryable: Send + Sync {
     /// has ended.
     fn query(&self, statement: Statement) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>>;
 
+    /// Like [`Self::query`], and adds the result's size to `memory` while the rows arrive.
+    fn query_counted(
+        &self,
+        statement: Statement,
+        _memory: Arc<dyn super::CallMemory>,
+    ) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        self.query(statement)
+    }
+
     /// The status after the last statement.
     fn status(&self) -> TransactionStatus {
         TransactionStatus::PerCall
@@ -258,6 +267,15 @@ pub struct Statement {
     pub text: String,
     /// The parameters, in order.
     pub parameters: Vec<Parameter>,
+}
+
+impl Statement {
+    /// The size of its text and its values, in bytes.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        let values = self.parameters.iter().filter_map(|parameter| parameter.value.as_ref());
+        self.text.len() + values.map(String::len).sum::<usize>()
+    }
 }
 
 /// A parameter of a statement.

@@ -58,6 +58,19 @@ pub trait Outbox: Send + Sync {
     /// The destination isn't granted or would refuse the message, or the outbox is full. The text
     /// is for the handler's author.
     fn add(&self, destination: &str, message: Outgoing) -> Result<(), String>;
+
+    /// Counts all later messages in `memory`, and keeps that as long as it has them.
+    fn count_in(&self, _memory: Arc<dyn CallMemory>) {}
+}
+
+/// Counts data that the host holds for a call as its tenant's memory, until it is dropped.
+pub trait CallMemory: Send + Sync {
+    /// Counts this many more bytes. If the host has no room for them, it may abort the call.
+    fn add(&self, bytes: usize);
+
+    /// Waits until other work needs the memory, and returns the reason. Drop the data soon
+    /// afterwards. Cancel-safe.
+    fn wait_until_needed(&self) -> BoxFuture<'_, String>;
 }
 
 /// A message handler.
@@ -83,6 +96,12 @@ pub trait Handler: Send + Sync {
     /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed.
     /// Reserves nothing. Cancel-safe.
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
+        Box::pin(std::future::ready(None))
+    }
+
+    /// Waits until the tenant has room for data of this size that belongs to no running call.
+    /// `None` if nothing counts the tenant's memory. Cancel-safe.
+    fn wait_for_memory(&self, _bytes: usize) -> BoxFuture<'_, Option<Arc<dyn CallMemory>>> {
         Box::pin(std::future::ready(None))
     }
 }

@@ -56,6 +56,8 @@ pub enum RetryCause {
     Conflict,
     /// The database failed during the transaction.
     Outage,
+    /// The host aborted the call, because its tenant lacked memory or connections.
+    Shortage,
 }
 
 /// How a delivery ended.

@@ -43,6 +43,7 @@ mod checklist;
 mod coverage;
 mod gap;
 mod idle;
+mod memory;
 mod reader;
 
 use std::collections::{HashMap, HashSet};
@@ -58,6 +59,7 @@ use tokio::time::{Instant, timeout};
 use self::checklist::{Checklist, Received};
 use self::gap::InitialDepth;
 use self::idle::IdleTimer;
+use self::memory::PassMemory;
 use self::reader::{Reader, RemovalError};
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
@@ -139,6 +141,7 @@ struct Pass<'a> {
     /// `None` unless the job redrives.
     redriver: Option<Redriver<'a>>,
     checklist: Checklist<'a>,
+    memory: PassMemory,
     /// Whether the pass ends early, because another job waits for the destination.
     is_turn_over: bool,
 }
@@ -173,6 +176,7 @@ impl<'a> Pass<'a> {
             owners: OwnerCheck::new(context, destination),
             redriver: Redriver::new(context, &job.request, destination, lock),
             checklist: Checklist::new(selection, ordered_subscriptions, destination.reports_depth),
+            memory: PassMemory::new(context, destination),
             is_turn_over: false,
         }
     }
@@ -221,7 +225,7 @@ impl<'a> Pass<'a> {
                 return Ok(());
             }
 
-            let letters = reader.receive(RECEIVE_WAIT.min(max_silence)).await?;
+            let letters = reader.receive(RECEIVE_WAIT.min(max_silence), &self.memory).await?;
             if letters.is_empty() && max_silence.is_zero() {
                 break; // this broker is never silent while it has messages
             }
@@ -393,6 +397,7 @@ impl<'a> Pass<'a> {
 
             let max_calls = |entry: &Entry| self.redriver.as_ref()?.max_calls(entry);
             let max = self.checklist.round_size(queue, max_calls);
+            let max = self.reserve_round(queue.get(..max).unwrap_or_default()).await?;
             let Some(count) = self.job.wait_for_round(max).await else { break };
             let round = queue.split_off(..count).unwrap_or_default();
 
@@ -412,6 +417,17 @@ impl<'a> Pass<'a> {
             self.remove(reader.as_deref_mut(), resolved).await?;
         }
         Ok(())
+    }
+
+    /// Returns how many of these dead letters fit in memory together.
+    async fn reserve_round(&self, entries: &[Entry]) -> JobResult<usize> {
+        // Only a redrive reads the messages, and a single one always fits.
+        if self.redriver.is_none() || entries.len() == 1 {
+            return Ok(entries.len());
+        }
+
+        let ids = entries.iter().map(|entry| entry.id.clone()).collect();
+        Ok(self.memory.reserve(self.context.index.message_sizes(ids).await?))
     }
 
     /// Does everything that comes before a dead letter's removal. The error says why it must stay.

@@ -16,6 +16,7 @@ use pumphouse_pump::{LeaseSettings, LeaseTable, LeasedDelivery, Unsettled};
 use pumphouse_store::dead_letters::{DeadLetter, Stored};
 use tokio::time::timeout;
 
+use super::memory::{self, PassMemory};
 use crate::context::Context;
 
 /// The lease that each receive and each extension asks for.
@@ -24,6 +25,9 @@ const LEASE: Duration = Duration::from_secs(60);
 const FIXED_LEASE: Duration = Duration::from_mins(5);
 /// A batch is in memory until the index has stored it.
 const MAX_BATCH: usize = 32;
+/// The expected size of the first messages, if a batch may repeat a key. A small batch would hide
+/// the later messages of its keys there.
+const FIRST_SIZE_WITH_SHARED_KEYS: usize = 1 << 20;
 
 const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
     length: LEASE,
@@ -43,6 +47,9 @@ pub(super) struct Reader<'a> {
     /// The messages that were received and not removed, by the dead letter's id.
     leased: HashMap<String, LeasedMessage>,
     next_sequence: usize,
+    /// The size of the largest recent message, because a broker doesn't say beforehand how large the
+    /// next ones are. Each receive of smaller ones halves it.
+    expected_size: usize,
 }
 
 struct LeasedMessage {
@@ -97,6 +104,7 @@ impl<'a> Reader<'a> {
         source: Arc<dyn Source>,
     ) -> Self {
         let leases = LeaseTable::start(source.clone(), context.clock.clone(), LEASE_SETTINGS);
+        let may_share_key = source.capabilities().batch_may_share_key;
         Self {
             context,
             destination,
@@ -105,6 +113,11 @@ impl<'a> Reader<'a> {
             leases,
             leased: HashMap::new(),
             next_sequence: 0,
+            expected_size: if may_share_key {
+                FIRST_SIZE_WITH_SHARED_KEYS
+            } else {
+                memory::MAX_BYTES
+            },
         }
     }
 
@@ -126,10 +139,16 @@ impl<'a> Reader<'a> {
     pub(super) async fn receive(
         &mut self,
         wait: Duration,
+        memory: &PassMemory,
     ) -> Result<Vec<DeadLetter>, ReceiveError> {
         let max = self.source.capabilities().receive_batch.min(MAX_BATCH);
+        let max = memory.reserve(std::iter::repeat_n(self.expected_size, max));
         let deliveries =
             self.source.receive(ReceiveRequest { max, wait, lease: self.lease_length() }).await?;
+
+        if let Some(largest) = deliveries.iter().map(|it| it.message.footprint()).max() {
+            self.expected_size = largest.max(self.expected_size / 2);
+        }
 
         let mut letters = Vec::new();
         for mut delivery in deliveries {

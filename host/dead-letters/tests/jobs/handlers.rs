@@ -112,7 +112,7 @@ async fn d_3_a_message_that_no_handler_got_goes_to_those_that_match() {
 
     let filter = Filter { handler: Some("acme/*".into()), ..Filter::default() };
     let results = two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await;
-    assert_eq!((results, two.calls()), (vec![Failed, Handled, Handled], [2, 1]));
+    assert_eq!((results, two.calls()), (vec![Handled, Failed, Handled], [2, 1]));
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn d_3_a_moved_message_goes_only_to_the_handlers_that_the_operator_names()
     }
 
     two.host.move_message(FOR_WORK).await;
-    assert_eq!(two.host.results(redrive_to(&["acme/stock"])).await, [Failed, Handled]);
+    assert_eq!(two.host.results(redrive_to(&["acme/stock"])).await, [Handled, Failed]);
     assert_eq!(two.calls(), [0, 1]);
 }
 
@@ -219,7 +219,7 @@ async fn d_3_a_redrive_publishes_only_what_reaches_exactly_its_handler() {
     let one = Host::start_with(|it| it.bindings[0].condition = condition("work")).await;
     one.reject(None, FOR_WORK).await;
     one.reject(None, "for nobody").await;
-    assert_eq!(one.results(publish()).await, [Failed, Published]);
+    assert_eq!(one.results(publish()).await, [Published, Failed]);
     assert_eq!((one.depth("work"), one.entries().await[0].message_id.as_str()), (1, "for nobody"));
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
+    Action, BoxFuture, Call, Capabilities, Event, Handler, Invocation, Observer, ReceiveError,
     ReceiveRequest, SettleError, SettleFailure, Settlement, Sink, Source, Version,
 };
 use pumphouse_contract::routing::BindingStates;
@@ -85,6 +85,7 @@ impl Host {
             tail: Arc::default(),
             observer: Arc::new(NoObserver),
             tracer: None,
+            message_memory: Default::default(),
             clock: clock.clone(),
             settings: settings(),
         };
@@ -153,6 +154,14 @@ impl Host {
     pub(crate) async fn reject_with_fast_clock(&self, body: &str) {
         let mut letter = self.dead_letter(None, body);
         letter.rejection.as_mut().unwrap().timestamp.0 += 3_600_000;
+        self.indexing_sink.publish(letter).await.unwrap();
+    }
+
+    /// Adds a dead letter with a large body, and with its number as the ordering key.
+    pub(crate) async fn reject_large(&self, number: usize, bytes: usize) {
+        let name = number.to_string();
+        let letter =
+            Outgoing { body: vec![b'x'; bytes].into(), ..self.dead_letter(Some(&name), &name) };
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
@@ -306,6 +315,9 @@ impl Catalog for TestCatalog {
 pub(crate) struct Traffic {
     pub(crate) received: Vec<Receipt>,
     pub(crate) settled: Vec<Settlement>,
+    /// The most messages of one receive, and that one request has removed.
+    pub(crate) largest_receive: usize,
+    pub(crate) largest_removal: usize,
     /// How the next requests to settle fail.
     pub(crate) failures: VecDeque<SettleFailure>,
 }
@@ -329,6 +341,8 @@ impl Source for TestSource {
         Box::pin(async move {
             let mut deliveries = self.inner.receive(request).await?;
             self.traffic.lock().received.extend(deliveries.iter().map(|it| it.receipt.clone()));
+            let largest = self.traffic.lock().largest_receive.max(deliveries.len());
+            self.traffic.lock().largest_receive = largest;
             if self.has_same_ids {
                 for delivery in &mut deliveries {
                     let message = Arc::make_mut(&mut delivery.message);
@@ -347,6 +361,8 @@ impl Source for TestSource {
                 move |settlement| Err(SettleError { settlement, failure, text: "no".into() });
             return Box::pin(async move { batch.into_iter().map(fail).collect() });
         }
+        let removals = batch.iter().filter(|it| it.action == Action::Remove).count();
+        traffic.largest_removal = traffic.largest_removal.max(removals);
         traffic.settled.extend(batch.clone());
         self.inner.settle(batch)
     }

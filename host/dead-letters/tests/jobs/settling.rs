@@ -1,6 +1,7 @@
 //! How a pass removes and releases messages.
 
 use pumphouse_contract::DeadLetterResult::{Handled, NotRemoved, Removed};
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::SettleFailure::{Gone, Refused, Retry};
 use pumphouse_store::dead_letters::Operation;
 
@@ -55,4 +56,19 @@ async fn a_failed_release_tells_the_next_pass_to_wait_unless_the_lease_is_gone()
         host.results(job(Operation::Scan, &[])).await;
         assert_eq!(host.index.set_leased(&any_lock(), "dead".into(), true).await, Ok(must_wait));
     }
+}
+
+#[tokio::test]
+async fn a_pass_receives_and_redrives_only_as_many_as_fit_in_memory() {
+    // One holder gets a sixteenth: two messages, but not the 3 KiB that the index adds to each.
+    let memory = MessageMemory::new(16 * 204_000);
+    let host = Host::start_with(|subscription| subscription.message_memory = memory).await;
+    for number in 0..20 {
+        host.reject_large(number, 100_000).await;
+    }
+
+    assert_eq!(host.results(job(redrive(), &[])).await, [Handled; 20]);
+
+    let traffic = host.catalog.traffic.lock();
+    assert_eq!((traffic.largest_receive, traffic.largest_removal), (2, 1));
 }

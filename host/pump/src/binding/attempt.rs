@@ -1,5 +1,5 @@
 //! An *attempt* is the work of one binding on one delivery. It usually makes one call. It makes none
-//! for a duplicate, and several after a hold, a failed canary or an interrupted transaction.
+//! for a duplicate, and several after a hold, an abort, a failed canary or an interrupted transaction.
 
 use std::sync::Arc;
 
@@ -32,7 +32,9 @@ pub(crate) struct Attempt<'a> {
     pub(super) conflicts: u8,
     /// How many of its transactions an outage has cut off.
     pub(super) outages: u8,
-    /// Describes the last of those outages. The status shows the text while this `Arc` is alive.
+    /// How many of its calls were repeated, because the host had aborted them.
+    pub(super) aborts: u8,
+    /// Describes the last outage. The status shows the text while this `Arc` is alive.
     pub(super) transaction_problem: Option<Arc<String>>,
 }
 
@@ -49,6 +51,7 @@ impl<'a> Attempt<'a> {
             suspect_lock: None,
             conflicts: 0,
             outages: 0,
+            aborts: 0,
             transaction_problem: None,
         }
     }

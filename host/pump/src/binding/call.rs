@@ -189,6 +189,9 @@ impl Caller {
         };
         let call = TimedReport { report, took: clock.mono().since(started) };
 
+        if call.report.was_aborted {
+            return Ok(CallEnd::Aborted(call)); // dropping the effects rolls back
+        }
         let Some(effects) = prepared.effects else { return Ok(CallEnd::Finished(call)) };
         let is_canary = matches!(prepared.role, Role::Canary(_));
         Box::pin(self.committer.commit_and_publish(*effects, call, is_canary, attempt)).await
@@ -243,7 +246,9 @@ impl Caller {
                 return Ok(CallEnd::Unpublished(why));
             }
             // That says nothing about the canary. The next try goes to the active version.
-            end @ (CallEnd::Interrupted(..) | CallEnd::NoCall(_)) => return Ok(end),
+            end @ (CallEnd::Interrupted(..) | CallEnd::Aborted(_) | CallEnd::NoCall(_)) => {
+                return Ok(end);
+            }
         };
 
         let Some(failure) = describe_failure(&call.report.result, message) else {

@@ -12,6 +12,9 @@ pub(super) enum CallEnd {
     Finished(TimedReport),
     /// A conflict or an outage has ended the transaction, so the handler's answer doesn't count.
     Interrupted(TimedReport, Interruption),
+    /// The host has aborted the call or its publishing, because the tenant lacked memory or
+    /// connections.
+    Aborted(TimedReport),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublished(TextError),
     NoCall(NoCall),

@@ -8,7 +8,8 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use pumphouse_contract::ports::{ParentSpan, StoredMark, TransactionMode};
+use futures_util::FutureExt as _;
+use pumphouse_contract::ports::{Outbox as _, ParentSpan, StoredMark, TransactionMode};
 use pumphouse_contract::store::IdHash;
 use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter, TextError};
 use sha2::{Digest, Sha256};
@@ -31,7 +32,7 @@ use crate::outbox::{self, AddressedMessage, CallOutbox};
 use crate::record::Recorder;
 use crate::record::attempt::TimedReport;
 use crate::settings::{BindingSettings, Subscription};
-use crate::waiter::{Recalled, Until};
+use crate::waiter::{GRACE, Recalled, Until};
 
 const PUBLISH_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
@@ -101,12 +102,22 @@ impl Committer {
         is_canary: bool,
         attempt: &mut Attempt<'_>,
     ) -> Result<CallEnd, Recalled> {
-        let messages = match outbox {
-            Some(outbox) if call.is_ack() => self.take_messages(&outbox, attempt).await?,
+        let messages = match &outbox {
+            Some(outbox) if call.is_ack() => self.take_messages(outbox, attempt).await?,
             Some(_) | None => Vec::new(),
         };
 
         if let (Some(database), Some(transaction)) = (&self.database, transaction) {
+            // The abort has come too late to stop the call, but in time to stop its commit.
+            let abort =
+                outbox.as_ref().and_then(|it| it.wait_until_memory_is_needed().now_or_never());
+            if let Some(reason) = abort
+                && !messages.is_empty()
+            {
+                call.report.result = Err(Fault::new(FaultKind::Starved, reason));
+                return Ok(CallEnd::Aborted(call));
+            }
+
             let stored = self.encode_for_mark(&messages, is_canary);
             let span = attempt.record.span.get().map(|span| &**span as &dyn ParentSpan);
             let end = transaction.end(&mut call.report, call.took, stored, span);
@@ -129,13 +140,22 @@ impl Committer {
             }
         }
 
-        if call.is_ack()
-            && let Err(why) = self.publish(messages, is_canary, attempt).await?
-        {
-            if attempt.record.has_committed {
-                return Ok(CallEnd::Unpublished(why));
+        if !call.is_ack() {
+            return Ok(CallEnd::Finished(call));
+        }
+        // Without a mark, the next delivery would apply the transaction again.
+        let must_finish = attempt.record.has_committed && !self.settings.has_marks_in_database();
+        let abortable = if must_finish { None } else { outbox.as_deref() };
+        match unless_aborted(abortable, self.publish(messages, is_canary, attempt)).await {
+            Ok(published) => match published? {
+                Ok(()) => {}
+                Err(why) if attempt.record.has_committed => return Ok(CallEnd::Unpublished(why)),
+                Err(why) => call.report.result = Err(Fault::new(FaultKind::Error, why.to_string())),
+            },
+            Err(fault) => {
+                call.report.result = Err(fault);
+                return Ok(CallEnd::Aborted(call));
             }
-            call.report.result = Err(Fault::new(FaultKind::Error, why.to_string()));
         }
         Ok(CallEnd::Finished(call))
     }
@@ -188,10 +208,17 @@ impl Committer {
             mark.id != deduplicate::id_hash(attempt.incoming);
 
         let outbox = self.new_outbox(attempt.incoming, mark.id);
-        match outbox.restore(mark.messages) {
-            Ok(()) => self.publish(outbox.take(), is_canary, attempt).await,
-            Err(why) => Ok(Err(why)),
+        let memory = self.settings.handler.wait_for_memory(mark.messages.len());
+        if let Some(memory) = attempt.waiter.recall.run(Until::Drain, memory).await? {
+            outbox.count_in(memory);
         }
+        if let Err(why) = outbox.restore(mark.messages) {
+            return Ok(Err(why));
+        }
+
+        // After an abort, the mark still has the messages for the next delivery.
+        let published = self.publish(outbox.take(), is_canary, attempt);
+        unless_aborted(Some(&outbox), published).await.unwrap_or(Err(Recalled))
     }
 
     /// Publishes until every message is confirmed (P-2), however long a destination is unavailable
@@ -262,5 +289,24 @@ impl Committer {
             format!("{key} {}", original_id.0).into()
         };
         self.publisher.new_outbox(incoming.message.clone(), &identity)
+    }
+}
+
+/// Publishes an outbox's messages, but gives up shortly after other work needs their memory.
+/// Otherwise a tenant whose destination is down could keep more than its share for hours.
+async fn unless_aborted<F: Future>(
+    outbox: Option<&CallOutbox>,
+    publish: F,
+) -> Result<F::Output, Fault> {
+    let Some(outbox) = outbox else { return Ok(publish.await) };
+    let aborted = async {
+        let reason = outbox.wait_until_memory_is_needed().await;
+        sleep(GRACE).await;
+        Fault::new(FaultKind::Starved, reason)
+    };
+    tokio::select! {
+        biased;
+        output = publish => Ok(output),
+        fault = aborted => Err(fault),
     }
 }

@@ -54,6 +54,9 @@ use crate::record::log::{self, FirstTime};
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{Recalled, Until, Waiter};
 
+/// How many aborted calls of one delivery are repeated. Another host may have more room.
+const MAX_ABORTS: u8 = 3;
+
 #[derive(PartialEq, Eq)]
 enum TryResult {
     Decided(Decision),
@@ -134,6 +137,7 @@ impl Binding {
             CallEnd::Interrupted(call, cause) => {
                 Box::pin(self.decide_interrupted(call, cause, attempt)).await?
             }
+            CallEnd::Aborted(call) => self.decide_aborted(call, attempt),
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
@@ -229,6 +233,21 @@ impl Binding {
                 Ok(TryResult::Decided(self.apply_policy(call, attempt)))
             }
         }
+    }
+
+    /// Repeats a call that the host has aborted, so that a shortage costs its message no delivery. The
+    /// next call waits until there is room for it. A call that may have committed isn't repeated.
+    fn decide_aborted(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> TryResult {
+        self.recorder.observer.record(Event::CallAborted);
+        let may_have_committed =
+            attempt.record.has_committed || self.caller.committer.has_manual_transactions();
+        if may_have_committed || attempt.aborts >= MAX_ABORTS {
+            return TryResult::Decided(self.apply_policy(call, attempt));
+        }
+
+        attempt.aborts += 1;
+        self.recorder.retry_after_abort(&mut attempt.record, call);
+        TryResult::TryAgain
     }
 
     async fn decide_without_call(

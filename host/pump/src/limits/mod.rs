@@ -6,19 +6,25 @@
 //! still counts towards its own subscription's `concurrency`.
 
 pub(crate) mod hold;
+pub(crate) mod memory;
 pub(crate) mod rate;
 pub(crate) mod shared;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::select_all;
 use tokio::sync::OwnedSemaphorePermit;
 
+use self::memory::ReceivedMessages;
 use self::rate::{CallPermit, RateLimiter};
 use self::shared::SharedLimit;
 use crate::carryover::Carryover;
 use crate::settings::{BindingSettings, Subscription};
+
+/// After this many messages in a row without a call, receives ignore how many calls could start.
+const MIN_MESSAGES_WITHOUT_CALL: usize = 100;
 
 /// The right to process one message. Dropping it lets the next message start.
 #[derive(Debug, Default)]
@@ -82,6 +88,9 @@ pub(crate) struct Limits {
     /// acquire a handler's limit before the tenant's, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
     rate_limiters: Vec<Arc<RateLimiter>>,
+    pub(crate) memory: Arc<ReceivedMessages>,
+    /// How many messages in a row have needed no call, such as unmatched ones and duplicates.
+    messages_without_call: AtomicUsize,
 }
 
 /// The limits of one binding. A message acquires them just before its call.
@@ -173,7 +182,23 @@ impl Limits {
             concurrency: max_calls.fold(subscription.settings.concurrency, usize::min).max(1),
             shared,
             rate_limiters: subscription.rate_limiters.clone(),
+            memory: ReceivedMessages::new(&subscription.message_memory),
+            messages_without_call: AtomicUsize::new(0),
         }
+    }
+
+    /// Counts a message that was handled or rejected.
+    pub(crate) fn count_message(&self, had_call: bool) {
+        if had_call {
+            self.messages_without_call.store(0, Relaxed);
+        } else {
+            self.messages_without_call.fetch_add(1, Relaxed);
+        }
+    }
+
+    /// Whether the next messages will probably need calls, and so room in the sandbox.
+    pub(crate) fn messages_need_calls(&self) -> bool {
+        self.messages_without_call.load(Relaxed) < MIN_MESSAGES_WITHOUT_CALL
     }
 
     /// The maximum number of concurrent calls, apart from the shared limits.

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::ports::{Outbox, Sink};
+use pumphouse_contract::ports::{CallMemory, Outbox, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
@@ -39,6 +39,8 @@ pub struct CallOutbox {
     /// The context of the delivery's span, if traces are on.
     trace: OnceLock<TraceContext>,
     contents: Mutex<Contents>,
+    /// Counts the messages as their tenant's. So keep the outbox until they are published.
+    memory: OnceLock<Arc<dyn CallMemory>>,
 }
 
 #[derive(Default)]
@@ -61,6 +63,10 @@ impl Outbox for CallOutbox {
         // A sender's trace must not make the handler's message fail.
         self.insert(destination, traced).or_else(|_| self.insert(destination, message))
     }
+
+    fn count_in(&self, memory: Arc<dyn CallMemory>) {
+        self.memory.get_or_init(|| memory);
+    }
 }
 
 impl CallOutbox {
@@ -74,6 +80,7 @@ impl CallOutbox {
             destinations: None,
             trace: OnceLock::new(),
             contents: Mutex::default(),
+            memory: OnceLock::new(),
         }
     }
 
@@ -93,12 +100,21 @@ impl CallOutbox {
             destinations: Some(destinations),
             trace: OnceLock::new(),
             contents: Mutex::default(),
+            memory: OnceLock::new(),
         }
     }
 
     /// Makes the messages continue this context instead of the incoming one.
     pub(crate) fn set_trace(&self, context: TraceContext) {
         self.trace.get_or_init(|| context);
+    }
+
+    /// Waits until other work needs the memory of the messages, and returns the reason. Cancel-safe.
+    pub(crate) async fn wait_until_memory_is_needed(&self) -> String {
+        match self.memory.get() {
+            Some(memory) => memory.wait_until_needed().await,
+            None => std::future::pending().await,
+        }
     }
 
     /// Removes the messages, and returns them in the handler's order.
@@ -141,6 +157,9 @@ impl CallOutbox {
                 .map_err(|why| format!("can't publish to `{destination}`: {why}"))?;
         }
 
+        if let Some(memory) = self.memory.get() {
+            memory.add(bytes - contents.bytes + size_of::<AddressedMessage>());
+        }
         let destination = Arc::<str>::from(destination);
         contents.bytes = bytes;
         contents.counts.insert(destination.clone(), position + 1);

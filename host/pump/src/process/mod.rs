@@ -26,6 +26,7 @@ use crate::incoming::Incoming;
 use crate::lanes::{Place, Unfinished};
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
+use crate::limits::memory::CountedMessage;
 use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
 use crate::record::log::{self, FirstTime};
@@ -51,13 +52,16 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
     let expected: Vec<_> =
         deliveries.iter().map(|_| context.batching.expect_settlement()).collect();
 
-    for ((delivery, slot), expected) in deliveries.into_iter().zip(slots).zip(expected) {
+    let counted = context.limits.memory.add(&deliveries);
+    let guards = expected.into_iter().zip(counted);
+
+    for ((delivery, slot), guards) in deliveries.into_iter().zip(slots).zip(guards) {
         // Join the queue of its ordering key (its *lane*) now, because tasks start in any order.
         let place = context.enter_lane(&delivery.message);
         let leased = context.leases.insert(delivery);
 
         // Boxed, because spawning would copy the large future several times.
-        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, expected)));
+        context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, guards)));
     }
 }
 
@@ -67,7 +71,7 @@ async fn run_task(
     leased: LeasedDelivery,
     place: Option<Place>,
     mut slot: Slot,
-    expected_settlement: ExpectedSettlement,
+    (expected_settlement, _memory): (ExpectedSettlement, CountedMessage),
 ) {
     let _in_progress = context.progress.begin(leased.message(), context.now());
     let recall = Recall::new(context.name(), &context.signals, Some(&leased));
@@ -248,6 +252,9 @@ impl Processor<'_> {
                 Box::pin(rejected.publish(record, waiter)).await
             }
         };
+        if action == Action::Remove || record.call.is_some() {
+            self.context.limits.count_message(record.call.is_some());
+        }
         recorder.attempt_ended(record, decision, Some(action));
         action
     }

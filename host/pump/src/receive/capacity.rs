@@ -12,6 +12,7 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::context::Context;
+use crate::limits::memory::ExpectedMessages;
 use crate::limits::shared::acquire;
 use crate::limits::{Limits, Slot};
 use crate::settings::BindingSettings;
@@ -27,12 +28,12 @@ const EMPTY_PAUSE: Duration = Duration::from_millis(200);
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
 
 /// The slots for one receive.
-#[derive(Debug)]
 pub(crate) struct Reservation {
     pub(crate) slots: Vec<Slot>,
     /// Held until the messages are dispatched, if the sandbox has limited room for the tenant's
     /// calls. See [`Capacity::wait_for_room`].
     _room_lock: Option<OwnedMutexGuard<()>>,
+    _memory: ExpectedMessages,
 }
 
 /// Reserves slots for receives, within the subscription's limits.
@@ -85,6 +86,7 @@ impl Capacity {
             if self.is_connecting() { None } else { Some(self.collect_lock.lock().await) };
 
         let own = acquire(&self.own).await;
+        let fitting = self.limits().memory.wait_for_room().await;
         let (room, room_lock) = self.wait_for_room().await;
         let allowed = self.limits().wait_for_rate().await;
 
@@ -95,8 +97,9 @@ impl Capacity {
         };
 
         let mut slots = vec![Slot::new(own, shared)];
-        self.fill(&mut slots, self.max_batch.min(room).min(allowed)).await;
-        Reservation { slots, _room_lock: room_lock }
+        self.fill(&mut slots, self.max_batch.min(room).min(allowed).min(fitting)).await;
+        let memory = self.limits().memory.expect(slots.len());
+        Reservation { slots, _room_lock: room_lock, _memory: memory }
     }
 
     /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for
@@ -109,7 +112,7 @@ impl Capacity {
     /// without making them queue. Unlike a slot, room can't be reserved. So if it is limited, this
     /// function also returns a lock that keeps other receives from counting on the same room.
     async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
-        if self.handler_room().await.is_none() {
+        if self.handler_room().await.is_none() || !self.limits().messages_need_calls() {
             return (usize::MAX, None);
         }
 

@@ -117,6 +117,13 @@ pub(crate) fn canary_failed(
     }
 }
 
+pub(crate) fn call_repeated(fault: &Fault, version: &dyn Version, span: impl Fn() -> Span) {
+    if version.may_log_fault(fault.kind, fault.detail.len()) {
+        let _span = span().entered();
+        tracing::warn!(reason = fault.detail, handler = version.name(), "call will be repeated");
+    }
+}
+
 pub(crate) fn delay_shortened(subscription: &str, delay: Duration) {
     tracing::warn!(
         subscription,

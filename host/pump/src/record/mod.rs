@@ -167,11 +167,31 @@ impl Recorder {
             Interruption::Conflict(why) => (RetryCause::Conflict, why),
             Interruption::Outage(why) | Interruption::Disk(why) => (RetryCause::Outage, why),
         };
+        let detail = format!("the transaction was interrupted: {why}");
+        call.report.result = Err(Fault::new(FaultKind::Host, detail));
+        self.retry(record, call, cause, delay);
+    }
+
+    /// The same for a call that the host has aborted.
+    pub(crate) fn retry_after_abort(&self, record: &mut AttemptRecord<'_>, call: TimedReport) {
+        if let Some(fault) = call.fault()
+            && let Some(version) = self.version(record)
+        {
+            log::call_repeated(fault, &*version, || record.log_span());
+        }
+        self.retry(record, call, RetryCause::Shortage, Duration::ZERO);
+    }
+
+    fn retry(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        call: TimedReport,
+        cause: RetryCause,
+        delay: Duration,
+    ) {
         add_retry_to_span(record, cause);
         self.observer.record(Event::CallInterrupted { took: call.took, usage: call.report.usage });
 
-        let detail = format!("the transaction was interrupted: {why}");
-        call.report.result = Err(Fault::new(FaultKind::Host, detail));
         record.call = Some(call);
         self.show_in_tail(record, || Outcome::Defer(Some(delay)));
         record.call = None;
@@ -268,7 +288,8 @@ impl Recorder {
             count: record.incoming.count,
             outcome: outcome(),
             call,
-            published: record.published.clone(),
+            published: record.published.iter().take(tail::MAX_PUBLISHED).cloned().collect(),
+            published_count: record.published.len(),
         });
     }
 

@@ -10,8 +10,10 @@ use parking_lot::Mutex;
 use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
 use tokio::time::Instant;
 
-/// A record has up to 7 KiB, and about 100 bytes for each message that its handler has published.
+/// A record has up to 7 KiB, and about 100 bytes for each published message that it lists.
 const MAX_RECORDS: usize = 512;
+/// A call can publish a thousand messages, so a record lists only the first ones.
+pub(super) const MAX_PUBLISHED: usize = 20;
 /// How long recording continues after a read.
 const WATCH_TIME: Duration = Duration::from_secs(30);
 

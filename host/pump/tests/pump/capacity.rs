@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Handler, Version};
+use pumphouse_contract::routing::Unmatched;
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{Budget, Outcome};
 use pumphouse_pump::{RateLimiter, SharedLimit};
@@ -16,6 +18,7 @@ use crate::common::{
     BOTH, CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually,
     setup, stop,
 };
+use crate::several_handlers::only_type;
 
 /// A handler with room for a changeable number of calls. `None` means any number.
 struct LimitedHandler {
@@ -413,4 +416,38 @@ async fn a_running_pump_uses_a_raised_limit_of_its_tenant() {
     limit.set_max(400);
     let (calls, _) = count_per_second(&setup).await;
     assert!(calls >= 720, "{calls} calls");
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_18_large_messages_are_received_only_while_they_fit_into_the_hosts_memory() {
+    let (handler, max_running) = counting_concurrency(Duration::from_secs(1));
+    let mut setup = setup(CAPABILITIES, 50, handler);
+    // A pump alone gets a sixteenth, which is a little more than four of these.
+    setup.subscription.message_memory = MessageMemory::new(16 * 4_500_000);
+    (0..20).for_each(|n| setup.source.publish(&format!("{n}{}", "x".repeat(1_000_000)), None));
+
+    let pump = setup.start();
+    sleep(Duration::from_millis(500)).await;
+    let problem = pump.status().problem.unwrap();
+    assert!(problem.contains("its part of the host's memory"), "{problem}");
+
+    eventually("all are handled", || setup.source.left() == 0).await;
+    assert!((2..=4).contains(&max_running.load(Ordering::SeqCst)));
+    stop(&pump).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn s_4_unmatched_messages_are_not_limited_like_calls() {
+    let mut setup = setup(CAPABILITIES, 16, always(Outcome::Ack));
+    let (_room, room) = watch::channel(Some(1));
+    setup.binding().handler = Arc::new(LimitedHandler { inner: always(Outcome::Ack), room });
+    setup.binding().condition = only_type("wanted");
+    setup.subscription.routing.unmatched = Unmatched::Ack;
+    (0..1_000).for_each(|n| setup.source.publish(&n.to_string(), None));
+
+    let pump = setup.start();
+    eventually("all are removed", || setup.source.left() == 0).await;
+    let single_receives = setup.events.count("Received { messages: 1,");
+    assert!(single_receives < 200, "{single_receives}");
+    stop(&pump).await;
 }

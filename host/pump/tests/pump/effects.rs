@@ -185,7 +185,8 @@ async fn messages_without_a_key_leave_concurrently_and_the_tail_shows_them() {
 
     assert!(started.elapsed() < STEP * 10);
     let page = setup.subscription.tail.read(None, Some(0));
-    assert_eq!((page.deliveries[0].published.len(), setup.events.count("Published")), (50, 50));
+    assert_eq!((page.deliveries[0].published_count, setup.events.count("Published")), (50, 50));
+    assert_eq!(page.deliveries[0].published.len(), 20, "a record is bounded");
 }
 
 #[tokio::test(start_paused = true)]
@@ -204,6 +205,46 @@ async fn p_7_a_subscription_waits_for_a_destination_and_repeats_only_what_is_unc
     wait_until_empty(&setup).await;
     assert_eq!(ledger.records().sent.len(), 30);
     assert_eq!((rejections(&setup).len(), pump.status().problem), (0, None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn c_18_an_aborted_call_is_repeated_three_times_within_its_delivery() {
+    for (aborts, deliveries) in [(3, 1), (4, 2)] {
+        let (ledger, setup) = strict(Has::Database, &vec![Ending::Aborted; aborts]);
+        setup.source.publish("a", None);
+        let _pump = setup.start();
+        wait_until_empty(&setup).await;
+
+        assert_eq!(setup.events.count("Received { messages: 1"), deliveries);
+        assert_eq!((setup.events.count("CallAborted"), rejections(&setup).len()), (aborts, 0));
+        let records = ledger.records();
+        assert_eq!((records.rows_of("a"), records.sent.len()), (1, 3));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p_7_messages_that_wait_for_their_destination_give_up_memory_that_others_need() {
+    let (ledger, setup) = strict(Has::Nothing, &[Ending::OutboxNeeded]);
+    ledger.records().is_destination_away = true;
+    setup.source.publish("a", None);
+    let _pump = setup.start();
+    sleep(OUTAGE).await;
+    assert_eq!((setup.events.count("CallAborted"), ledger.records().calls.len()), (1, 2));
+
+    ledger.records().is_destination_away = false;
+    wait_until_empty(&setup).await;
+    assert_eq!((ledger.records().sent.len(), rejections(&setup).len()), (3, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn t_1_a_call_whose_memory_is_needed_before_its_commit_is_rolled_back_and_repeated() {
+    let (ledger, setup) = strict(Has::Database, &[Ending::OutboxNeeded]);
+    setup.source.publish("a", None);
+    let _pump = setup.start();
+    wait_until_empty(&setup).await;
+
+    let records = ledger.records();
+    assert_eq!((records.calls.len(), records.rows_of("a"), records.sent.len()), (2, 1, 3));
 }
 
 #[tokio::test(start_paused = true)]

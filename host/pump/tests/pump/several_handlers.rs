@@ -42,7 +42,7 @@ fn setup_with(
     (setup, states)
 }
 
-fn only_type(name: &str) -> MessageCondition {
+pub(crate) fn only_type(name: &str) -> MessageCondition {
     MessageCondition(BTreeMap::from([(Field::Header("type".into()), vec![name.to_owned()])]))
 }
 

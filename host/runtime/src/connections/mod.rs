@@ -19,6 +19,7 @@ use pumphouse_broker_common::{
 };
 use pumphouse_config::{Binding, Config, Subscription};
 use pumphouse_contract::Clock;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{Queues, Sink, Source};
 use pumphouse_embedded::EmbeddedBroker;
 use pumphouse_pump::{Sinks, SystemClock};
@@ -62,8 +63,17 @@ impl Connections {
     }
 
     fn with_clock(config: &Config, clock: Arc<dyn Clock>) -> Self {
-        let context = ConnectContext { clock, state_directory: config.host.state.clone() };
+        let context = ConnectContext {
+            clock,
+            state_directory: config.host.state.clone(),
+            message_memory: MessageMemory::new(pumphouse_sandbox::host_memory()),
+        };
         Self { configured: reuse_or_create(config, &[]), context, sink_answers: Arc::default() }
+    }
+
+    /// Limits the messages of all subscriptions. A reload keeps it.
+    pub(crate) fn message_memory(&self) -> &MessageMemory {
+        &self.context.message_memory
     }
 
     /// Prepares the connections of a host, and opens the embedded broker if it's needed.

@@ -36,7 +36,7 @@ pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -
     SandboxSettings {
         cache: Some(config.host.state.join("cache")),
         workers: if config.host.isolation == Isolation::Process { worker.clone() } else { None },
-        requires_seccomp: config.host.requires_seccomp,
+        requires_seccomp: config.host.isolation == Isolation::Process,
         compile_worker: worker.map(Into::into),
         http_ca_files: config.host.http_ca_file.iter().cloned().collect(),
         admin_addresses: config.host.listen_addresses(),

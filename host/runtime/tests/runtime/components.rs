@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Handlers;
 use pumphouse_runtime::{Brokers, ComponentWatcher, EmbeddedBroker, Fallback, Host};
-use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
+use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 use tempfile::TempDir;
 
 use sha2 as _; // for `common`, whose file is in another crate
@@ -253,11 +253,7 @@ async fn a_reload_does_not_keep_a_version_that_no_longer_starts() {
 
 #[tokio::test]
 async fn replacing_the_file_cancels_its_compilation() {
-    let worker = WorkerProgram {
-        path: "/bin/sh".into(),
-        arguments: ["-c", "exec sleep 600"].map(Into::into).into(),
-    };
-    let compile_worker = Some(worker.into());
+    let compile_worker = Some(crate::endless_compiler().into());
     let settings =
         SandboxSettings { max_instances: 8, compile_worker, ..SandboxSettings::default() };
     let (sandbox, path) = (pumphouse_sandbox::start(settings).unwrap(), common::file(&version(1)));

@@ -71,6 +71,7 @@ impl Fixture {
         let text = format!(
             r#"
             host.admin.listen = "off"
+            host.isolation = "none"
             host.max_instances = 8
             embedded.mode = "memory"
             tenants.shop.handlers.ledger.grants = {{ {grants} }}

@@ -16,3 +16,13 @@ mod components;
 mod databases;
 mod readiness;
 mod start;
+
+/// Answers each inspection with the summary of a small component, but never finishes a compilation.
+fn endless_compiler() -> pumphouse_runtime::WorkerProgram {
+    let no_bundle = r"A\0\0\0\0\0\0\0\0";
+    let summary = r"A\011\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";
+    let line =
+        format!("[ $7 = 0 ] && exec sleep 600; cat > /dev/null; printf '{no_bundle}{summary}'");
+    let arguments = ["-c", &line, "worker"].map(Into::into).into();
+    pumphouse_runtime::WorkerProgram { path: "/bin/sh".into(), arguments }
+}

@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::isolation::Isolation;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
-use pumphouse_sandbox::WorkerProgram;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -31,6 +29,7 @@ fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
     fs::write(directory.join("token"), "0123456789abcdef0123456789abcdef")?;
     let text = format!(
         r#"
+        host.isolation = "none"
         host.admin = {{ listen = "{address}", token.file = "token" }}
         tenants.shop.handlers.orders.component = "orders.wasm"
 
@@ -47,15 +46,10 @@ fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
 #[tokio::test]
 async fn a_host_waits_up_to_five_minutes_for_its_first_compilation() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let (mut config, address) = configure(directory.path())?;
+    let (config, address) = configure(directory.path())?;
     fs::write(directory.path().join("orders.wasm"), common::version(1))?;
-    let slow_worker = WorkerProgram {
-        path: "/bin/sh".into(),
-        arguments: ["-c", "exec sleep 120"].map(Into::into).into(),
-    };
 
-    config.host.isolation = Isolation::None;
-    let host = Host::builder(config).worker_program(slow_worker).start().await?;
+    let host = Host::builder(config).worker_program(crate::endless_compiler()).start().await?;
     let response = get_readiness(address).await?;
     assert!(response.starts_with("HTTP/1.1 503") && response.contains("starting"), "{response}");
 

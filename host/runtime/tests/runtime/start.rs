@@ -5,7 +5,6 @@ use std::fs;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
-use pumphouse_sandbox::WorkerProgram;
 
 use crate::common;
 
@@ -24,11 +23,7 @@ async fn only_a_handler_with_waiting_messages_gets_priority() -> Result<(), Box<
     let loaded = pumphouse_config::parse(CONFIG, &directory.path().join("p.toml"), &brokers);
     let mut config = loaded.unwrap().config;
     config.host.admin_listen = None;
-    let slow_worker = WorkerProgram {
-        path: "/bin/sh".into(),
-        arguments: ["-c", "exec sleep 120"].map(Into::into).into(),
-    };
-    let host = Host::builder(config).worker_program(slow_worker).start().await?;
+    let host = Host::builder(config).worker_program(crate::endless_compiler()).start().await?;
 
     host.queues().publish("busy", Outgoing::default()).await.unwrap();
     fs::write(directory.path().join("handler.wasm"), common::version(1))?;

@@ -5,6 +5,13 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// The name of the custom section with a handler's files. It holds a tar archive of regular
+/// files. In a composed component, it may belong to one of the parts.
+pub const FILES_SECTION: &str = "pumphouse:files";
+
+/// About the largest size of an encoded [`BundleIndex`].
+pub const MAX_INDEX_BYTES: u64 = 5 << 20;
+
 /// The only folder that a guest can write to.
 pub const TEMPORARY: &str = "tmp";
 
@@ -12,6 +19,8 @@ pub const TEMPORARY: &str = "tmp";
 pub const MAX_PATH_BYTES: usize = 1_024;
 
 /// A bundle's paths. A file has its bytes in the archive, and a folder has `None`.
+///
+/// A bundle's file starts with this index, as a [frame](crate::encode). The archive follows.
 pub type BundleIndex = BTreeMap<String, Option<Range<u64>>>;
 
 /// Applies a relative path to the path of a folder. As on Unix, the parent of the root is the root.

@@ -14,7 +14,6 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{Count, Headers, Message, Timestamp, TraceContext};
 use serde::{Deserialize, Serialize};
 
-use crate::bundle::BundleIndex;
 use crate::frame::Id;
 use crate::network::DialError;
 use crate::profile::{PoolSizes, Profile};
@@ -72,7 +71,7 @@ pub enum Object {
         /// The handler's `limits.memory`, in bytes.
         max_memory: u64,
     },
-    /// Comes with the file of its archive, if it has a bundle.
+    /// Comes with the file of its bundle, if it has one.
     Version(Box<VersionData>),
 }
 
@@ -83,8 +82,8 @@ pub struct VersionData {
     pub spec: VersionSpec,
     /// The digest of the version's component.
     pub digest: String,
-    /// The paths of its bundled files, if it has any.
-    pub bundle: Option<BundleIndex>,
+    /// Whether it has bundled files.
+    pub has_bundle: bool,
     /// The trusted certificate authorities. Empty if no rule allows HTTPS or TCP.
     pub roots: Vec<Bytes>,
     /// `None` if it has neither a role nor a service account.

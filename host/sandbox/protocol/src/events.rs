@@ -141,8 +141,8 @@ pub enum Request {
         /// The server to connect to.
         request: SocketRequest,
     },
-    /// Reserves more memory for a call, up to its `limits.memory`. The reply waits until the budget has
-    /// room. While one request waits, the supervisor keeps only the call's latest further one.
+    /// Reserves more memory for a call, up to its `limits.memory`. If the budget has no room, the
+    /// supervisor aborts a call, which may be this one. While one request waits, the supervisor keeps only the call's latest further one.
     Memory {
         /// The call.
         call: Id,

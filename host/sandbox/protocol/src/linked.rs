@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
+use crate::compile::Task;
 use crate::profile::{PoolSizes, Profile};
 
 /// The worker that is linked into the host's program. If the settings name programs for workers and
@@ -29,5 +30,5 @@ pub trait LinkedWorker: Send + Sync {
     ///
     /// # Errors
     /// The socket closed.
-    fn compile(&self, socket: &UnixStream, component_bytes: u64) -> io::Result<()>;
+    fn compile(&self, socket: &UnixStream, task: Task, component_bytes: u64) -> io::Result<()>;
 }

@@ -37,9 +37,7 @@ pub(crate) fn classify(
     statement: &Statement,
     mode: TransactionMode,
 ) -> Result<Kind, Box<SqlError>> {
-    let values = statement.parameters.iter().filter_map(|parameter| parameter.value.as_ref());
-    let size = statement.text.len() + values.map(String::len).sum::<usize>();
-    if size > MAX_STATEMENT_BYTES || statement.parameters.len() > MAX_PARAMETERS {
+    if statement.size() > MAX_STATEMENT_BYTES || statement.parameters.len() > MAX_PARAMETERS {
         let message = "the statement has more than 65,535 parameters or 10 MiB; split it";
         return refuse(PROGRAM_LIMIT_EXCEEDED, message);
     }

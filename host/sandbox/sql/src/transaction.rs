@@ -1,13 +1,14 @@
 //! The transaction of one call. With manual transactions, the handler begins and ends its own on the
 //! call's connection (ADR 74).
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    BoxFuture, CommitError, Interruption, LockWait, QueryResult, Queryable, SqlError, Statement,
-    Transaction, TransactionMode, TransactionStatus,
+    BoxFuture, CallMemory, CommitError, Interruption, LockWait, QueryResult, Queryable, SqlError,
+    Statement, Transaction, TransactionMode, TransactionStatus,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -59,6 +60,17 @@ impl Queryable for PostgresTransaction {
             let result = self.rolled_back.run_until_cancelled(self.run(&statement)).await;
             result.unwrap_or_else(|| Err(ended()))
         })
+    }
+
+    fn query_counted(
+        &self,
+        statement: Statement,
+        memory: Arc<dyn CallMemory>,
+    ) -> BoxFuture<'_, Result<QueryResult, Box<SqlError>>> {
+        if let Some(pooled) = &mut self.state.lock().pooled {
+            pooled.backend.wire.memory = Some(Arc::downgrade(&memory));
+        }
+        self.query(statement)
     }
 
     fn status(&self) -> TransactionStatus {

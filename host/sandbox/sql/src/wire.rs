@@ -1,13 +1,14 @@
 //! PostgreSQL's extended protocol. Requests are collected in batches, and each batch has one reply.
 
 use std::io;
+use std::sync::Weak;
 use std::time::Duration;
 
 use bytes::{BufMut, BytesMut};
 use postgres_protocol::IsNull;
 use postgres_protocol::message::backend::{Header, Message};
 use postgres_protocol::message::frontend;
-use pumphouse_contract::ports::{Parameter, TransactionStatus};
+use pumphouse_contract::ports::{CallMemory, Parameter, TransactionStatus};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 use tokio_postgres::fallible_iterator::FallibleIterator;
@@ -46,6 +47,8 @@ pub(crate) struct Wire {
     pub(crate) status: TransactionStatus,
     /// Since the login, `default_transaction_read_only` has changed to `on`.
     pub(crate) became_read_only: bool,
+    /// Counts the input while a handler's statement runs.
+    pub(crate) memory: Option<Weak<dyn CallMemory>>,
 }
 
 impl Wire {
@@ -58,6 +61,7 @@ impl Wire {
             pending: 0,
             status: TransactionStatus::Idle,
             became_read_only: false,
+            memory: None,
         }
     }
 
@@ -162,6 +166,7 @@ impl Wire {
                 Message::DataRow(row) => {
                     let overhead = row.ranges().count()? * VALUE_OVERHEAD_BYTES;
                     bytes_left = bytes_left.checked_sub(overhead).ok_or(WireError::TooLarge)?;
+                    self.count(overhead);
                     reply.rows.push(row);
                 }
                 Message::ParameterStatus(body) => {
@@ -210,9 +215,16 @@ impl Wire {
             if self.input.capacity() == self.input.len() {
                 self.input.reserve(BUFFER_SIZE);
             }
-            if self.stream.read_buf(&mut self.input).await? == 0 {
-                return Err(io::Error::other("the server closed it").into());
+            match self.stream.read_buf(&mut self.input).await? {
+                0 => return Err(io::Error::other("the server closed it").into()),
+                length => self.count(length),
             }
+        }
+    }
+
+    fn count(&self, bytes: usize) {
+        if let Some(memory) = self.memory.as_ref().and_then(Weak::upgrade) {
+            memory.add(bytes);
         }
     }
 

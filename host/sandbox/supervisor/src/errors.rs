@@ -47,7 +47,8 @@ pub enum SandboxError {
     WorkerTimeout(Duration),
     /// The settings require seccomp, but the system refuses it.
     #[error(
-        "can't start a worker: `host.isolation = \"process\"` requires seccomp: {0}; allow the `seccomp` system call"
+        "can't start a worker: isolation requires seccomp: {0}; allow the `seccomp` system call, \
+         or set `host.isolation = \"none\"` if you trust all handlers"
     )]
     NoSeccomp(String),
     /// The operating system couldn't start a thread.
@@ -120,7 +121,7 @@ pub enum ComponentError {
     },
     /// The file contains something else.
     #[error("is not a WebAssembly component: {0}")]
-    NotAComponent(&'static str),
+    NotAComponent(String),
     /// The component is invalid or truncated. The text may quote names from it.
     #[error("does not compile: {}", escape(.0, MAX_COMPILER_ERROR_BYTES))]
     Invalid(String),
@@ -232,6 +233,9 @@ impl From<LoadError> for ComponentError {
 impl From<CompileError> for ComponentError {
     fn from(error: CompileError) -> Self {
         match error {
+            CompileError::NotAComponent(reason) => {
+                Self::NotAComponent(escape(&reason, MAX_LINE_BYTES))
+            }
             CompileError::Invalid(reason) => Self::Invalid(reason),
             CompileError::Incompatible(reason) => {
                 Self::Incompatible(escape(&reason, MAX_LINE_BYTES))

@@ -3,8 +3,8 @@
 //! Untrusted bytes enter in these places:
 //!
 //! - **`workers/checks.rs` checks all that a worker sends.**
-//! - `compile/output.rs` reads what a compiler sends.
-//! - `component` reads the outline of a component's file, and lists its bundled files.
+//! - `compile/output.rs` reads what a compiler sends. Only compilers parse a component's file. The
+//!   supervisor streams and hashes it.
 //! - Both `process.rs` quote the error output of a failed process, shortened and escaped.
 //!
 //! To follow a message, read `handler/call.rs` and `workers/remote.rs`. To follow a component's file,
@@ -19,8 +19,9 @@
 //! | `workers`, `compile` | Start, call, watch and replace workers and compilers. |
 //! | `tenant`, `component`, `cache` | Track limits and usage; read files; keep compiled code. |
 //! | `budget`, `schedule`, `tcp`, `identity` | Share memory, instances and connections; renew cloud credentials. |
-//! | `settings`, `errors`, `digest`, `os` | Types and helpers for all of these. |
+//! | `settings`, `errors`, `abort`, `digest`, `os` | Types and helpers for all of these. |
 
+mod abort;
 mod budget;
 mod cache;
 mod compile;
@@ -41,12 +42,12 @@ mod tcp;
 mod tenant;
 mod workers;
 
-pub use budget::BufferReservation;
-pub use component::{FILES_SECTION, Fingerprint, read_component};
+pub use budget::Reservation;
+pub use component::{Fingerprint, read_component};
 pub use errors::{CompilerFailure, ComponentError, DeployError, SandboxError};
 pub use handler::{LoadedHandler, LoadedVersion, PreparedVersion};
 pub use identity::{NO_GOOGLE_IAM, NO_STS};
-pub use os::{check_system_limits, raise_open_files};
+pub use os::{check_system_limits, host_memory, raise_open_files};
 pub use sandbox::Sandbox;
 pub use settings::{
     CompileWorker, Grants, HandlerSpec, InstancePolicy, Limits, SandboxSettings, SecretText,

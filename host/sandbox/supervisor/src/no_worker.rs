@@ -4,6 +4,7 @@ use std::io;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
+use pumphouse_protocol::compile::Task;
 use pumphouse_protocol::{LinkedWorker, PoolSizes, Profile};
 
 pub(crate) struct NoWorker;
@@ -25,7 +26,7 @@ impl LinkedWorker for NoWorker {
         io::ErrorKind::Unsupported.into()
     }
 
-    fn compile(&self, _: &UnixStream, _: u64) -> io::Result<()> {
+    fn compile(&self, _: &UnixStream, _: Task, _: u64) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }

@@ -6,7 +6,7 @@
 //! slot only moves to another handler if that is fairer. See docs/adr/0014.
 
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::Poll;
@@ -16,11 +16,14 @@ use parking_lot::Mutex;
 use pumphouse_protocol::Profile;
 use tokio::sync::{Notify, oneshot};
 
-use crate::budget::{InstanceReservation, VersionBudget};
+use crate::budget::{IdleInstances, InstanceReservation, VersionBudget};
 use crate::schedule::{ComputingCalls, FairSemaphore, LimitedBy, Permit};
 use crate::settings::{InstancePolicy, SandboxSettings};
 use crate::tenant::{Owner, TenantRegistry};
 use crate::workers::RemoteInstance;
+
+/// How long an idle instance stays while other work needs its memory.
+pub(crate) const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The instances of one kind of guest (a `Profile`), for all handlers and in all workers.
 pub(crate) struct Pool {
@@ -75,13 +78,10 @@ impl Pool {
     ) -> Arc<Self> {
         let size = settings.pool_sizes().instances(profile);
         let semaphore = tenants.add_pool(size, settings.max_instances);
-        Arc::new(Self {
-            profile,
-            size,
-            semaphore,
-            idle: Mutex::default(),
-            waiting: Mutex::default(),
-        })
+        let (idle, waiting) = Default::default();
+        let pool = Arc::new(Self { profile, size, semaphore, idle, waiting });
+        tenants.budget.add_pool(Arc::<Self>::downgrade(&pool));
+        pool
     }
 
     /// Waits until the tenant may create an instance, or another of its calls hands over a slot.
@@ -119,7 +119,7 @@ impl Pool {
 
     /// Keeps an instance, hands its slot to a waiting call, or drops it to free the slot.
     pub(crate) fn release(&self, mut slot: InstanceSlot) {
-        if slot.group.owner.tenant.budget.should_make_room() {
+        if !slot.memory.as_ref().is_none_or(InstanceReservation::try_keep) {
             return;
         }
 
@@ -179,6 +179,18 @@ impl Pool {
     }
 }
 
+impl IdleInstances for Pool {
+    fn drop_one(&self, tenant: usize) -> bool {
+        let mut idle = self.idle.lock();
+        let index = idle.iter().position(|entry| {
+            entry.slot.group.tenant() == tenant || entry.since.elapsed() >= SHORT_IDLE_TIMEOUT
+        });
+        let removed = index.map(|index| idle.remove(index));
+        drop(idle);
+        removed.is_some()
+    }
+}
+
 /// Allows one instance in the pool, and counts it until dropped.
 pub(crate) struct InstanceSlot {
     /// The instance between two calls. Without one, the next call must create it.
@@ -203,17 +215,6 @@ impl InstanceSlot {
             self.group.owner.record(|usage| usage.add_instance());
         }
         self.instance.take()
-    }
-
-    /// Takes the bytes that the call has used, and its instance if that can be reused.
-    pub(crate) fn end_call(&mut self, used: u64, kept: Option<RemoteInstance>) {
-        if let Some(memory) = &mut self.memory {
-            memory.end_call(used);
-            if kept.is_some() {
-                memory.keep();
-            }
-        }
-        self.instance = kept;
     }
 
     fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
@@ -248,7 +249,7 @@ impl Drop for InstanceSlot {
 pub(crate) struct WarmPool {
     pool: Arc<Pool>,
     group: Arc<InstanceGroup>,
-    budget: Arc<VersionBudget>,
+    pub(crate) budget: Arc<VersionBudget>,
     pub(crate) policy: InstancePolicy,
 }
 
@@ -267,42 +268,38 @@ impl WarmPool {
         Self { pool, group, budget, policy }
     }
 
-    /// Returns an idle instance, or waits for a slot and for memory. Cancel-safe.
-    pub(crate) async fn acquire(&self) -> InstanceSlot {
+    /// Returns an idle instance, or waits for a slot and for memory. Also returns how long it has
+    /// waited for memory. Cancel-safe.
+    pub(crate) async fn acquire(&self) -> (InstanceSlot, Duration) {
         if let Some(slot) = self.take_idle() {
-            return slot;
+            return (slot, Duration::ZERO);
         }
         let mut slot = self.pool.acquire(&self.group).await;
-        if slot.instance.is_some() {
-            return slot;
+        if slot.instance.is_none() {
+            slot.memory = self.budget.try_reserve();
+        }
+        if slot.memory.is_some() {
+            return (slot, Duration::ZERO);
         }
 
-        tokio::select! {
-            biased;
-            memory = self.budget.reserve() => {
-                slot.memory = Some(memory);
-                slot
-            }
-            idle = self.wait_for_idle() => idle,
-        }
+        let began = Instant::now();
+        // Boxed, so that this rare path doesn't enlarge every call's future.
+        (Box::pin(self.wait_for_memory(slot)).await, began.elapsed())
     }
 
-    /// The same for the instance that checks a new version.
-    pub(crate) async fn acquire_for_trial(&self) -> InstanceSlot {
-        let mut slot = self.pool.acquire(&self.group).await;
-        slot.memory = Some(self.budget.reserve_for_trial().await);
-        slot
-    }
-
-    /// Runs only while the call waits for memory.
-    async fn wait_for_idle(&self) -> InstanceSlot {
-        let tenant = &self.group.owner.tenant;
-        let _waiting = tenant.count_as_waiting();
-        // Further messages should stay at their broker, where other hosts can get them.
-        tenant.concurrency.throttle();
-
+    /// Takes an instance that becomes idle meanwhile, because that has its memory already.
+    async fn wait_for_memory(&self, mut slot: InstanceSlot) -> InstanceSlot {
+        let _blocked = self.group.owner.tenant.count_as_blocked();
+        let mut reserve = pin!(self.budget.reserve());
         loop {
-            self.group.became_idle.notified().await;
+            tokio::select! {
+                biased;
+                memory = &mut reserve => {
+                    slot.memory = Some(memory);
+                    return slot;
+                }
+                () = self.group.became_idle.notified() => {}
+            }
             if let Some(idle) = self.take_idle() {
                 return idle;
             }

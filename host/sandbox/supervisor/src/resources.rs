@@ -194,7 +194,9 @@ fn validate(settings: &SandboxSettings, worker: &dyn LinkedWorker) -> Result<(),
     } else if settings.workers.is_some() && !Isolation::IS_SUPPORTED {
         Err("workers need Linux on x86-64 or ARM64; set `host.isolation = \"none\"`")
     } else if settings.requires_seccomp && settings.workers.is_none() {
-        Err("`host.isolation = \"process\"` needs workers; call `Builder::worker_program`")
+        Err(
+            "isolation needs workers; call `Builder::worker_program`, or set `host.isolation = \"none\"`",
+        )
     } else if settings.workers.is_some() && worker.has_http_mock() {
         Err("a mock can't answer the requests of `workers`")
     } else if settings.cleanup_interval.is_zero() {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::{IsolationStatus, Shortage};
@@ -13,12 +12,10 @@ use pumphouse_protocol::common::spawn_thread;
 
 use crate::errors::{DeployError, SandboxError};
 use crate::handler::LoadedHandler;
+use crate::pool::SHORT_IDLE_TIMEOUT;
 use crate::resources::Resources;
 use crate::settings::{HandlerSpec, SandboxSettings, TenantLimits};
 use crate::tenant::HandlerLog;
-
-/// How long an idle instance stays while other work waits for memory.
-const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Loads and runs handlers. Clones share everything.
 ///

@@ -1,11 +1,13 @@
 //! The memory budget, with real workers and compilers.
 
 use std::pin::pin;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::isolation::Shortage;
-use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_contract::ports::{CallMemory, Handler as _, Outbox};
+use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::protocol::EXIT_NO_THREADS;
 use pumphouse_sandbox::{
     CompilerFailure, ComponentError, HandlerSpec, InstancePolicy, Limits, LoadedHandler, Sandbox,
@@ -14,71 +16,123 @@ use pumphouse_sandbox::{
 use tokio::time::timeout;
 
 use crate::common::{
-    self, call, component, deadline_ms, eventually, guest, handler_with, no_deadline, read_wat,
-    within_a_minute,
+    self, call, component, eventually, guest, handler_with, no_deadline, read_wat, within_a_minute,
 };
 use crate::tenancy::{load, tenant};
 
 const MIB: u64 = 1 << 20;
 const WORKER: &str = env!("CARGO_BIN_EXE_pumphouse-test-worker");
+const KEEP: &str = r#"{"do":"fill","mib":55,"then":{"do":"sleep","ms":600000}}"#;
 const FILL: &str = r#"{"do":"fill","mib":55,"then":{"do":"sleep","ms":700}}"#;
 
 fn settings(mib: u64) -> SandboxSettings {
     let program = WorkerProgram { path: WORKER.into(), arguments: Vec::new() };
     SandboxSettings {
         machine_memory: Some(mib * MIB),
-        max_instances: 64,
+        max_instances: 256,
         compile_worker: Some(program.clone().into()),
         workers: Some(program),
         ..common::settings()
     }
 }
 
-async fn expect_acks(handler: &LoadedHandler, calls: usize, body: &str) {
-    for report in within_a_minute(join_all((0..calls).map(|_| call(handler, body)))).await {
-        assert_eq!(report.result, Ok(Outcome::Ack));
-    }
+/// Repeats an aborted call, as a pump does. Returns how many calls were aborted.
+async fn expect_acks(handler: &LoadedHandler, calls: usize, body: &str) -> usize {
+    let until_acknowledged = async |_| {
+        for aborts in 0..=3 {
+            let report = call(handler, body).await;
+            if !report.was_aborted {
+                assert_eq!(report.result, Ok(Outcome::Ack));
+                return aborts;
+            }
+        }
+        panic!("a call was aborted four times");
+    };
+    within_a_minute(join_all((0..calls).map(until_acknowledged))).await.into_iter().sum()
+}
+
+/// Waits until the tenant's workers have this much memory.
+async fn wait_until_filled(sandbox: &Sandbox, name: &str, mib: u64) {
+    eventually("its memory", || tenant(sandbox, name).workers.memory >= mib * MIB).await;
 }
 
 async fn wait_until_short(sandbox: &Sandbox, name: &str, shortage: Shortage) {
     eventually("a wait", || tenant(sandbox, name).workers.waits_for == Some(shortage)).await;
 }
 
-/// In the second round, small calls have taught the host to expect too little.
 #[tokio::test(flavor = "multi_thread")]
-async fn calls_wait_for_memory_and_no_worker_is_killed() {
-    for small_calls in [0, 3] {
-        let sandbox = pumphouse_sandbox::start(settings(1024)).unwrap();
-        let first = load(&sandbox, "first/fill", "conformance", no_deadline()).await;
-        let second = load(&sandbox, "second/fill", "conformance", no_deadline()).await;
-        expect_acks(&first, small_calls, "").await;
-        expect_acks(&second, small_calls, "").await;
+async fn calls_that_fit_all_run_although_they_are_larger_than_expected() {
+    let sandbox = pumphouse_sandbox::start(settings(2048)).unwrap();
+    let handler = load(&sandbox, "acme/fill", "conformance", no_deadline()).await;
+    expect_acks(&handler, 50, "").await;
 
-        tokio::join!(
-            expect_acks(&first, 8, FILL),
-            expect_acks(&second, 12, FILL),
-            wait_until_short(&sandbox, "second", Shortage::Memory),
-        );
-        for status in sandbox.tenants() {
-            assert_eq!((status.workers.failures, status.workers.waits_for), (Vec::new(), None));
-        }
+    tokio::select! {
+        _ = expect_acks(&handler, 16, KEEP) => panic!("they have ended"),
+        () = wait_until_filled(&sandbox, "acme", 16 * 55) => {}
+    }
+    assert_eq!(tenant(&sandbox, "acme").workers.waits_for, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn calls_that_do_not_fit_are_repeated_and_no_worker_is_killed() {
+    let sandbox = pumphouse_sandbox::start(settings(1024)).unwrap();
+    let first = load(&sandbox, "first/fill", "conformance", no_deadline()).await;
+    let second = load(&sandbox, "second/fill", "conformance", no_deadline()).await;
+
+    tokio::join!(
+        expect_acks(&first, 8, FILL),
+        expect_acks(&second, 20, FILL),
+        wait_until_short(&sandbox, "second", Shortage::Memory),
+    );
+    assert!(sandbox.tenants().iter().all(|status| status.workers.failures.is_empty()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_sleeping_borrower_delays_neither_another_tenant_nor_its_own_other_handler() {
+    let sandbox = pumphouse_sandbox::start(settings(2048)).unwrap();
+    let large = load(&sandbox, "large/sleep", "conformance", no_deadline()).await;
+    let sibling = load(&sandbox, "large/ack", "conformance", no_deadline()).await;
+    let neighbour = load(&sandbox, "neighbour/fill", "conformance", no_deadline()).await;
+
+    let others = async {
+        wait_until_short(&sandbox, "large", Shortage::Memory).await;
+        let cause = tenant(&sandbox, "large").workers.shortage_cause.unwrap();
+        assert!(cause.contains("its share is"), "{cause}");
+
+        assert_eq!(expect_acks(&neighbour, 4, FILL).await, 0);
+        expect_acks(&sibling, 16, "").await;
+    };
+    tokio::select! {
+        _ = expect_acks(&large, 32, KEEP) => panic!("they have ended"),
+        () = others => {}
+    }
+}
+
+/// Counts its messages, but keeps none.
+#[derive(Default)]
+struct CountingOutbox(OnceLock<Arc<dyn CallMemory>>);
+
+impl Outbox for CountingOutbox {
+    fn add(&self, _: &str, message: Outgoing) -> Result<(), String> {
+        self.0.get().unwrap().add(message.body.len());
+        Ok(())
+    }
+
+    fn count_in(&self, memory: Arc<dyn CallMemory>) {
+        self.0.get_or_init(|| memory);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_small_tenant_runs_while_a_large_one_waits() {
+async fn outgoing_messages_count_as_their_tenants_memory() {
     let sandbox = pumphouse_sandbox::start(settings(1024)).unwrap();
-    let large = load(&sandbox, "large/sleep", "conformance", no_deadline()).await;
-    let small = load(&sandbox, "small/ack", "conformance", no_deadline()).await;
+    let handler = load(&sandbox, "acme/publish", "conformance", no_deadline()).await;
 
-    let small_calls = async {
-        wait_until_short(&sandbox, "large", Shortage::Memory).await;
-        expect_acks(&small, 16, "").await;
-    };
-    tokio::select! {
-        () = expect_acks(&large, 16, r#"{"do":"sleep","ms":600000}"#) => panic!("they have ended"),
-        () = small_calls => {}
-    }
+    let mut invocation =
+        common::invocation("a", r#"{"do":"publish","bytes":1000000,"times":1000}"#);
+    invocation.effects.outbox = Some(Arc::new(CountingOutbox::default()));
+    let report = handler.version().call(invocation).await;
+    assert!(report.was_aborted, "{report:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,23 +150,17 @@ async fn idle_instances_make_room_for_another_handler() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timeout_after_a_wait_for_memory_is_the_hosts_fault() {
-    let sandbox =
-        pumphouse_sandbox::start(SandboxSettings { max_memory: 512 * MIB, ..settings(1024) })
-            .unwrap();
-    let limits = Limits { memory: 512 * MIB, ..deadline_ms(2_000) };
+async fn a_call_that_can_never_fit_is_the_hosts_fault_and_names_the_cause() {
+    let settings = SandboxSettings { max_memory: 1024 * MIB, ..settings(1024) };
+    let sandbox = pumphouse_sandbox::start(settings).unwrap();
+    let limits = Limits { memory: 1024 * MIB, ..no_deadline() };
     let handler = load(&sandbox, "acme/grow", "conformance", limits).await;
-    expect_acks(&handler, 1, "").await;
 
-    let body =
-        r#"{"do":"sleep","ms":200,"then":{"do":"fill","mib":200,"then":{"do":"sleep","ms":9000}}}"#;
-    // Three of these calls would fit, unless other tests have made this process large.
-    let reports = join_all((0..4).map(|_| call(&handler, body))).await;
-    let faults: Vec<_> = reports.into_iter().map(|it| it.result.unwrap_err()).collect();
-    assert!(
-        faults.iter().any(|it| it.kind == FaultKind::Starved && it.detail.contains("for memory")),
-        "{faults:?}"
-    );
+    let body = r#"{"do":"fill","mib":900,"then":{"do":"sleep","ms":600000}}"#;
+    let fault = within_a_minute(call(&handler, body)).await.result.unwrap_err();
+    assert_eq!(fault.kind, FaultKind::Starved);
+    assert!(fault.detail.contains("lacks memory"), "{fault:?}");
+    expect_acks(&handler, 1, "").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -120,10 +168,9 @@ async fn a_compiler_dies_before_a_busy_worker() {
     let sandbox = pumphouse_sandbox::start(settings(512)).unwrap();
     let neighbour = load(&sandbox, "neighbour/sleep", "conformance", no_deadline()).await;
 
-    // Each of these compiles to 15 MiB.
-    let module =
-        r#"(core module (memory 256) (data (i32.const 0) "a") (data (i32.const 0xf00000) "b"))"#;
-    let bomb = component(&handler_with(&(module.repeat(60) + &read_wat("handlers/ack.wat"))));
+    // Each of these takes 4 MB in the compiler.
+    let module = "(core module (table 1000000 funcref) (elem (i32.const 999999) 0) (func))";
+    let bomb = component(&handler_with(&(module.repeat(250) + &read_wat("handlers/ack.wat"))));
     let error = tokio::select! {
         report = call(&neighbour, r#"{"do":"sleep","ms":600000}"#) => panic!("{report:?}"),
         result = sandbox.load(common::spec("bomb", &bomb)) => result.unwrap_err(),
@@ -132,6 +179,22 @@ async fn a_compiler_dies_before_a_busy_worker() {
         matches!(error.cause, ComponentError::Compiler(CompilerFailure::HostMemory(_))),
         "{error}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gaps_in_initial_data_take_no_room_in_the_cache() {
+    let cache = tempfile::tempdir().unwrap();
+    let settings = SandboxSettings { cache: Some(cache.path().join("cache")), ..settings(1024) };
+    let sandbox = pumphouse_sandbox::start(settings).unwrap();
+
+    let module =
+        r#"(core module (memory 256) (data (i32.const 0) "a") (data (i32.const 0xf00000) "b"))"#;
+    let bomb = component(&handler_with(&(module.repeat(4) + &read_wat("handlers/ack.wat"))));
+    sandbox.load(common::spec("bomb", &bomb)).await.unwrap();
+
+    let files = std::fs::read_dir(cache.path().join("cache")).unwrap();
+    let bytes: u64 = files.map(|file| file.unwrap().metadata().unwrap().len()).sum();
+    assert!((1..MIB).contains(&bytes), "{bytes}");
 }
 
 #[tokio::test]

@@ -28,7 +28,7 @@ fn program(path: &str, arguments: &[&str]) -> CompileWorker {
         .into()
 }
 
-/// Runs a shell command as the worker. `$4` is the component's size.
+/// Runs a shell command as the worker. `$4` is the component's size, and `$7` is 1 for an inspection.
 fn shell(line: &str) -> CompileWorker {
     program("/bin/sh", &["-c", line, "worker"])
 }
@@ -166,6 +166,14 @@ async fn a_broken_worker_fails_the_deployment() {
     assert!(error.to_string().contains("can't start a compile worker"), "{error}");
 }
 
+/// If the host parsed the file itself, it would find the missing header before it asked a compiler.
+#[tokio::test]
+async fn only_the_worker_looks_at_a_file() {
+    let file = common::file(b"not a component");
+    let failure = compiler_failure(&sandbox(shell("kill -SEGV $$")), &file).await;
+    assert!(matches!(failure, CompilerFailure::Crashed(_)), "{failure}");
+}
+
 /// The worker must not see the host's environment variables or open files.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
@@ -191,13 +199,13 @@ async fn on_linux_a_worker_inherits_nothing() {
 async fn on_linux_a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-test-worker");
     let orphan =
-        Command::new(program).args(["1", "4294967296", "60", "9", "1", "0"]).output().unwrap();
+        Command::new(program).args(["1", "4294967296", "60", "9", "1", "0", "0"]).output().unwrap();
     assert_eq!(orphan.status.code(), Some(64));
     let stderr = String::from_utf8(orphan.stderr).unwrap();
     assert!(stderr.contains("is gone"), "{stderr}");
 
     // A shell gives background commands an empty input, unless it is redirected explicitly.
-    let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 0 <&3 & echo $!; wait");
+    let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 0 0 <&3 & echo $!; wait");
     let mut host = Command::new("/bin/sh");
     let host = host.args(["-c", &line]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut host = host.spawn().unwrap();
@@ -244,7 +252,8 @@ impl Paused {
         let pause =
             format!("cd {:?}; echo $$ >> pids; while [ -e pause ]; do sleep 0.1; done", dir.path());
         fs::write(dir.path().join("pause"), "").unwrap();
-        let line = format!(r#"if [ $4 -gt 4000 ]; then {pause}; fi; exec {program:?} "$@""#);
+        let line =
+            format!(r#"if [ $4 -gt 4000 -a $7 = 0 ]; then {pause}; fi; exec {program:?} "$@""#);
         let settings = SandboxSettings {
             max_instances: 8,
             cache: Some(dir.path().join("cache")),
@@ -367,8 +376,9 @@ async fn a_shutdown_kills_the_worker() {
 #[tokio::test]
 async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
     let (log, program) = (common::log(), worker().program.path);
-    let sandbox =
-        sandbox(shell(&format!(r#"[ $4 -gt 20000 ] && exec sleep 600; exec {program:?} "$@""#)));
+    let sandbox = sandbox(shell(&format!(
+        r#"[ $4 -gt 20000 -a $7 = 0 ] && exec sleep 600; exec {program:?} "$@""#
+    )));
     let (slow, quick) = (heavy(3_000), ack());
     let handler = start_deploying(&sandbox, common::spec("stuck", &slow));
     eventually("it is logged", || log.lines_with("test/stuck").concat().contains("compiling"))
@@ -436,7 +446,7 @@ async fn handlers_that_load_concurrently_compile_their_interpreter_once_for_each
     let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
     let line = format!(
         r#"cd {:?}; cat > $$
-        if [ $(wc -c < $$) -eq $4 ]; then echo $$ >> without-functions; fi
+        if [ $(wc -c < $$) -eq $4 -a $7 = 0 ]; then echo $$ >> without-functions; fi
         exec {program:?} "$@" < $$"#,
         dir.path()
     );

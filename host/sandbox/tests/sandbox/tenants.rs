@@ -267,6 +267,7 @@ async fn pump(
         tail: Arc::default(),
         observer: counters.clone(),
         tracer: None,
+        message_memory: Default::default(),
         clock: clock(),
         settings: Settings {
             concurrency: 32,

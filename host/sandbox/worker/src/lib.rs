@@ -34,6 +34,8 @@ mod worlds;
 // Lets all builds of the workspace share wasmtime.
 use pumphouse_features as _;
 
+pub use compiler::inspect;
+pub use confine::has_seccomp;
 pub use process::run_worker;
 pub use pumphouse_http::HttpMock;
 pub use threads::ThreadWorkers;

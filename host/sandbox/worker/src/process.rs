@@ -102,10 +102,10 @@ fn compile(arguments: impl IntoIterator<Item = OsString>) -> io::Result<()> {
     if args.requires_seccomp
         && let Some(seccomp) = missing.iter().find(|it| it.part == ConfinementPart::Seccomp)
     {
-        return Err(io::Error::other(format!("`host.isolation = \"process\"` requires {seccomp}")));
+        return Err(io::Error::other(format!("isolation requires {seccomp}")));
     }
 
-    compiler::run(io::stdin(), io::stdout(), args.component_bytes)
+    compiler::run(io::stdin(), io::stdout(), args.task, args.component_bytes)
 }
 
 fn limit_compiler(args: CompilerArgs) -> io::Result<()> {

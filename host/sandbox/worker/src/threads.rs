@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_http::HttpMock;
+use pumphouse_protocol::compile::Task;
 use pumphouse_protocol::{LinkedWorker, PoolSizes, Profile, Setup, read_frame};
 
 use crate::server::{GuestThreads, Input, Server};
@@ -59,8 +60,8 @@ impl LinkedWorker for ThreadWorkers {
         }
     }
 
-    fn compile(&self, socket: &UnixStream, component_bytes: u64) -> io::Result<()> {
-        compiler::run(socket, socket, component_bytes)
+    fn compile(&self, socket: &UnixStream, task: Task, component_bytes: u64) -> io::Result<()> {
+        compiler::run(socket, socket, task, component_bytes)
     }
 }
 

@@ -112,6 +112,7 @@ impl ProcessSpan for Delivery {
             RetryCause::Canary => "canary",
             RetryCause::Conflict => "conflict",
             RetryCause::Outage => "outage",
+            RetryCause::Shortage => "shortage",
         };
         let attributes = vec![KeyValue::new("pumphouse.retry.cause", cause), version(digest)];
         self.span.lock().add_event("pumphouse.retry", attributes);

@@ -122,6 +122,7 @@ pub(crate) fn tenant() -> TenantStatus {
             failures: vec![(WorkerFailure::Memory, 3)],
             last_failure: None,
             waits_for: Some(Shortage::Memory),
+            shortage_cause: None,
         },
     }
 }

@@ -29,13 +29,6 @@ fn an_empty_file_is_a_host_with_defaults_and_no_work() {
 }
 
 #[test]
-fn only_explicit_process_isolation_requires_seccomp() {
-    assert!(parse_valid("host.isolation = 'process'").host.requires_seccomp);
-    assert!(!parse_valid("host.isolation = 'none'").host.requires_seccomp);
-    assert!(!parse_valid("").host.requires_seccomp);
-}
-
-#[test]
 fn every_key_of_host_and_embedded_is_read() {
     let config = parse_valid(
         r#"

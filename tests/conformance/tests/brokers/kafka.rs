@@ -90,8 +90,11 @@ impl Topics {
         let source = parse(topic, "other")?.source;
         let destination = parse("other", topic)?.dead_letter.context("no destination")?.reader;
 
-        let context =
-            ConnectContext { clock: Arc::new(SystemClock::new()), state_directory: "".into() };
+        let context = ConnectContext {
+            clock: Arc::new(SystemClock::new()),
+            state_directory: "".into(),
+            message_memory: Default::default(),
+        };
         let connect = || KafkaBroker.connect(&source.endpoint.connection, &context);
         Ok((&**self.connection.get_or_try_init(connect).await?, [source, destination]))
     }

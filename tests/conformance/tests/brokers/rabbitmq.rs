@@ -93,8 +93,11 @@ impl Rabbitmq {
         let mut config = loaded.map_err(|errors| anyhow!("{errors}"))?.config;
         let source = config.subscriptions.pop().context("no subscription")?.source;
 
-        let context =
-            ConnectContext { clock: Arc::new(SystemClock::new()), state_directory: "".into() };
+        let context = ConnectContext {
+            clock: Arc::new(SystemClock::new()),
+            state_directory: "".into(),
+            message_memory: Default::default(),
+        };
         let connect = || broker.connect(&source.endpoint.connection, &context);
         Ok((&**self.direct.get_or_try_init(connect).await?, source))
     }

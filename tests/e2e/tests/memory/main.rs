@@ -1,4 +1,4 @@
-//! Attacks the memory budget of a host with 1 GiB. Run it with `cargo xtask memory`.
+//! Attacks hosts that have 512 MiB and 1 GiB of memory. Run it with `cargo xtask memory`.
 
 #![allow(
     clippy::expect_used,
@@ -10,46 +10,78 @@
 )]
 
 mod attack;
-mod cgroup;
+mod backlog;
+mod uploads;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use jiff::{SignedDuration, Timestamp};
 use pumphouse_e2e::script::done;
-use pumphouse_e2e::{Host, TIMEOUT, TestEnv, publish_to, run_all};
+use pumphouse_e2e::{Cgroup, Host, TIMEOUT, TestEnv, publish_to, run_all};
 
-use attack::{ATTACKERS, COMPILER_KILLED, CONCURRENCY};
-use cgroup::Cgroup;
+use attack::{ATTACKERS, CONCURRENCY};
+use backlog::Backlogs;
+use uploads::COMPILER_KILLED;
 
 /// Without this variable, the program has no tests. CI would also run an ignored test.
 const SECONDS_VARIABLE: &str = "PUMPHOUSE_MEMORY_SECONDS";
 const SMALL_TENANT: &str = "small";
+const MIB: u64 = 1 << 20;
+
+/// All tests share the server, because filling its topic takes a while.
+static BACKLOGS: LazyLock<Backlogs> = LazyLock::new(Backlogs::fill);
 
 pumphouse_e2e::tests! {
-    a_small_tenant_works_while_four_others_exhaust_the_memory,
+    a_small_tenant_works_during_all_attacks_in_512_mib,
+    a_small_tenant_works_during_all_attacks_in_1_gib,
+    kafka_backlogs_keep_their_rate_in_512_mib,
 }
 
 fn main() -> ExitCode {
     run_all(1, if std::env::var_os(SECONDS_VARIABLE).is_some() { &[TESTS] } else { &[] })
 }
 
-fn a_small_tenant_works_while_four_others_exhaust_the_memory() {
+fn duration() -> Duration {
     let seconds = std::env::var(SECONDS_VARIABLE).unwrap().parse().expect("a number of seconds");
-    let cgroup = Cgroup::create(1 << 30);
+    Duration::from_secs(seconds)
+}
+
+fn a_small_tenant_works_during_all_attacks_in_512_mib() {
+    attack_host(512 * MIB);
+}
+
+fn a_small_tenant_works_during_all_attacks_in_1_gib() {
+    attack_host(1_024 * MIB);
+}
+
+fn kafka_backlogs_keep_their_rate_in_512_mib() {
+    let cgroup = Cgroup::create(512 * MIB);
+    let limited = BACKLOGS.measure_rate(&cgroup.launcher(), duration() / 4);
+    let unlimited = BACKLOGS.measure_rate(&[], duration() / 4);
+
+    println!("\nmessages a second: {limited:.1} in 512 MiB, {unlimited:.1} without a limit");
+    assert_eq!(cgroup.oom_kills(), 0, "the kernel killed a process");
+    assert!(limited >= 0.8 * unlimited, "the limit costs more than a fifth of the rate");
+}
+
+fn attack_host(memory: u64) {
+    let cgroup = Cgroup::create(memory);
     let env = configure();
     let mut host = env.spawn_through(&cgroup.launcher());
     host.wait_ready();
 
-    let end = Instant::now() + Duration::from_secs(seconds);
+    let end = Instant::now() + duration();
     let (sent, uploads) = thread::scope(|scope| {
         let (env, host) = (&env, &host);
         let mut uploaders = Vec::new();
         for (index, attacker) in ATTACKERS.iter().enumerate() {
-            scope.spawn(move || attacker.fill_instances(env, host, end));
-            uploaders.push(scope.spawn(move || attacker.upload_bombs(env, index, end)));
+            scope.spawn(move || attacker.send_bursts(env, host, end));
+            uploaders
+                .push(scope.spawn(move || uploads::upload_bombs(env, attacker.name, index, end)));
         }
         let sender = scope.spawn(move || send_steadily(env, end));
 
@@ -85,27 +117,31 @@ fn a_small_tenant_works_while_four_others_exhaust_the_memory() {
 }
 
 fn configure() -> TestEnv {
-    let tenant = |name: &str, reuses_instances: bool, concurrency: usize| {
+    let tenant = |name: &str, keys: &str, concurrency: usize| {
         format!(
             "[tenants.{name}.handlers.work]
              component = '{{guests}}/conformance.wasm'
-             reuse_instances = {reuses_instances}
+             {keys}
              [subscriptions.{name}]
              source.embedded.queue = '{name}'
              handler = '{name}/work'
              concurrency = {concurrency}\n"
         )
     };
-    let mut text = tenant(SMALL_TENANT, false, 16);
+    let mut text = BACKLOGS.configuration() + &tenant(SMALL_TENANT, "", 16);
     for attacker in &ATTACKERS {
-        text += &tenant(attacker.name, attacker.reuses_instances, CONCURRENCY);
+        text += &tenant(attacker.name, attacker.keys, CONCURRENCY);
         text += &format!("[tenants.{}.handlers.bomb]\n", attacker.name);
     }
+    env_with(&text)
+}
 
+fn env_with(configuration: &str) -> TestEnv {
     let env = TestEnv::with_host("", "");
     env.use_separate_compile_cache();
-    // Unlike other tests, this one needs the default number of instances.
-    fs::write(env.config(), env.text(&text).replace("max_instances", "# max_instances")).unwrap();
+    // Unlike other tests, these need the default number of instances.
+    let text = env.text(configuration).replace("max_instances", "# max_instances");
+    fs::write(env.config(), text).unwrap();
     env
 }
 
@@ -123,7 +159,7 @@ fn send_steadily(env: &TestEnv, end: Instant) -> BTreeMap<String, Timestamp> {
 fn print_calls_and_failures(host: &Host) {
     let metrics = host.metrics();
     println!("worker failures: {}", metrics.sum("pumphouse_worker_failures_total", &[]));
-    for name in ["worker_failures", "handler_calls", "handler_faults"] {
+    for name in ["worker_failures", "handler_calls", "faults", "aborted_calls"] {
         let lines = metrics.0.lines().filter_map(|line| line.strip_prefix("pumphouse_"));
         for line in lines.filter(|line| line.starts_with(name) && !line.ends_with(" 0")) {
             println!("{line}");

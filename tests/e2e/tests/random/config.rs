@@ -84,9 +84,10 @@ impl File<'_> {
     }
 
     fn add_tenants(&mut self) {
+        let mib = if self.plan.features.has_short_memory { 48 } else { 16 };
         // The test needs every line that a handler logs, and every `handler failed`.
         for tenant in ["globex", "acme"] {
-            self.add(format!("[tenants.{tenant}.limits]\nmemory = '16MiB'\nlog_rate = '1GiB'"));
+            self.add(format!("[tenants.{tenant}.limits]\nmemory = '{mib}MiB'\nlog_rate = '1GiB'"));
         }
         self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 2, 1]);
         self.add_limit("max_running", &[4, 2, 1]);
@@ -126,6 +127,9 @@ impl File<'_> {
             let port = *echo::PORT;
             self.add(format!("grants.settings.ECHO_PORT = '{port}'"));
             self.add(format!("grants.tcp = [{{ host = '127.0.0.1:{port}', private = true }}]"));
+        }
+        if self.plan.features.has_short_memory && self.plan.features.handlers.contains(&handler) {
+            self.add("grants.settings.FILLS_MEMORY = 'yes'");
         }
         if self.plan.features.has_sns_trigger {
             self.add("lambda_trigger = 'sns'\ngrants.settings.HAS_SNS_TRIGGER = 'yes'");

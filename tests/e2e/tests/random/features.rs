@@ -57,6 +57,8 @@ pub(crate) struct Features {
     pub(crate) has_twin: bool,
     /// Whether handlers run in workers.
     pub(crate) has_workers: bool,
+    /// Whether each host has so little memory that it aborts calls of the orders. It needs root.
+    pub(crate) has_short_memory: bool,
 }
 
 /// The key for deduplication.
@@ -123,6 +125,7 @@ impl Features {
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
             has_socket: false,
+            has_short_memory: false,
             has_sns_trigger: false,
             reads_cloud_event: false,
             has_service_accounts: false,
@@ -201,6 +204,7 @@ impl Features {
             (self.publishes, "publishes"),
             (self.deletes, "deletes"),
             (self.has_socket, "socket"),
+            (self.has_short_memory, "short-memory"),
             (self.has_sns_trigger, "sns-trigger"),
             (self.reads_cloud_event, "cloud-event"),
             (self.has_service_accounts, "service-accounts"),

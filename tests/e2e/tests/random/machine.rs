@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 
 use parking_lot::Mutex;
-use pumphouse_e2e::{Host, Output, Signal, TestEnv, get, run_within, workers_of};
+use pumphouse_e2e::{Cgroup, Host, Output, Signal, TestEnv, get, run_within, workers_of};
 use serde_json::Value;
 
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
@@ -14,6 +14,8 @@ const RECENT_LOG_BYTES: i64 = 256 << 10;
 pub(crate) struct Machine {
     pub(crate) env: TestEnv,
     host: Mutex<Option<Host>>,
+    /// Limits the memory of its hosts. Dropped last, because it waits for their processes.
+    pub(crate) cgroup: Option<Cgroup>,
 }
 
 impl Machine {
@@ -37,12 +39,15 @@ impl Machine {
         if let Some(url) = store_url {
             env.set_var("STORE", &format!("{url}?application_name={number}"));
         }
-        Self { env, host: Mutex::default() }
+        Self { env, host: Mutex::default(), cgroup: None }
     }
 
     /// Starts a host, and waits until it is ready.
     pub(crate) fn start(&self) {
-        let host = self.env.spawn();
+        let host = match &self.cgroup {
+            Some(cgroup) => self.env.spawn_through(&cgroup.launcher()),
+            None => self.env.spawn(),
+        };
         let is_ready = happens_within(RECOVERY_TIMEOUT, || host.readiness() == 200);
         assert!(is_ready, "the host didn't start:\n{}", host.log.text());
         *self.host.lock() = Some(host);

@@ -99,7 +99,7 @@ fn fixed_trial(number: usize, tags: &'static str) -> Trial {
         broker => broker,
     };
     Trial::test(format!("{group}::run_{number}"), move || {
-        run_and_check(&find_plans(0, MESSAGES as usize, tags, 1)[0])
+        run_and_check(&find_plans(0, MESSAGES as usize, &format!("no-short-memory,{tags}"), 1)[0])
     })
 }
 
@@ -107,7 +107,11 @@ fn fixed_trial(number: usize, tags: &'static str) -> Trial {
 fn requested_trials(runs: usize) -> Vec<Trial> {
     let first = number_in("PUMPHOUSE_RANDOM_SEED").unwrap_or_else(|| rand::random::<u32>().into());
     let messages = number_in("PUMPHOUSE_RANDOM_MESSAGES").unwrap_or(MESSAGES) as usize;
-    let tags = std::env::var("PUMPHOUSE_RANDOM_WITH").unwrap_or_default();
+    let mut tags = std::env::var("PUMPHOUSE_RANDOM_WITH").unwrap_or_default();
+    if !pumphouse_e2e::Cgroup::is_available() {
+        println!("leaving out runs with `short-memory`, because they need root for a cgroup");
+        tags.insert_str(0, "no-short-memory,");
+    }
 
     find_plans(first, messages, &tags, runs).into_iter().map(trial).collect()
 }

@@ -59,8 +59,12 @@ impl Plan {
         let reads_cloud_event = random.random_bool(0.5) && !has_sns_trigger;
         let has_service_accounts = random.random_bool(0.5) && features.is_on("pubsub");
 
+        // Large runs would be too slow. Without workers, the budget can't tell whose memory it is.
+        let has_short_memory =
+            random.random_bool(0.25) && features.has_workers && messages <= MAX_MESSAGES_OF_A_ROUND;
         let features = Features {
             has_socket,
+            has_short_memory,
             has_sns_trigger,
             reads_cloud_event,
             has_service_accounts,

@@ -7,6 +7,7 @@ use std::thread;
 
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use pumphouse_e2e::Cgroup;
 use pumphouse_e2e::{Output, root};
 use pumphouse_test_brokers::Google;
 use rand::rngs::StdRng;
@@ -29,6 +30,9 @@ const TICKS: usize = 6;
 const TICK_MS: u64 = 250;
 /// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
+
+/// Has room for about four calls of the orders that fill their memory.
+const SHORT_MEMORY_BYTES: u64 = 256 << 20;
 
 /// All runs share the server. It ends with the process.
 static GOOGLE: LazyLock<Google> = LazyLock::new(|| block_on(Google::start(&[])).unwrap());
@@ -58,6 +62,9 @@ impl<'a> Run<'a> {
         let mut machines: Vec<Machine> = machines.collect();
         if features.has_service_accounts {
             machines.iter_mut().for_each(|machine| machine.env.set_vars(&GOOGLE.variables()));
+        }
+        if features.has_short_memory {
+            machines.iter_mut().for_each(|it| it.cgroup = Some(Cgroup::create(SHORT_MEMORY_BYTES)));
         }
         if plan.has("reset-tenant") {
             machines.iter().for_each(|machine| machine.env.use_separate_compile_cache());

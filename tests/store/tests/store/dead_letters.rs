@@ -8,8 +8,8 @@ use pumphouse_sqlite::SqliteIndex;
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::EntryState::{Missing, Removed, Resolved, Waiting};
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryState, Filter, Index, LOCK_LOST, MAX_RECORDED_BYTES, Owner, Query,
-    RedriveFailure, Stored, StoredLetter, stored_size,
+    DeadLetter, Entry, EntryState, Filter, Index, LOCK_LOST, MAX_GROUPS, MAX_RECORDED_BYTES, Owner,
+    Query, RedriveFailure, Stored, StoredLetter, stored_size,
 };
 use pumphouse_test_brokers::Postgres;
 
@@ -24,9 +24,11 @@ on_every_store!(
     a_page_can_have_only_one_destination,
     lists_and_groups_have_what_the_filter_matches,
     duplicates_can_be_selected,
+    the_sizes_of_messages_come_in_the_order_of_their_ids,
     t_7_a_commit_is_stored_and_no_text_can_forge_it,
     an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations,
     a_summary_has_the_causes_times_and_counts,
+    only_the_largest_groups_are_read_but_all_are_counted,
     a_group_of_faults_shows_only_their_own_text,
     an_import_keeps_the_most_advanced_state,
     hosts_change_the_same_entries_in_opposite_orders,
@@ -286,6 +288,15 @@ async fn an_owner_has_only_its_own_and_the_unnamed_entries_of_its_destinations(h
     assert_eq!(index.list(query(missing), None, 10).await.unwrap(), []);
 }
 
+async fn the_sizes_of_messages_come_in_the_order_of_their_ids(hosts: Hosts) {
+    let (small, large) = (with_body("acme", 0, 10), with_body("acme", 1, 9_000));
+    let ids = vec![large.entry.id.clone(), "unknown".into(), small.entry.id.clone()];
+    let expected = [stored_size(&large.message) as usize, 0, stored_size(&small.message) as usize];
+    add(&hosts.a, vec![small, large]).await;
+
+    assert_eq!(hosts.b.dead_letters.message_sizes(ids).await.unwrap(), expected);
+}
+
 async fn a_group_of_faults_shows_only_their_own_text(hosts: Hosts) {
     let mut letters = Vec::new();
     for (name, error, offset) in [("a", "failed: order 1", 8), ("b", "failed again: order 2", 14)] {
@@ -300,6 +311,18 @@ async fn a_group_of_faults_shows_only_their_own_text(hosts: Hosts) {
     assert_eq!(Vec::from_iter(entries.iter().map(Entry::cause)), ["order 1", "order 2"]);
     let groups = index.groups(query(Filter::default())).await.unwrap();
     assert_eq!(Vec::from_iter(groups.iter().map(|group| &*group.cause)), ["order *"]);
+}
+
+async fn only_the_largest_groups_are_read_but_all_are_counted(hosts: Hosts) {
+    let single = |number| letter(&format!("t{number}"), &format!("m{number}"), 1, "no order");
+    let letters = (0..MAX_GROUPS + 5).map(single).chain([plain("a", 2), plain("b", 2)]);
+    add(&hosts.a, letters.collect()).await;
+    let index = &hosts.b.dead_letters;
+
+    let groups = index.groups(query(Filter::default())).await.unwrap();
+    assert_eq!((groups.len(), groups.first().unwrap().count), (MAX_GROUPS, 2));
+    let counts = index.count_matches(query(Filter::default())).await.unwrap();
+    assert_eq!(counts, [(DESTINATION.to_owned(), MAX_GROUPS as u64 + 7)].into());
 }
 
 async fn a_summary_has_the_causes_times_and_counts(hosts: Hosts) {
@@ -476,8 +499,8 @@ async fn rejections_during_an_outage_are_indexed_afterwards_and_no_tenant_displa
     server.crash();
 
     // The queue has room for two of the large ones.
-    let large = (0..6).map(|number| with_body("greedy", number, 26 << 20));
-    for letter in large.chain([with_body("modest", 0, 20 << 20)]) {
+    let large = (0..6).map(|number| with_body("greedy", number, 6_656 << 10));
+    for letter in large.chain([with_body("modest", 0, 5 << 20)]) {
         index.record(letter).await;
     }
     assert!(index.counts().await.is_err());

@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{ErrorKind, Timeouts};
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, with_causes};
 use pumphouse_reader::SecretError;
 use rdkafka::admin::AdminClient;
@@ -89,6 +90,7 @@ const CONSUMER: &[(&str, &str)] = &[
 
 pub(crate) struct Client {
     pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) message_memory: MessageMemory,
     pub(crate) timeouts: Timeouts,
     pub(crate) settings: ClientSettings,
     producer: Mutex<Option<Arc<SharedClient>>>,
@@ -97,12 +99,23 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(settings: ClientSettings, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(
+        settings: ClientSettings,
+        clock: Arc<dyn Clock>,
+        message_memory: MessageMemory,
+    ) -> Self {
         // Keeps OpenSSL from freeing its state at exit, while a client's threads may still use it.
         openssl_sys::init();
 
         let timeouts = Timeouts::default();
-        Self { clock, timeouts, settings, producer: Mutex::default(), inspector: Mutex::default() }
+        Self {
+            clock,
+            message_memory,
+            timeouts,
+            settings,
+            producer: Mutex::default(),
+            inspector: Mutex::default(),
+        }
     }
 
     /// Runs calls that block on another thread.
@@ -392,7 +405,9 @@ mod tests {
             group_protocol: GroupProtocol::Consumer,
             session_timeout: Duration::from_secs(12),
         };
-        Client::new(settings, Arc::new(SystemClock::new())).consumer("a").unwrap()
+        Client::new(settings, Arc::new(SystemClock::new()), MessageMemory::default())
+            .consumer("a")
+            .unwrap()
     }
 
     #[test]

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::member;
-use super::state::Shared;
+use super::state::{Shared, State};
 use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::SourceSpec;
@@ -57,7 +57,7 @@ impl Membership {
     fn start(client: &Arc<Client>, spec: &SourceSpec) -> Result<Self, Error> {
         let (sender, wakeups) = mpsc::sync_channel(1);
         let shared = Arc::new(Shared {
-            state: Mutex::default(),
+            state: Mutex::new(State::new(client.message_memory.add_holder())),
             changed: Notify::new(),
             wakeups: sender,
             stopping: CancellationToken::new(),

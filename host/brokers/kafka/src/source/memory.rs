@@ -1,28 +1,71 @@
-//! Divides a subscription's memory among its windows.
+//! Decides how far a subscription reads ahead, and divides its memory among its windows.
+
+use std::time::Duration;
 
 use pumphouse_contract::Mono;
 
 use super::state::State;
 use super::window::MAX_BYTES;
 
-/// Windows exceed their shares with large records, or if more partitions arrive. At this size, only
-/// restores still read.
-const MAX_HELD_BYTES: usize = 2 * MAX_BYTES;
+/// A subscription gets at least this, even if others have used up the host's memory for messages.
+const MIN_BYTES: usize = 256 << 10;
 /// A window with a small share may instead use this part of the free memory.
 const FREE_MEMORY_DIVISOR: usize = 16;
+/// A window reads this many records ahead, even if few are received.
+const MIN_BACKLOG: usize = 250;
+/// It also reads as many as the subscription takes in this many seconds, because each pause drops
+/// what the client has fetched.
+const BACKLOG_SECONDS: usize = 4;
+
+/// Counts the records that receives have taken in this second and the last.
+#[derive(Default)]
+pub(super) struct RecentRecords {
+    second_began: Mono,
+    current: usize,
+    previous: usize,
+}
+
+impl RecentRecords {
+    pub(super) fn add(&mut self, records: usize, now: Mono) {
+        if now.since(self.second_began) >= Duration::from_secs(1) {
+            (self.second_began, self.previous) = (now, std::mem::take(&mut self.current));
+        }
+        self.current += records;
+    }
+
+    /// How many records a window may have that no receive has reached yet.
+    fn max_backlog(&self) -> usize {
+        MIN_BACKLOG + BACKLOG_SECONDS * self.current.max(self.previous)
+    }
+}
 
 impl State {
     pub(super) fn held_bytes(&self) -> usize {
         self.partitions.values().map(|it| it.window.bytes()).sum()
     }
 
+    /// The size that the windows share. It is half of the limit, because windows exceed their shares
+    /// with large records, or if more partitions arrive.
+    fn shared_bytes(&self) -> usize {
+        (self.memory.limit() / 2).clamp(MIN_BYTES, MAX_BYTES)
+    }
+
+    /// At the limit, only restores still read. One huge record that is deferred doesn't count,
+    /// because it must not hold up all other keys.
+    fn is_at_limit(&self, held_bytes: usize) -> bool {
+        let limit = 2 * self.shared_bytes();
+        let largest = || self.partitions.values().map(|it| it.window.largest_head()).max();
+        held_bytes >= limit && held_bytes.saturating_sub(largest().unwrap_or(0)) >= limit
+    }
+
     /// The size at which a window is full.
     pub(super) fn max_window_bytes(&self, held_bytes: usize) -> usize {
-        if held_bytes >= MAX_HELD_BYTES {
+        if self.is_at_limit(held_bytes) {
             return 0;
         }
-        let share = MAX_BYTES / self.partitions.len().max(1);
-        share.max(MAX_BYTES.saturating_sub(held_bytes) / FREE_MEMORY_DIVISOR)
+        let shared_bytes = self.shared_bytes();
+        let share = shared_bytes / self.partitions.len().max(1);
+        share.max(shared_bytes.saturating_sub(held_bytes) / FREE_MEMORY_DIVISOR)
     }
 
     /// Returns the partitions that must not be fetched, now that one has grown.
@@ -32,11 +75,14 @@ impl State {
         held_bytes: usize,
         now: Mono,
     ) -> Vec<i32> {
+        self.memory.set(held_bytes);
+        let max_backlog = self.recently_taken.max_backlog();
         let (max_bytes, mut full) = (self.max_window_bytes(held_bytes), Vec::new());
         let affected = if max_bytes == 0 { 0..=i32::MAX } else { grown..=grown };
         for (&number, partition) in self.partitions.range_mut(affected) {
             let is_fetched = number == grown || partition.fetch_paused_at.is_none();
-            if is_fetched && partition.window.is_full(max_bytes) {
+            let has_enough = partition.window.backlog() >= max_backlog;
+            if is_fetched && (has_enough || partition.window.is_full(max_bytes)) {
                 partition.fetch_paused_at = Some(now);
                 full.push(number);
             }
@@ -47,15 +93,19 @@ impl State {
     /// Returns the partitions to fetch again. If memory is short, they take turns.
     pub(super) fn resume_windows(&mut self, now: Mono) -> Vec<i32> {
         let held_bytes = self.held_bytes();
+        self.memory.set(held_bytes);
         let max_bytes = self.max_window_bytes(held_bytes);
+        let max_backlog = self.recently_taken.max_backlog();
         let max_partitions = match held_bytes {
-            ..MAX_BYTES => usize::MAX,
-            MAX_BYTES..MAX_HELD_BYTES => 1,
-            _ => 0,
+            _ if max_bytes == 0 => 0,
+            held if held >= self.shared_bytes() => 1,
+            _ => usize::MAX,
         };
 
         let mut waiting = Vec::from_iter(self.partitions.iter_mut().filter(|(_, it)| {
-            it.fetch_paused_at.is_some_and(|at| it.window.needs_records(max_bytes, now.since(at)))
+            let needs_records =
+                |paused_at| it.window.needs_records(max_bytes, now.since(paused_at));
+            it.window.backlog() <= max_backlog / 2 && it.fetch_paused_at.is_some_and(needs_records)
         }));
         waiting.sort_by_key(|(_, it)| it.fetch_paused_at);
 
@@ -72,6 +122,7 @@ impl State {
 mod tests {
     use std::sync::Arc;
 
+    use pumphouse_contract::message_memory::MessageMemory;
     use pumphouse_contract::{Message, Timestamp};
 
     use super::*;
@@ -79,6 +130,42 @@ mod tests {
     use crate::source::state::OwnedPartition;
     use crate::source::window::{Now, Window};
     use crate::wire::Record;
+
+    /// Reads records of this size into one partition until it is paused. Returns their number.
+    fn read_until_paused(state: &mut State, bytes: usize) -> usize {
+        let now = Now { mono: Mono::default(), wall: Timestamp(0) };
+        let new = || OwnedPartition::new(Window::new(Checkpoint::at(0), 0));
+        let message = Arc::new(Message { body: vec![0; bytes].into(), ..Message::default() });
+        loop {
+            let window = &mut state.partitions.entry(0).or_insert_with(new).window;
+            let (offset, message) = (window.position(), message.clone());
+            window.insert(Record { offset, message, undecodable: None }, now);
+
+            let backlog = window.backlog();
+            if !state.pause_full_windows(0, state.held_bytes(), now.mono).is_empty() {
+                return backlog;
+            }
+        }
+    }
+
+    #[test]
+    fn a_window_reads_further_ahead_if_its_records_are_taken_quickly() {
+        let (mut state, now) = (State::default(), Mono::default());
+        assert_eq!(read_until_paused(&mut state, 10), MIN_BACKLOG);
+        assert!(state.resume_windows(now).is_empty());
+
+        state.take(100, now, now.plus(Duration::from_secs(1)));
+        assert_eq!(state.resume_windows(now), [0]);
+        assert_eq!(read_until_paused(&mut state, 10), MIN_BACKLOG + 400);
+    }
+
+    #[test]
+    fn all_subscriptions_together_stay_within_the_hosts_limit() {
+        let memory = MessageMemory::new(512 << 20);
+        let mut states = Vec::from_iter((0..8).map(|_| State::new(memory.add_holder())));
+        states.iter_mut().for_each(|state| _ = read_until_paused(state, 500_000));
+        assert!(states.iter().map(State::held_bytes).sum::<usize>() < memory.capacity());
+    }
 
     #[test]
     fn records_larger_than_a_share_stop_all_partitions_at_the_limit() {

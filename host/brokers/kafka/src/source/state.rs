@@ -10,11 +10,13 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut};
 use parking_lot::Mutex;
+use pumphouse_contract::message_memory::MessageHolder;
 use pumphouse_contract::{Count, Mono, Receipt};
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::checkpoint::MAX_HEADS;
+use super::memory::RecentRecords;
 use super::window::{DeliveryId, MAX_RECORDS, Window};
 use crate::client::error::Error;
 use crate::metadata::TopicId;
@@ -75,6 +77,9 @@ pub(super) struct State {
     pub(super) last_loss: Option<(Mono, String)>,
     /// Where the next receive begins, so that partitions take turns.
     next_partition: usize,
+    /// Counts the windows towards the host's limit.
+    pub(super) memory: MessageHolder,
+    pub(super) recently_taken: RecentRecords,
 }
 
 pub(super) struct OwnedPartition {
@@ -186,6 +191,10 @@ pub(super) struct LeasedBatch {
 }
 
 impl State {
+    pub(super) fn new(memory: MessageHolder) -> Self {
+        Self { memory, ..Self::default() }
+    }
+
     /// `None` if the partition was given up since that delivery.
     pub(super) fn partition_of(&mut self, data: ReceiptData) -> Option<&mut OwnedPartition> {
         self.partitions.get_mut(&data.partition).filter(|it| it.assignment == data.assignment)
@@ -210,6 +219,7 @@ impl State {
             }
 
             max -= records.len();
+            self.recently_taken.add(records.len(), now);
             taken.push(LeasedBatch { records, commit: partition.mark_changed() });
             self.next_partition = first + index + 1;
             if max == 0 {

@@ -17,7 +17,7 @@ use super::checkpoint::{Checkpoint, Fingerprint, KeyHash, MAX_HEADS, SavedHead};
 use crate::wire::Record;
 
 pub(super) const MAX_RECORDS: usize = 10_000;
-/// For all partitions of a source together.
+/// For all partitions of a source together, on a host with plenty of memory.
 pub(super) const MAX_BYTES: usize = 64 << 20;
 /// A window that stays almost full reads this often.
 const REFILL_INTERVAL: Duration = Duration::from_secs(1);
@@ -360,12 +360,16 @@ impl Window {
         self.bytes
     }
 
+    /// In bytes.
+    pub(super) fn largest_head(&self) -> usize {
+        self.heads.values().map(|it| it.record.size()).max().unwrap_or(0)
+    }
+
     /// Whether reading must stop. A restore needs all its records, so it goes on.
     pub(super) fn is_full(&self, max_bytes: usize) -> bool {
         // One huge record that is deferred must not hold up all other keys.
-        let largest_head = || self.heads.values().map(|it| it.record.size()).max().unwrap_or(0);
         let has_too_many_bytes =
-            self.bytes >= max_bytes && self.bytes - largest_head() >= max_bytes;
+            self.bytes >= max_bytes && self.bytes - self.largest_head() >= max_bytes;
         self.restoring.is_none() && (self.records >= MAX_RECORDS || has_too_many_bytes)
     }
 

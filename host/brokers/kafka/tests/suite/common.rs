@@ -105,7 +105,11 @@ impl Setup {
         let subscription =
             loaded.unwrap_or_else(|errors| panic!("{errors}")).config.subscriptions.remove(0);
 
-        let context = ConnectContext { clock: clock.clone(), state_directory: "".into() };
+        let context = ConnectContext {
+            clock: clock.clone(),
+            state_directory: "".into(),
+            message_memory: Default::default(),
+        };
         let connection =
             KafkaBroker.connect(&subscription.source.endpoint.connection, &context).await?;
         Ok(Host { connection, subscription })

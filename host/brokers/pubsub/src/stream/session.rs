@@ -34,6 +34,9 @@ const BACKOFF: Backoff = Backoff {
     jitter: Jitter::Equal,
 };
 
+/// A stream's limit is fixed while it is open, so it gets only a part of the memory for messages.
+const STREAM_MEMORY_DIVISOR: usize = 8;
+
 impl Stream {
     /// Keeps the stream open until the source is closed, except during pauses. Releases all
     /// buffered messages each time.
@@ -150,12 +153,14 @@ impl Stream {
     }
 
     fn initial_request(&self) -> StreamingPullRequest {
+        let max_bytes = self.settler.pubsub.message_memory.capacity() / STREAM_MEMORY_DIVISOR;
         StreamingPullRequest {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),
             client_id: self.client_id.clone(),
             // The buffer has its own limit, because the emulator ignores this one.
             max_outstanding_messages: i64::try_from(self.max_outstanding).unwrap_or(i64::MAX),
+            max_outstanding_bytes: i64::try_from(max_bytes).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()
         }
     }

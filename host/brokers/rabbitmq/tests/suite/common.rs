@@ -99,8 +99,11 @@ impl Setup {
         let subscription =
             loaded.unwrap_or_else(|errors| panic!("{errors}")).config.subscriptions.remove(0);
 
-        let context =
-            ConnectContext { clock: Arc::new(SystemClock::new()), state_directory: "".into() };
+        let context = ConnectContext {
+            clock: Arc::new(SystemClock::new()),
+            state_directory: "".into(),
+            message_memory: Default::default(),
+        };
         let connection = broker.connect(&subscription.source.endpoint.connection, &context).await;
         Host { connection: connection.unwrap(), subscription }
     }

@@ -7,6 +7,7 @@ use rocketmq_protocol::protocol::body::message_codec::{
 };
 pub(crate) use rocketmq_protocol::protocol::header::pop_message_response_header::PopMessageResponseHeader as Header;
 
+use super::decompress::MAX_BODY_BYTES;
 use crate::Kind;
 use crate::settings::RETRY_PREFIX;
 use crate::wire::incoming::{broker_count, to_delivery, undecodable_delivery};
@@ -26,16 +27,20 @@ pub(crate) struct PopResponse<'a> {
 }
 
 impl PopResponse<'_> {
-    /// Decodes all messages. Skips and logs those that can't be settled: they come back when their
-    /// lease ends.
+    /// Decodes the messages. Skips and logs those that can't be settled, and all after
+    /// [`MAX_BODY_BYTES`] of decompressed bodies. They come back when their lease ends.
     pub(crate) fn deliveries(&self, mut body: Bytes) -> Vec<Delivery> {
         let (mut deliveries, mut skipped) = (Vec::new(), 0_usize);
-        while let Some(bytes) = next_frame(&mut body) {
+        let mut decoded_bytes = 0;
+        while decoded_bytes < MAX_BODY_BYTES
+            && let Some(bytes) = next_frame(&mut body)
+        {
             let frame = decode_message_frame(&mut bytes.clone());
             let delivery = match frame {
                 Ok(frame) => self.decoded_delivery(frame),
                 Err(_) => self.raw_delivery(bytes),
             };
+            decoded_bytes += delivery.as_ref().map_or(0, |it| it.message.body.len());
             match delivery {
                 Some(delivery) => deliveries.push(delivery),
                 None => skipped += 1,
@@ -47,7 +52,7 @@ impl PopResponse<'_> {
                 broker,
                 messages = skipped,
                 bytes = remaining,
-                "unreadable response: its messages come back later"
+                "response unreadable or too large: its remaining messages come back later"
             );
         }
         deliveries

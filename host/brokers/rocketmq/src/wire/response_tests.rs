@@ -26,6 +26,10 @@ fn response(header: Header, kind: Kind) -> PopResponse<'static> {
 }
 
 fn frame(offset: i64, times: i32, properties: &str) -> Bytes {
+    frame_with_body(offset, times, properties, b"body")
+}
+
+fn frame_with_body(offset: i64, times: i32, properties: &str, body: &[u8]) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_i32(0);
     bytes.put_i32(rocketmq_protocol::protocol::body::message_codec::MESSAGE_MAGIC_CODE);
@@ -41,8 +45,8 @@ fn frame(offset: i64, times: i32, properties: &str) -> Bytes {
     bytes.put_slice(&[127, 0, 0, 1, 0, 0, 0, 1]);
     bytes.put_i32(times);
     bytes.put_i64(0);
-    bytes.put_i32(4);
-    bytes.put_slice(b"body");
+    bytes.put_i32(i32::try_from(body.len()).expect("short"));
+    bytes.put_slice(body);
     bytes.put_u8(6);
     bytes.put_slice(b"orders");
     bytes.put_i16(i16::try_from(properties.len()).expect("short"));
@@ -102,6 +106,13 @@ fn a_message_without_a_receipt_is_skipped() {
     assert_eq!(response(header(None), Kind::Normal).deliveries(body).len(), 1);
     let without_offsets = Header { start_offset_info: None, msg_offset_info: None, ..header(None) };
     assert!(response(without_offsets, Kind::Normal).deliveries(frame(5, 0, "")).is_empty());
+}
+
+#[test]
+fn decoding_stops_when_the_bodies_get_too_large() {
+    let large = frame_with_body(6, 0, "", &vec![0; MAX_BODY_BYTES / 2]);
+    let body = concat(&[large.clone(), large, frame(6, 0, "")]);
+    assert_eq!(response(header(None), Kind::Normal).deliveries(body).len(), 2);
 }
 
 /// The delivery has the received bytes as its body.

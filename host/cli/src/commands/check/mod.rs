@@ -66,6 +66,11 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         }
     }
 
+    // A server's limit must allow this for each host, so the operator needs the number.
+    for (name, handler) in config.iter().flat_map(|config| &config.handlers) {
+        handler.grants.tcp.iter().for_each(|rule| print(format!("{name} connects to {rule}")));
+    }
+
     if config.as_ref().is_some_and(|config| config.host.store.is_some()) {
         print(format!("\n{LIMITS_NOTE}\n"));
     }

@@ -55,7 +55,6 @@ impl Runner {
             google_iam: Some(Arc::new(ExampleKeys)),
             // The mock is in this process. Building the project has already run its code.
             workers: None,
-            requires_seccomp: false,
             ..sandbox_settings(spec.limits.memory, host)
         };
         let sandbox = create_sandbox(settings, Some(responses.clone()))?;

@@ -32,6 +32,10 @@ pub enum Ending {
     Defer,
     Reject,
     Trap,
+    /// The sandbox aborts the call, because its tenant lacks memory.
+    Aborted,
+    /// The handler acknowledges, and then other work needs the memory of its messages.
+    OutboxNeeded,
     /// The call misses its deadline.
     Deadline,
     /// The database falls silent, and the call misses its deadline before anybody notices.
@@ -178,6 +182,14 @@ impl Ledger {
                 self.records().is_database_away |= ending == Ending::Silence;
                 CallReport::fault(Fault::new(FaultKind::Deadline, "too late"))
             }
+            Ending::Aborted => {
+                let fault = Fault::new(FaultKind::Starved, "no memory");
+                CallReport { was_aborted: true, ..CallReport::fault(fault) }
+            }
+            Ending::OutboxNeeded => {
+                effects.outbox.unwrap().count_in(Arc::new(NeededMemory));
+                CallReport::outcome(Outcome::Ack)
+            }
             Ending::Defer => CallReport::outcome(Outcome::Defer(Some(STEP))),
             Ending::Reject => {
                 let description = "no".to_owned();
@@ -191,6 +203,16 @@ impl Ledger {
             }
             _ => CallReport::outcome(Outcome::Ack),
         }
+    }
+}
+
+struct NeededMemory;
+
+impl pumphouse_contract::ports::CallMemory for NeededMemory {
+    fn add(&self, _: usize) {}
+
+    fn wait_until_needed(&self) -> BoxFuture<'_, String> {
+        Box::pin(async { "no memory".to_owned() })
     }
 }
 

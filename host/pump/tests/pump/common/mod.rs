@@ -230,6 +230,7 @@ pub fn setup(capabilities: Capabilities, concurrency: usize, handler: FakeHandle
         tail: Arc::default(),
         observer: events.clone(),
         tracer: None,
+        message_memory: Default::default(),
         clock,
         settings: settings(concurrency),
     };

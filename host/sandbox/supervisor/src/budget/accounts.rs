@@ -1,111 +1,86 @@
-//! Decides who gets memory. Contains only logic: no locks, tasks or processes. All sizes are bytes.
+//! Decides who gets memory, and who must give some up. Contains only logic: no locks, tasks or
+//! processes. All sizes are bytes.
 
-use std::collections::{BTreeMap, HashMap};
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Duration;
 
-/// Beyond this, a tenant above its share gets no more, and neither does a second large compiler.
-const ABOVE_SHARE_PERCENT: u64 = 60;
-/// Up to this, such a tenant can still run one call, and deploy.
-const PROGRESS_PERCENT: u64 = 70;
-/// Beyond this, all requests wait, unless no other work could free any memory.
-const WAIT_PERCENT: u64 = 75;
-/// Beyond this, processes are killed. The rest is for the kernel, for mapped code, and for growth
-/// between two measurements.
+use crate::abort::AbortSignal;
+
+/// Up to here, a tenant above its share may start more work. The shares add up to this.
+const START_PERCENT: u64 = 70;
+/// Up to here, running work may grow. Beyond it, work is aborted.
+const FULL_PERCENT: u64 = 80;
+/// If the measured memory gets beyond this, a process is killed. The rest is for the kernel, for
+/// mapped code, and for growth between two measurements.
 const KILL_PERCENT: u64 = 85;
-/// The host's own process is counted as at most this much, so that some calls can always run.
-const MAX_HOST_PERCENT: u64 = 65;
-/// For files in memory. Each tenant must leave as much of it free as it uses.
+/// The shares add up to at least this. A large host process may need calls to get rid of messages.
+const MIN_SHARES_PERCENT: u64 = 5;
+/// For files in memory. One tenant gets at most half of what the others leave of it.
 const MAX_FILES_PERCENT: u64 = 50;
-/// A tenant is overdrawn if it exceeds its reservations by this much, and by a whole share.
-const OVERDRAWN_PERCENT: u64 = 10;
 
 /// What a worker needs without any instance.
 const WORKER_BYTES: u64 = 4 << 20;
-/// If a call has been first in line for this long, its own tenant's instances make room.
-const MAX_WAIT_WITHIN_TENANT: Duration = Duration::from_millis(250);
-/// A tenant starves if it has waited this long for its first instance, or to deploy.
-const STARVATION_TIME: Duration = Duration::from_secs(1);
+/// Aborted work that hasn't ended after this time keeps its memory, as far as the budget knows.
+const MAX_ABORT_TIME: Duration = Duration::from_secs(2);
 
-/// What memory is requested for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum RequestKind {
-    Instance,
-    /// A running call needs more than was reserved for it.
-    Growth,
-    /// The same for the one call of a tenant that goes ahead, so that its calls don't all stop halfway.
-    PreferredGrowth,
-    /// An instance that checks a new version.
-    Trial,
-    /// The host holds an upload, or a component's file, for a short time.
-    Buffer,
+pub(super) type ReservationId = u64;
+
+/// The memory of one instance, compiler or buffer.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) tenant: usize,
+    pub(super) bytes: u64,
+    /// The part of `bytes` that is in the host's own process now.
+    pub(super) in_host: u64,
+    /// Makes the owner free the memory. `None` for an idle instance or an upload.
+    pub(super) abort: Option<AbortSignal>,
 }
 
-/// Earlier ones go first, and may fill more of the memory.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Priority {
-    WithinShare,
-    /// Above the share, but the tenant can't go on or roll back without it.
-    NeededForProgress,
-    AboveShare,
+/// Work that asks for the memory to start.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Request {
+    pub(super) tenant: usize,
+    pub(super) bytes: u64,
+    /// How many instances its version has already. Zero for a compiler or a buffer.
+    pub(super) instances: usize,
 }
 
 /// The memory of one tenant.
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
-pub(super) struct Account {
-    /// What the kernel reports for its workers.
-    pub(super) measured: u64,
-    /// What its instances are expected to need.
-    pub(super) reserved: u64,
-    pub(super) buffers: u64,
+struct Account {
+    /// The number of its entries, and the sums of their fields.
+    entries: usize,
+    reserved: u64,
+    in_host: u64,
+    /// How much more than `reserved` it had at the last measurement.
+    unreserved: u64,
     /// Its compiled code and bundled files, if they can't be on a disk.
-    pub(super) files: u64,
-    pub(super) instances: u64,
-    /// The number of its calls that wait to grow.
-    pub(super) paused_calls: u64,
+    files: u64,
 }
 
 impl Account {
-    /// The measurement includes the part of the reservations that is in use already.
+    /// What is compared with the share. Leaves out the files, because no abort would free them.
     fn usage(&self) -> u64 {
-        let worker = if self.instances > 0 { WORKER_BYTES } else { 0 };
-        self.measured.max(self.reserved + worker) + self.buffers + self.files
+        let worker = if self.entries > 0 { WORKER_BYTES } else { 0 };
+        self.reserved + self.unreserved.max(worker)
     }
-
-    /// How much a request adds. A call that grows may have filled its pages already.
-    fn increase(&self, kind: RequestKind, bytes: u64) -> u64 {
-        match kind {
-            RequestKind::Growth | RequestKind::PreferredGrowth => {
-                Self { reserved: self.reserved + bytes, ..*self }.usage() - self.usage()
-            }
-            RequestKind::Instance | RequestKind::Trial | RequestKind::Buffer => bytes,
-        }
-    }
-
-    /// What is compared with the share. Waiting wouldn't reduce the files.
-    fn usage_without_files(&self) -> u64 {
-        self.usage() - self.files
-    }
-}
-
-#[derive(Debug)]
-pub(super) struct Waiter {
-    pub(super) bytes: u64,
-    pub(super) since: Instant,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Accounts {
+pub(super) struct Accounts {
     capacity: u64,
+    /// The host's own process, without what it holds for tenants.
     host: u64,
-    pub(super) compilers: u64,
+    /// All processes at the last measurement.
+    measured: u64,
     /// Only the tenants that have memory.
     tenants: HashMap<usize, Account>,
-    /// The sum of their usage.
+    /// The sums of their usage, and of their files.
     tenants_usage: u64,
-    /// The tenants that starved at the last measurement.
-    pub(crate) starving: Vec<usize>,
-    /// The first waiting request of each tenant, for each kind.
-    pub(super) waiting: BTreeMap<(usize, RequestKind), Waiter>,
+    files: u64,
+    entries: HashMap<ReservationId, Entry>,
+    /// Each version has at most one request here. Its other calls queue behind that one.
+    pub(super) waiting: BTreeMap<ReservationId, Request>,
 }
 
 impl Accounts {
@@ -113,170 +88,195 @@ impl Accounts {
         Self { capacity, ..Self::default() }
     }
 
-    pub(super) fn get(&self, tenant: usize) -> Account {
-        self.tenants.get(&tenant).copied().unwrap_or_default()
-    }
+    /// Whether the work may start now. If its tenant stays within its share, it waits for no other
+    /// tenant. One of them must then make room, see [`Self::who_must_pay`].
+    pub(super) fn admits(&self, request: Request) -> bool {
+        // A version's first instance may use the room that is kept for growth. So one busy handler
+        // can't keep the tenant's others from running, or from being rolled back.
+        let limit = if request.instances == 0 { FULL_PERCENT } else { START_PERCENT };
+        let earlier = || self.waiting.values().filter(|it| self.rank(**it) < self.rank(request));
 
-    pub(super) fn update(&mut self, tenant: usize, change: impl FnOnce(&mut Account)) {
-        let account = self.tenants.entry(tenant).or_default();
-        self.tenants_usage -= account.usage();
-        change(account);
-        self.tenants_usage += account.usage();
-
-        if *account == Account::default() {
-            self.tenants.remove(&tenant);
+        if self.is_within_share(request.tenant, request.bytes) {
+            return earlier().all(|other| other.tenant != request.tenant);
         }
+        earlier().next().is_none() && (self.fits(request.bytes, limit) || self.entries.is_empty())
     }
 
-    /// Takes the memory of the host's process, and of each tenant's workers.
-    pub(super) fn set_measured(&mut self, host: Option<u64>, workers: &HashMap<usize, u64>) {
-        self.host = host.unwrap_or(self.host).min(self.percent(MAX_HOST_PERCENT));
-
-        let tenants: Vec<usize> = self.tenants.keys().chain(workers.keys()).copied().collect();
-        for tenant in tenants {
-            self.update(tenant, |it| it.measured = workers.get(&tenant).copied().unwrap_or(0));
-        }
-        self.starving = self.find_starving();
+    /// The lowest goes first: a first instance, then the smallest tenant, then its smallest version.
+    fn rank(&self, request: Request) -> (bool, u64, usize) {
+        (request.instances > 0, self.usage(request.tenant), request.instances)
     }
 
-    /// Whether the tenant gets the memory now.
-    pub(super) fn admits(&self, tenant: usize, kind: RequestKind, bytes: u64) -> bool {
-        if self.is_behind_paused_call(tenant, kind) {
-            return false;
-        }
-
-        let rank @ (priority, _) = self.rank(tenant, kind, bytes);
-        let limit = match priority {
-            Priority::WithinShare => WAIT_PERCENT,
-            Priority::NeededForProgress => PROGRESS_PERCENT,
-            Priority::AboveShare => ABOVE_SHARE_PERCENT,
-        };
-        let increase = self.get(tenant).increase(kind, bytes);
-        if self.fits(increase, limit) && self.ranks_of_others(tenant).all(|other| other >= rank) {
-            return true;
-        }
-        self.is_stuck(kind) && !self.is_overdrawn(tenant)
-    }
-
-    /// Calls that wait to grow go before new ones, because their deadlines have started.
-    fn is_behind_paused_call(&self, tenant: usize, kind: RequestKind) -> bool {
-        kind == RequestKind::Instance && self.get(tenant).paused_calls > 0
-    }
-
-    /// The ranks of other tenants' requests that only lack memory.
-    fn ranks_of_others(&self, tenant: usize) -> impl Iterator<Item = (Priority, u64)> {
-        self.waiting
-            .iter()
-            .filter(move |((other, kind), _)| {
-                *other != tenant && !self.is_behind_paused_call(*other, *kind)
-            })
-            .map(|(&(other, kind), waiter)| self.rank(other, kind, waiter.bytes))
-    }
-
-    /// Whether no other work can free memory for such a request. It then goes on regardless.
-    fn is_stuck(&self, kind: RequestKind) -> bool {
-        if kind == RequestKind::PreferredGrowth {
-            self.tenants.values().all(|account| account.paused_calls == account.instances)
-        } else {
-            self.has_no_reservations()
-        }
-    }
-
-    /// The request's priority, and how much its tenant would then have. The lowest rank goes first.
-    fn rank(&self, tenant: usize, kind: RequestKind, bytes: u64) -> (Priority, u64) {
-        let account = self.get(tenant);
-        let usage = account.usage_without_files() + bytes;
-        let priority = match kind {
-            _ if usage <= self.share() => Priority::WithinShare,
-            RequestKind::Instance if account.instances > 0 => Priority::AboveShare,
-            RequestKind::Growth => Priority::AboveShare,
-            _ => Priority::NeededForProgress,
-        };
-        (priority, usage)
-    }
-
-    /// `expected` is what the running compilers and the new one will probably add. A single or small
-    /// compiler only needs room to start, because it can be killed.
-    pub(super) fn admits_compiler(
-        &self,
-        is_alone_or_small: bool,
-        minimum: u64,
-        expected: u64,
-    ) -> bool {
-        if is_alone_or_small {
-            self.fits(minimum, WAIT_PERCENT) || self.has_no_reservations()
-        } else {
-            self.fits(expected, ABOVE_SHARE_PERCENT)
-        }
-    }
-
-    pub(super) fn admits_file(&self, tenant: usize, bytes: u64) -> bool {
-        let all: u64 = self.tenants.values().map(|account| account.files).sum();
-        let left = self.percent(MAX_FILES_PERCENT).saturating_sub(all + bytes);
-        self.get(tenant).files + bytes <= left
-    }
-
-    /// Whether the tenant should drop an instance after its call, instead of reusing it.
-    pub(super) fn should_make_room(&self, tenant: usize) -> bool {
-        let mut own = self.waiting.iter().filter(|((other, _), _)| *other == tenant);
-        own.any(|(_, waiter)| waiter.since.elapsed() > MAX_WAIT_WITHIN_TENANT)
-            || self.delays_others(tenant)
-    }
-
-    /// Whether the tenant's workers have taken much more than it has reserved.
-    pub(crate) fn is_overdrawn(&self, tenant: usize) -> bool {
-        let account = self.get(tenant);
-        account.measured > account.reserved + self.share().max(self.percent(OVERDRAWN_PERCENT))
-    }
-
-    /// How much the measured memory may grow before a process must be killed. `None` if it is above
-    /// that limit.
-    pub(crate) fn headroom(&self) -> Option<u64> {
-        let tenants: u64 = self.tenants.values().map(|it| it.measured + it.files).sum();
-        self.percent(KILL_PERCENT).checked_sub(self.host + self.compilers + tenants)
-    }
-
-    /// Whether the tenant is above its share, while another one waits for memory that it is owed.
-    pub(crate) fn delays_others(&self, tenant: usize) -> bool {
-        self.get(tenant).usage_without_files() > self.share()
-            && self.ranks_of_others(tenant).any(|(priority, _)| priority != Priority::AboveShare)
-    }
-
-    /// The most that a new instance reserves. With more, it might wait as long as anything else runs.
-    pub(super) fn max_instance(&self) -> u64 {
-        (self.percent(PROGRESS_PERCENT) - self.host) / 2
-    }
-
-    fn find_starving(&self) -> Vec<usize> {
-        let mut tenants = Vec::new();
-        for (&(tenant, kind), waiter) in &self.waiting {
-            let has_waited = waiter.since.elapsed() >= STARVATION_TIME;
-            let is_essential = match kind {
-                RequestKind::Instance => self.get(tenant).instances == 0,
-                RequestKind::Trial | RequestKind::Buffer => true,
-                RequestKind::Growth | RequestKind::PreferredGrowth => false,
-            };
-            if is_essential && has_waited {
-                tenants.push(tenant);
+    /// Whether a version with this many instances should drop one after its call, because waiting
+    /// work has clearly less. If it only had a little less, the two would keep swapping instances.
+    pub(super) fn should_make_room(&self, tenant: usize, instances: usize) -> bool {
+        let is_above_share = !self.waiting.is_empty() && !self.is_within_share(tenant, 0);
+        self.waiting.values().any(|other| {
+            let has_none = other.instances == 0;
+            if other.tenant == tenant {
+                return has_none || other.instances + 1 < instances;
             }
+            let has_less = self.usage(other.tenant) + other.bytes < self.usage(tenant);
+            (has_none || has_less) && is_above_share
+        })
+    }
+
+    /// The tenants that must free memory, in that order. Empty if enough will be free once the aborted
+    /// work has ended. `asker` is the tenant that has just got more.
+    pub(super) fn who_must_pay(&self, asker: Option<usize>) -> Vec<usize> {
+        if self.fits(0, FULL_PERCENT)
+            || self.total().saturating_sub(self.aborted_bytes(None)) <= self.percent(FULL_PERCENT)
+        {
+            return Vec::new();
         }
+
+        let excess = |tenant: usize| {
+            let remaining = self.usage(tenant).saturating_sub(self.aborted_bytes(Some(tenant)));
+            remaining.saturating_sub(self.share(tenant))
+        };
+        if let Some(asker) = asker.filter(|tenant| excess(*tenant) > 0) {
+            return vec![asker];
+        }
+        let mut tenants = self.above_share();
+        tenants.retain(|tenant| excess(*tenant) > 0);
+        tenants.sort_by_cached_key(|tenant| std::cmp::Reverse(excess(*tenant)));
         tenants
     }
 
-    /// The shares are equal, and one is kept for the next tenant. They are halved while a tenant
-    /// starves, which makes room for [`Self::max_instance`].
-    fn share(&self) -> u64 {
-        let share = (self.percent(WAIT_PERCENT) - self.host) / (self.tenants.len() as u64 + 1);
-        if self.starving.is_empty() { share } else { share / 2 }
+    /// The tenants that have more than their share, the largest first.
+    pub(super) fn above_share(&self) -> Vec<usize> {
+        let share = self.all_shares() / self.active_tenants().len().max(1) as u64;
+        let mut tenants = Vec::from_iter(self.tenants.keys().copied());
+        tenants.retain(|tenant| self.usage(*tenant) > share);
+        tenants.sort_by_key(|tenant| std::cmp::Reverse(self.usage(*tenant)));
+        tenants
+    }
+
+    /// The tenant's youngest work, because that has done the least. Spares work that is much smaller
+    /// than the largest, because aborting it would hardly help. Repeated calls come last, or a large
+    /// call among small ones would never finish.
+    pub(super) fn choose_victim(&self, tenant: usize) -> Option<AbortSignal> {
+        let choose = |is_repeat: bool| {
+            let candidates = || {
+                let own = self.entries.values().filter(|entry| entry.tenant == tenant);
+                own.filter_map(|entry| Some((entry.bytes, entry.abort.as_ref()?)))
+                    .filter(|(_, signal)| !signal.is_aborted() && signal.is_repeat == is_repeat)
+            };
+            let largest = candidates().map(|(bytes, _)| bytes).max().filter(|bytes| *bytes > 0)?;
+            let large = candidates().filter(|(bytes, _)| *bytes >= largest / 2);
+            large.map(|(_, signal)| signal).max_by_key(|signal| signal.start_order()).cloned()
+        };
+        choose(false).or_else(|| choose(true))
+    }
+
+    /// Whether memory that was granted is still in use by work that was aborted for it.
+    pub(super) fn is_waiting_for_aborts(&self) -> bool {
+        !self.fits(0, FULL_PERCENT) && self.aborted_entries().next().is_some()
+    }
+
+    /// What the aborted work will free: its reservations, and its part of the memory that nobody has
+    /// asked for. With `None`, of all tenants.
+    fn aborted_bytes(&self, tenant: Option<usize>) -> u64 {
+        let entries = self.aborted_entries().filter(|it| tenant.is_none_or(|id| id == it.tenant));
+        let freed = entries.map(|entry| {
+            let account = self.account(entry.tenant);
+            entry.bytes + account.unreserved / account.entries.max(1) as u64
+        });
+        freed.sum()
+    }
+
+    fn aborted_entries(&self) -> impl Iterator<Item = &Entry> {
+        let is_ending = |signal: &AbortSignal| signal.was_aborted_within(MAX_ABORT_TIME);
+        self.entries.values().filter(move |entry| entry.abort.as_ref().is_some_and(is_ending))
+    }
+
+    /// The most that a call may reserve before it starts. That much becomes free even if all other
+    /// tenants keep their shares, so the call doesn't wait forever.
+    pub(super) fn max_start(&self, tenant: usize) -> u64 {
+        let share = self.share(tenant);
+        let of_others = self.host + self.files + self.all_shares() - share;
+        share.max(self.percent(FULL_PERCENT).saturating_sub(of_others))
+    }
+
+    /// The most that a compiler or a buffer may reserve, while its tenant's calls keep what they have.
+    pub(super) fn max_start_next_to_calls(&self, tenant: usize) -> u64 {
+        self.max_start(tenant).saturating_sub(self.usage(tenant))
+    }
+
+    /// Whether a compiler's `own` need is within its tenant's share, or else all compilers' needs fit.
+    pub(super) fn has_room_for_compiler(&self, tenant: usize, own: u64, with_others: u64) -> bool {
+        self.fits(with_others, START_PERCENT) || self.is_within_share(tenant, own)
+    }
+
+    /// How much the measured memory may grow before a process must be killed. `None` if that must
+    /// happen now. A guest can fill its new pages before its request arrives, so aborted work gets a
+    /// moment to end, unless the memory is far above the limit.
+    pub(super) fn headroom(&self) -> Option<u64> {
+        let (measured, limit) = (self.measured + self.files, self.percent(KILL_PERCENT));
+        limit.checked_sub(measured).or_else(|| {
+            let ending: u64 = self.aborted_entries().map(|entry| entry.bytes).sum();
+            let max_excess = ending.min(self.percent(FULL_PERCENT - START_PERCENT));
+            (measured <= limit + max_excess).then_some(0)
+        })
+    }
+
+    /// Says why the tenant can't have more memory, and what helps.
+    pub(super) fn explain_shortage(&self, tenant: usize) -> String {
+        let [usage, share, host, capacity] =
+            [self.usage(tenant), self.share(tenant), self.host + self.files, self.capacity]
+                .map(|bytes| bytes >> 20);
+        if host > capacity / 2 {
+            return format!(
+                "the host's own process uses {host} of {capacity}MiB; \
+                 give it more memory, or fewer subscriptions"
+            );
+        }
+        format!(
+            "it uses {usage}MiB, its share is {share} of the host's {capacity}MiB, and too little is \
+             free; give the host more memory, or lower the tenant's concurrency"
+        )
+    }
+
+    /// An equal part for each tenant that has work, running or waiting. The given tenant always counts.
+    fn share(&self, tenant: usize) -> u64 {
+        let mut tenants = self.active_tenants();
+        tenants.insert(tenant);
+        self.all_shares() / tenants.len() as u64
+    }
+
+    fn all_shares(&self) -> u64 {
+        let left = self.percent(START_PERCENT).saturating_sub(self.host + self.files);
+        left.max(self.percent(MIN_SHARES_PERCENT))
+    }
+
+    fn active_tenants(&self) -> HashSet<usize> {
+        let running = self.tenants.iter().filter(|(_, it)| it.entries > 0).map(|(id, _)| *id);
+        running.chain(self.waiting.values().map(|request| request.tenant)).collect()
+    }
+
+    fn is_within_share(&self, tenant: usize, more: u64) -> bool {
+        self.usage(tenant) + more <= self.share(tenant)
+    }
+
+    pub(super) fn fits_easily(&self, bytes: u64) -> bool {
+        self.fits(bytes, START_PERCENT)
     }
 
     fn fits(&self, bytes: u64, limit: u64) -> bool {
-        self.host + self.compilers + self.tenants_usage + bytes <= self.percent(limit)
+        self.total() + bytes <= self.percent(limit)
     }
 
-    /// If nothing is reserved, then nothing will be released.
-    fn has_no_reservations(&self) -> bool {
-        self.tenants.values().all(|account| account.instances == 0 && account.buffers == 0)
+    /// What was measured, and what was granted but isn't used yet.
+    pub(super) fn total(&self) -> u64 {
+        self.host + self.files + self.tenants_usage
+    }
+
+    fn usage(&self, tenant: usize) -> u64 {
+        self.account(tenant).usage()
+    }
+
+    fn account(&self, tenant: usize) -> Account {
+        self.tenants.get(&tenant).copied().unwrap_or_default()
     }
 
     fn percent(&self, percent: u64) -> u64 {
@@ -284,104 +284,77 @@ impl Accounts {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use RequestKind::{Buffer, Growth, Instance, PreferredGrowth, Trial};
-
-    const MIB: u64 = 1 << 20;
-
-    /// Each tenant has one instance with this many MiB, out of 1,000.
-    fn accounts(reserved: &[u64]) -> Accounts {
-        let mut accounts = Accounts::new(1_000 * MIB);
-        for (tenant, mib) in reserved.iter().enumerate() {
-            accounts.update(tenant, |it| (it.instances, it.reserved) = (1, mib * MIB));
-        }
-        accounts
+/// Bookkeeping.
+impl Accounts {
+    pub(super) fn insert(&mut self, id: ReservationId, entry: Entry) {
+        self.update_account(entry.tenant, |account| {
+            account.entries += 1;
+            account.reserved += entry.bytes;
+            account.in_host += entry.in_host;
+        });
+        self.entries.insert(id, entry);
     }
 
-    fn wait(accounts: &mut Accounts, tenant: usize, kind: RequestKind, mib: u64) {
-        let waiter = Waiter { bytes: mib * MIB, since: Instant::now() - STARVATION_TIME };
-        accounts.waiting.insert((tenant, kind), waiter);
+    pub(super) fn remove(&mut self, id: ReservationId) -> Option<Entry> {
+        let entry = self.entries.remove(&id)?;
+        self.update_account(entry.tenant, |account| {
+            account.entries -= 1;
+            account.reserved -= entry.bytes;
+            account.in_host -= entry.in_host;
+        });
+        Some(entry)
     }
 
-    #[test]
-    fn the_tenant_above_its_share_waits_first() {
-        let accounts = accounts(&[500, 50]);
-        assert!(!accounts.admits(0, Instance, 64 * MIB));
-        for kind in [Buffer, Trial, PreferredGrowth] {
-            assert!(accounts.admits(0, kind, 64 * MIB), "{kind:?}");
-        }
-        assert!(accounts.admits(1, Instance, 64 * MIB));
-        assert!(!accounts.admits(1, Instance, 200 * MIB));
-    }
-
-    #[test]
-    fn the_host_its_compilers_and_unreserved_memory_all_count() {
-        for (host, compilers, worker) in [(650, 0, 0), (0, 650, 0), (0, 0, 650)] {
-            let mut accounts = accounts(&[1]);
-            accounts.set_measured(Some(host * MIB), &[(0, worker * MIB)].into());
-            accounts.compilers = compilers * MIB;
-
-            assert!(!accounts.admits(1, Instance, 101 * MIB));
-            assert_eq!(accounts.headroom(), Some(200 * MIB));
+    pub(super) fn update(&mut self, id: ReservationId, change: impl FnOnce(&mut Entry)) {
+        if let Some(mut entry) = self.remove(id) {
+            change(&mut entry);
+            self.insert(id, entry);
         }
     }
 
-    #[test]
-    fn a_large_tenant_makes_room_for_one_that_waits_but_a_small_one_goes_on() {
-        let mut accounts = accounts(&[500, 1]);
-        assert!(accounts.admits(0, Instance, MIB) && !accounts.should_make_room(0));
+    /// Takes the memory of the host's process, and of each tenant's workers and compilers.
+    pub(super) fn set_measured(&mut self, host: u64, processes: &HashMap<usize, u64>) {
+        let for_tenants: u64 = self.tenants.values().map(|account| account.in_host).sum();
+        self.host = host.saturating_sub(for_tenants);
+        self.measured = host + processes.values().sum::<u64>();
 
-        wait(&mut accounts, 2, Instance, 300);
-        assert!(!accounts.admits(0, Instance, MIB) && accounts.should_make_room(0));
-        assert!(accounts.admits(1, Instance, MIB) && !accounts.should_make_room(1));
+        let tenants: Vec<usize> = self.tenants.keys().chain(processes.keys()).copied().collect();
+        for tenant in tenants {
+            let measured = processes.get(&tenant).copied().unwrap_or(0);
+            self.update_account(tenant, |account| {
+                account.unreserved = (measured + account.in_host).saturating_sub(account.reserved);
+            });
+        }
     }
 
-    #[test]
-    fn one_call_can_always_start_and_one_can_always_grow() {
-        let mut empty = accounts(&[]);
-        empty.set_measured(Some(900 * MIB), &HashMap::new());
-        assert!(empty.admits(0, Instance, 64 * MIB));
-
-        let mut full = accounts(&[740]);
-        full.update(0, |it| (it.instances, it.paused_calls) = (2, 1));
-        assert!(!full.admits(0, PreferredGrowth, 64 * MIB), "the other call will end");
-        full.update(0, |it| it.paused_calls = 2);
-        assert!(full.admits(0, PreferredGrowth, 64 * MIB) && !full.admits(0, Growth, 64 * MIB));
+    /// Returns false if the file doesn't fit.
+    pub(super) fn add_file(&mut self, tenant: usize, bytes: u64) -> bool {
+        let left = self.percent(MAX_FILES_PERCENT).saturating_sub(self.files + bytes);
+        let fits = self.account(tenant).files + bytes <= left;
+        if fits {
+            self.update_account(tenant, |account| account.files += bytes);
+        }
+        fits
     }
 
-    #[test]
-    fn tenants_within_their_shares_make_room_for_one_that_starves() {
-        let mut accounts = accounts(&[200, 200]);
-        wait(&mut accounts, 2, Instance, 340);
-        assert!(accounts.admits(0, Instance, MIB));
-
-        accounts.set_measured(Some(0), &HashMap::new());
-        assert!(!accounts.admits(0, Instance, MIB) && accounts.should_make_room(1));
+    pub(super) fn remove_file(&mut self, tenant: usize, bytes: u64) {
+        self.update_account(tenant, |account| account.files -= bytes);
     }
 
-    #[test]
-    fn no_call_starts_while_one_of_its_tenant_waits_to_grow() {
-        let mut accounts = accounts(&[1]);
-        accounts.update(0, |it| it.paused_calls = 1);
-        assert!(!accounts.admits(0, Instance, MIB));
+    fn update_account(&mut self, tenant: usize, change: impl FnOnce(&mut Account)) {
+        let account = self.tenants.entry(tenant).or_default();
+        self.tenants_usage -= account.usage();
+        self.files -= account.files;
+        change(account);
+        self.tenants_usage += account.usage();
+        self.files += account.files;
 
-        wait(&mut accounts, 0, Instance, 1);
-        assert!(accounts.admits(1, Instance, 64 * MIB), "other tenants go on");
-    }
-
-    #[test]
-    fn pages_that_a_growing_call_has_filled_count_once() {
-        let mut accounts = accounts(&[2]);
-        accounts.set_measured(Some(0), &[(0, 450 * MIB)].into());
-        assert!(accounts.admits(0, Growth, 450 * MIB));
-    }
-
-    #[test]
-    fn only_a_second_compiler_waits_for_all_that_it_needs() {
-        let accounts = accounts(&[400]);
-        assert!(accounts.admits_compiler(true, MIB, 300 * MIB));
-        assert!(!accounts.admits_compiler(false, MIB, 300 * MIB));
+        if *account == Account::default() {
+            self.tenants.remove(&tenant);
+        }
     }
 }
+
+#[cfg(test)]
+#[path = "accounts_tests.rs"]
+mod tests;

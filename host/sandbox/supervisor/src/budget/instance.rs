@@ -1,242 +1,309 @@
 //! Reserves the memory of instances. All sizes are bytes.
 //!
 //! Reserving `limits.memory` for each would allow only a few calls, although most need a small part
-//! of it. So an instance reserves what earlier calls have needed, and asks if it needs more.
+//! of it. So an instance reserves what recent calls have needed, and asks if it needs more.
 
+use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::sync::OwnedMutexGuard;
+use pumphouse_contract::store::IdHash;
 
-use super::accounts::RequestKind;
-use super::tenant::TenantBudget;
+use super::accounts::Request;
+use super::buffer::CallBuffer;
+use super::tenant::{Reservation, TenantBudget};
+use crate::abort::AbortSignal;
 
-/// Until a version's first call has ended, each reserves a sixteenth of the budget, and at most this.
-const MAX_FIRST_ESTIMATE: u64 = 64 << 20;
-const FIRST_ESTIMATE_DIVISOR: u64 = 16;
-/// A smaller call moves the estimate a sixteenth of the way to its own size.
-const DECAY_DIVISOR: u64 = 16;
+/// Each call moves the average of recent calls an eighth of the way to its own size.
+const AVERAGE_DIVISOR: u64 = 8;
 /// Lets a call be a little larger than expected without asking.
 const MARGIN: u64 = 1 << 20;
-/// A call that grows gets a quarter more than it needs now, so that it asks only a few times.
-const GROWTH_DIVISOR: u64 = 4;
-/// But no more than this, or a large call might ask for more than there is.
-const MAX_EXTRA: u64 = 8 << 20;
-/// Instances share the pages of their initial memory, but change at least an eighth of them.
+/// A call that grows also gets a sixteenth of its size, so that a large one asks less often.
+const GROWTH_DIVISOR: u64 = 16;
+/// Instances share the pages of their initial memory, and change about an eighth of them. The
+/// measurement finds any more.
 const CHANGED_DIVISOR: u64 = 8;
+/// How long a version counts as short of memory after one of its calls has waited.
+const WAIT_REMEMBERED_FOR: Duration = Duration::from_secs(1);
+/// Other hosts may handle aborted messages, so a version forgets them if there are more.
+const MAX_ABORTED_MESSAGES: usize = 10_000;
+
+/// What one call needs.
+#[derive(Clone, Copy)]
+struct Need {
+    /// The size of its instance.
+    instance: u64,
+    /// For its outgoing messages.
+    outbox: u64,
+}
 
 /// What the instances of one version need.
 pub(crate) struct VersionBudget {
     tenant: Arc<TenantBudget>,
-    /// The size of an instance when it starts.
-    initial: u64,
+    /// The part of an instance's size that needs no memory.
+    shared_bytes: u64,
     /// `limits.memory`.
     limit: u64,
-    /// The size of the next call. `None` until one has ended or grown.
-    estimate: Mutex<Option<u64>>,
+    recent: Mutex<Need>,
+    instances: AtomicUsize,
+    /// The first call that waits for memory holds this. The others queue for it.
+    line: tokio::sync::Mutex<()>,
+    waited_at: Mutex<Option<Instant>>,
+    /// The hashed ids of the messages whose last calls were aborted.
+    aborted: Mutex<HashSet<i64>>,
 }
 
 impl VersionBudget {
+    /// `initial` is the size of an instance when it starts.
     pub(crate) fn new(tenant: Arc<TenantBudget>, initial: u64, limit: u64) -> Arc<Self> {
-        Arc::new(Self { tenant, initial, limit, estimate: Mutex::default() })
+        Arc::new(Self {
+            tenant,
+            shared_bytes: initial - initial / CHANGED_DIVISOR,
+            limit,
+            recent: Mutex::new(Need { instance: initial + MARGIN, outbox: 0 }),
+            instances: AtomicUsize::new(0),
+            line: Default::default(),
+            waited_at: Mutex::default(),
+            aborted: Mutex::default(),
+        })
+    }
+
+    /// Returns the memory of a new instance if plenty is free.
+    pub(crate) fn try_reserve(self: &Arc<Self>) -> Option<InstanceReservation> {
+        let need = self.need(u64::MAX);
+        Some(self.add_instance(self.tenant.try_reserve(self.bytes_for(need))?, need))
     }
 
     /// Waits for the memory of a new instance. Cancel-safe.
     pub(crate) async fn reserve(self: &Arc<Self>) -> InstanceReservation {
-        self.reserve_as(RequestKind::Instance).await
+        let _first = self.line.lock().await;
+        let (tenant, mut need, mut attempts) = (self.tenant.id, self.need(u64::MAX), 0);
+
+        let reservation = self.tenant.wait_and_reserve(|accounts| {
+            attempts += 1;
+            if attempts > 1 {
+                *self.waited_at.lock() = Some(Instant::now());
+            }
+            need = self.need(accounts.max_start(tenant));
+            Request { tenant, bytes: self.bytes_for(need), instances: self.instances.load(Relaxed) }
+        });
+        let reservation = reservation.await;
+        self.add_instance(reservation, need)
     }
 
-    /// The same for checking a new version, which doesn't wait behind the tenant's messages.
-    pub(crate) async fn reserve_for_trial(self: &Arc<Self>) -> InstanceReservation {
-        self.reserve_as(RequestKind::Trial).await
+    /// Waits while earlier calls wait for memory. Returns whether one has just had to wait.
+    /// Cancel-safe.
+    pub(crate) async fn wait_for_earlier_calls(&self) -> bool {
+        let has_waited = self.waited_at.lock().is_some_and(|it| it.elapsed() < WAIT_REMEMBERED_FOR);
+        if has_waited {
+            drop(self.line.lock().await);
+        }
+        has_waited
     }
 
-    async fn reserve_as(self: &Arc<Self>, kind: RequestKind) -> InstanceReservation {
-        let bytes = self.tenant.reserve(kind, || self.next_size()).await;
-        InstanceReservation { version: self.clone(), bytes, allowance: bytes, preference: None }
+    /// The signal for a call that starts now.
+    pub(crate) fn new_abort_signal(&self, message_id: &str) -> AbortSignal {
+        let mut aborted = self.aborted.lock();
+        let is_repeat = !aborted.is_empty() && aborted.remove(&IdHash::of(message_id).0);
+        if is_repeat { AbortSignal::for_repeated_call() } else { AbortSignal::for_call() }
     }
 
-    fn next_size(&self) -> u64 {
-        let budget = &self.tenant.shared;
-        let first = MAX_FIRST_ESTIMATE.min(budget.capacity / FIRST_ESTIMATE_DIVISOR);
-        let estimate = self.estimate.lock().unwrap_or(first.max(self.initial + MARGIN));
-        estimate.min(self.limit).min(budget.accounts.lock().max_instance())
+    /// What recent calls needed, but no more memory than `max_bytes`.
+    fn need(&self, max_bytes: u64) -> Need {
+        let recent = *self.recent.lock();
+        let instance = recent.instance.min(self.limit);
+        let instance = instance.min(max_bytes.saturating_add(self.shared_bytes));
+        let left = max_bytes - instance.saturating_sub(self.shared_bytes);
+        Need { instance, outbox: recent.outbox.min(left) }
     }
 
-    fn record(&self, size: u64) {
-        let mut estimate = self.estimate.lock();
-        *estimate = match *estimate {
-            Some(old) if old > size => Some(old - (old - size) / DECAY_DIVISOR),
-            _ => Some(size),
-        };
+    fn bytes_for(&self, need: Need) -> u64 {
+        need.instance.saturating_sub(self.shared_bytes) + need.outbox
     }
+
+    fn add_instance(self: &Arc<Self>, reservation: Reservation, need: Need) -> InstanceReservation {
+        self.instances.fetch_add(1, Relaxed);
+        let Need { instance: allowance, outbox: for_outbox } = need;
+        InstanceReservation { version: self.clone(), reservation, allowance, for_outbox }
+    }
+}
+
+fn add_to_average(average: &mut u64, size: u64) {
+    *average = (*average * (AVERAGE_DIVISOR - 1) + size) / AVERAGE_DIVISOR;
 }
 
 /// Counts an instance's memory until it is dropped.
 pub(crate) struct InstanceReservation {
     version: Arc<VersionBudget>,
-    bytes: u64,
+    reservation: Reservation,
     /// How large the instance may get before its worker must ask for more.
     pub(crate) allowance: u64,
-    preference: Option<OwnedMutexGuard<()>>,
+    /// The part of the reservation that goes to the outbox of the first call.
+    for_outbox: u64,
 }
 
 impl InstanceReservation {
-    /// Waits until the running call may have this size, or its limit if that is lower. Cancel-safe.
-    pub(crate) async fn grow_to(&mut self, needed: u64) {
-        let VersionBudget { tenant, limit, .. } = &*self.version;
-        let extra = MAX_EXTRA.min(needed / GROWTH_DIVISOR + MARGIN);
-        let size = needed.saturating_add(extra).min(*limit);
-        let missing = size.saturating_sub(self.allowance);
-        self.version.record(size);
+    /// Lets the budget abort the call that begins. Returns the buffer for its outbox.
+    pub(crate) fn begin_call(&mut self, abort: &AbortSignal) -> Arc<CallBuffer> {
+        let tenant = &self.version.tenant;
+        let (outbox, for_outbox) =
+            (CallBuffer::new(tenant, abort), std::mem::take(&mut self.for_outbox));
 
-        let preferred = async {
-            let paused = PausedCall::new(tenant);
-            if self.preference.is_none() {
-                self.preference = Some(tenant.preference.clone().lock_owned().await);
-            }
-            let bytes = tenant.reserve(RequestKind::PreferredGrowth, || missing).await;
-            // That has ended the pause.
-            std::mem::forget(paused);
-            bytes
-        };
-        let added = tokio::select! {
-            biased;
-            bytes = tenant.reserve(RequestKind::Growth, || missing) => bytes,
-            bytes = preferred => bytes,
-        };
-        self.bytes += added;
-        self.allowance += added;
+        let mut accounts = tenant.shared.accounts.lock();
+        accounts.update(self.reservation.id, |entry| {
+            entry.abort = Some(abort.clone());
+            entry.bytes -= for_outbox;
+        });
+        let reservation = (for_outbox > 0).then(|| tenant.insert(&mut accounts, for_outbox));
+        drop(accounts);
+
+        if let Some(reservation) = reservation {
+            outbox.set_reservation(reservation);
+        }
+        outbox
     }
 
-    /// Records the call's peak memory. That is only its worker's claim, so it never raises the allowance.
-    /// An instance that has outgrown its allowance asks for more when its next call starts.
-    pub(crate) fn end_call(&mut self, used: u64) {
+    /// Lets the running call have this size, or its limit if that is lower. If the memory isn't free,
+    /// aborts a call, which may be this one. Cancel-safe.
+    pub(crate) async fn grow_to(&mut self, needed: u64) {
+        let size = needed.saturating_add(needed / GROWTH_DIVISOR + MARGIN).min(self.version.limit);
+        // Now, because the calls that start before this one ends will probably grow too.
+        add_to_average(&mut self.version.recent.lock().instance, size);
+
+        self.allowance = self.allowance.max(size);
+        let bytes = self.bytes();
+        self.reservation.grow(|entry| entry.bytes = bytes);
+        self.reservation.wait_until_usable().await;
+    }
+
+    /// Records what a call has needed. `used` is only its worker's claim, so it never raises the
+    /// allowance. An instance that has outgrown its allowance asks for more when its next call starts.
+    pub(crate) fn record_call(&mut self, used: u64, outbox: &CallBuffer) {
         let size = used.saturating_add(MARGIN).min(self.version.limit);
         self.allowance = self.allowance.min(size);
-        self.preference = None;
-        self.version.record(size);
+
+        let mut recent = self.version.recent.lock();
+        add_to_average(&mut recent.instance, size);
+        add_to_average(&mut recent.outbox, outbox.needed());
     }
 
-    /// Adjusts the reservation of an instance that stays for the next call. Much of an interpreter's
-    /// initial memory stays shared, so this reserves the tenant's measured memory per instance, up to
-    /// the allowance that the budget has admitted.
-    pub(crate) fn keep(&mut self) {
-        let VersionBudget { tenant, initial, .. } = &*self.version;
-        let min = self.allowance.saturating_sub(initial - initial / CHANGED_DIVISOR);
+    /// Prepares the repeat of an aborted call. The instance's growth is in the average already.
+    pub(crate) fn record_abort(&self, message_id: &str, outbox: &CallBuffer) {
+        let mut recent = self.version.recent.lock();
+        recent.outbox = recent.outbox.max(outbox.needed());
 
-        tenant.update_and_wake(|account| {
-            let average = account.measured / account.instances.max(1);
-            account.reserved -= self.bytes;
-            self.bytes = average.clamp(min, self.allowance);
-            account.reserved += self.bytes;
-        });
+        let mut aborted = self.version.aborted.lock();
+        if aborted.len() >= MAX_ABORTED_MESSAGES {
+            aborted.clear();
+        }
+        aborted.insert(IdHash::of(message_id).0);
+    }
+
+    /// Keeps the memory for the next call. Returns false if the instance should be dropped instead,
+    /// because other work waits for memory.
+    pub(crate) fn try_keep(&self) -> bool {
+        let VersionBudget { tenant, instances, .. } = &*self.version;
+        let mut accounts = tenant.shared.accounts.lock();
+        if accounts.should_make_room(tenant.id, instances.load(Relaxed)) {
+            return false;
+        }
+        accounts
+            .update(self.reservation.id, |entry| (entry.bytes, entry.abort) = (self.bytes(), None));
+        true
+    }
+
+    fn bytes(&self) -> u64 {
+        self.allowance.saturating_sub(self.version.shared_bytes)
     }
 }
 
 impl Drop for InstanceReservation {
     fn drop(&mut self) {
-        self.version.tenant.update_and_wake(|account| {
-            account.reserved -= self.bytes;
-            account.instances -= 1;
-        });
-    }
-}
-
-/// Counts a call that waits to grow, until it is dropped.
-struct PausedCall<'a>(&'a TenantBudget);
-
-impl<'a> PausedCall<'a> {
-    fn new(tenant: &'a TenantBudget) -> Self {
-        tenant.update_and_wake(|account| account.paused_calls += 1);
-        Self(tenant)
-    }
-}
-
-impl Drop for PausedCall<'_> {
-    fn drop(&mut self) {
-        self.0.update_and_wake(|account| account.paused_calls -= 1);
+        self.version.instances.fetch_sub(1, Relaxed);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::budget::accounts::Account;
-    use std::time::Duration;
+    use pumphouse_contract::ports::CallMemory as _;
     use tokio::task::JoinSet;
-    use tokio::time::{sleep, timeout};
+    use tokio::time::sleep;
+
+    use super::*;
 
     const MIB: u64 = 1 << 20;
-    const SECOND: Duration = Duration::from_secs(1);
 
     fn version(initial: u64, limit: u64) -> Arc<VersionBudget> {
         VersionBudget::new(TenantBudget::with_memory(1024 * MIB), initial * MIB, limit * MIB)
     }
 
-    fn account(version: &VersionBudget) -> Account {
-        version.tenant.shared.accounts.lock().get(0)
+    /// In MiB, without the worker's own 4.
+    fn reserved(version: &VersionBudget) -> u64 {
+        (version.tenant.shared.accounts.lock().total() / MIB).saturating_sub(4)
     }
 
-    #[tokio::test]
-    async fn a_call_reserves_what_it_needs_and_not_its_limit() {
+    fn run_call(version: &Arc<VersionBudget>, used: u64, published: u64) {
+        let mut memory = version.try_reserve().unwrap();
+        let outbox = memory.begin_call(&AbortSignal::for_call());
+        outbox.add(published as usize);
+        memory.record_call(used, &outbox);
+    }
+
+    #[test]
+    fn a_call_reserves_what_recent_calls_needed_and_not_its_limit() {
         let version = version(1, 512);
-        assert_eq!(version.next_size(), 64 * MIB);
-        version.reserve().await.end_call(MIB);
+        let next_call = || version.try_reserve().map(|_memory| reserved(&version));
+        assert_eq!(next_call(), Some(1));
 
-        let mut call = version.reserve().await;
-        assert_eq!(call.allowance, 2 * MIB);
-        call.grow_to(8 * MIB).await;
-        assert_eq!((account(&version).reserved, version.next_size()), (11 * MIB, 11 * MIB));
-
-        call.grow_to(u64::MAX).await;
-        assert_eq!(call.allowance, 512 * MIB);
-        (0..100).for_each(|_| call.end_call(MIB));
-        assert!(version.next_size() < 3 * MIB, "one large call is soon forgotten");
+        (0..100).for_each(|_| run_call(&version, 20 * MIB, 10 * MIB));
+        assert_eq!(next_call(), Some(50));
+        (0..40).for_each(|_| run_call(&version, MIB, 0));
+        assert_eq!(next_call(), Some(1));
     }
 
     #[tokio::test]
-    async fn a_reused_instance_reserves_all_that_it_has_grown() {
+    async fn a_reused_instance_reserves_what_it_has_grown_but_no_more_than_it_was_granted() {
         let version = version(16, 64);
         let mut instance = version.reserve().await;
-        instance.end_call(56 * MIB);
-        instance.keep();
-        assert_eq!(account(&version).reserved, (2 + 40 + 1) * MIB);
+        let outbox = instance.begin_call(&AbortSignal::for_call());
+        instance.grow_to(48 * MIB).await;
+
+        for (claimed, expected) in [(u64::MAX, 52 - 14), (48 * MIB, 49 - 14)] {
+            instance.record_call(claimed, &outbox);
+            assert!(instance.try_keep());
+            assert_eq!(reserved(&version), expected);
+        }
     }
 
-    #[tokio::test]
-    async fn a_reported_peak_never_raises_a_reservation() {
-        let version = version(1, 512);
-        let mut instance = version.reserve().await;
-        version.tenant.update_and_wake(|account| account.measured = 500 * MIB);
-
-        for claimed in [64 * MIB, 500 * MIB, u64::MAX] {
-            instance.end_call(claimed);
-            instance.keep();
-            assert_eq!((instance.allowance, account(&version).reserved), (64 * MIB, 64 * MIB));
+    /// Returns how often the call was aborted.
+    async fn grow_in_steps(version: Arc<VersionBudget>) -> u32 {
+        for aborts in 0.. {
+            let (mut memory, abort) = (version.reserve().await, AbortSignal::for_call());
+            let outbox = memory.begin_call(&abort);
+            let call = async {
+                while memory.allowance < 64 * MIB {
+                    memory.grow_to(memory.allowance + 1).await;
+                    sleep(Duration::from_secs(1)).await;
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = abort.wait() => continue,
+                () = call => memory.record_call(64 * MIB, &outbox),
+            }
+            return aborts;
         }
+        unreachable!()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn calls_that_all_grow_in_steps_finish_within_the_budget() {
+    async fn calls_that_all_outgrow_their_reservations_together_are_aborted_only_once() {
         let version = version(1, 64);
-        version.reserve().await.end_call(MIB);
+        let calls = JoinSet::from_iter((0..100).map(|_| grow_in_steps(version.clone())));
 
-        let mut calls = JoinSet::new();
-        for index in 0..100 {
-            let mut memory = version.reserve().await;
-            let call = async move {
-                while memory.allowance < 64 * MIB {
-                    memory.grow_to(memory.allowance + 1).await;
-                    assert!(account(&memory.version).reserved < 717 * MIB);
-                    sleep(SECOND).await;
-                }
-            };
-            // Every tenth is cancelled.
-            calls.spawn(timeout(if index % 10 == 0 { 5 * SECOND } else { 9_999 * SECOND }, call));
-        }
-
-        assert_eq!(calls.join_all().await.iter().flatten().count(), 90);
-        assert_eq!((account(&version), version.tenant.waits_for()), (Account::default(), None));
+        assert_eq!(calls.join_all().await.into_iter().max(), Some(1));
+        assert_eq!((reserved(&version), version.tenant.waits_for()), (0, None));
     }
 }

@@ -1,12 +1,13 @@
 //! One budget for the memory of the host, its workers, its compilers and its uploads. See
-//! docs/adr/0093.
+//! docs/adr/0111.
 //!
-//! Instances and buffers reserve memory, and wait if there is none. Compilers only wait for room.
-//! `accounts` has the rules for that, and `tenant` and `compilers` do the waiting. `shortage` waits
-//! for threads and open files. If the measured memory gets too high anyway, `workers/reclaim.rs` ends
-//! processes.
+//! Everything that belongs to a tenant has a `Reservation`: an `instance`, one of the `compilers`, or
+//! a `buffer` in the host. `accounts` has the rules, and `tenant` does the waiting and aborting.
+//! `shortage` waits for threads and open files. If the measured memory gets too high anyway,
+//! `workers/reclaim.rs` ends processes.
 
 mod accounts;
+mod buffer;
 mod compilers;
 mod instance;
 mod shared;
@@ -14,10 +15,11 @@ mod shortage;
 mod tenant;
 mod unnamed_file;
 
+pub(crate) use buffer::CallBuffer;
 pub(crate) use compilers::CompilerPermit;
 pub(crate) use instance::{InstanceReservation, VersionBudget};
-pub(crate) use shared::Budget;
+pub(crate) use shared::{Budget, IdleInstances};
 pub(crate) use shortage::shortage_in;
-pub use tenant::BufferReservation;
+pub use tenant::Reservation;
 pub(crate) use tenant::TenantBudget;
 pub(crate) use unnamed_file::UnnamedFile;

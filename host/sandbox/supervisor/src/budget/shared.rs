@@ -1,109 +1,192 @@
 //! The state that all tenants' budgets share.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::Shortage;
+use rustix::process::Signal;
 use tokio::sync::Notify;
 
-use super::accounts::Accounts;
+use super::accounts::{Accounts, ReservationId};
+use crate::abort::AbortSignal;
 use crate::os::{self, ProcessId};
 
-/// Applies if the system doesn't say how much memory it has.
-const UNLIMITED: u64 = 1 << 50;
+/// How long memory still counts as short after an abort. The status then shows the cause.
+const ABORT_REMEMBERED_FOR: Duration = Duration::from_secs(10);
+
+/// Keeps instances between their calls.
+pub(crate) trait IdleInstances: Send + Sync {
+    /// Drops an idle instance of this tenant, or one of any tenant that has been idle for a while.
+    /// Returns whether there was one.
+    fn drop_one(&self, tenant: usize) -> bool;
+}
 
 #[derive(Debug)]
 pub(crate) struct Budget {
     /// The container's limit or the machine's memory, in bytes.
     pub(crate) capacity: u64,
     pub(crate) machine_memory: u64,
-    pub(crate) accounts: Mutex<Accounts>,
+    pub(super) accounts: Mutex<Accounts>,
     /// Wakes the requests that wait for memory.
     pub(super) changed: Notify,
-    pub(super) compilers: Mutex<Vec<Arc<Mutex<RunningCompiler>>>>,
-    /// The first compiler that waits for memory holds this. The others queue for it.
-    pub(super) compiler_line: tokio::sync::Mutex<()>,
-    /// The same for work that waits for threads or open files.
+    last_id: AtomicU64,
+    pools: Mutex<Vec<Weak<dyn IdleInstances>>>,
+    pub(super) compilers: Mutex<BTreeMap<ReservationId, RunningCompiler>>,
+    /// The first work that waits for threads or open files holds this. The others queue for it.
     pub(super) shortage_line: tokio::sync::Mutex<()>,
     /// How much work waits, by its tenant and by what it lacks.
     pub(super) waits: Mutex<BTreeMap<(usize, Shortage), usize>>,
+    /// When each tenant's work was last aborted, and why.
+    last_aborts: Mutex<HashMap<usize, (Instant, String)>>,
+    host_memory: AtomicU64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RunningCompiler {
     pub(super) tenant: usize,
     pub(super) pid: Option<ProcessId>,
     pub(super) expected: u64,
-    pub(super) is_small: bool,
     pub(super) measured: u64,
-    pub(super) is_killed: bool,
+    pub(super) abort: AbortSignal,
 }
 
 impl Budget {
     /// With `None`, asks the system.
     pub(crate) fn new(machine_memory: Option<u64>) -> Arc<Self> {
-        let machine_memory = machine_memory.or_else(os::machine_memory).unwrap_or(UNLIMITED);
-        let capacity = machine_memory.min(os::container_memory().unwrap_or(UNLIMITED));
+        let machine_memory = machine_memory.unwrap_or_else(os::machine_memory);
+        let capacity = machine_memory.min(os::host_memory());
 
         Arc::new(Self {
             capacity,
             machine_memory,
             accounts: Mutex::new(Accounts::new(capacity)),
             changed: Notify::new(),
+            last_id: AtomicU64::new(0),
+            pools: Mutex::default(),
             compilers: Mutex::default(),
-            compiler_line: Default::default(),
             shortage_line: Default::default(),
             waits: Mutex::default(),
+            last_aborts: Mutex::default(),
+            host_memory: AtomicU64::new(0),
         })
     }
 
-    /// Measures the host and the compilers. `workers` has the measured bytes by tenant.
-    pub(crate) fn measure(&self, workers: &HashMap<usize, u64>) {
+    pub(crate) fn add_pool(&self, pool: Weak<dyn IdleInstances>) {
+        self.pools.lock().push(pool);
+    }
+
+    pub(super) fn next_id(&self) -> ReservationId {
+        self.last_id.fetch_add(1, Relaxed)
+    }
+
+    /// Measures the host and the compilers, and aborts work if memory is full. `workers` has the
+    /// measured bytes by tenant. Returns how much more may be used before a process must be killed,
+    /// or `None` if one must be killed now.
+    pub(crate) fn measure(&self, workers: HashMap<usize, u64>) -> Option<u64> {
         // Reading fails if the host has run out of open files. The last values then stay.
-        let host = ProcessId(std::process::id()).memory();
-        let mut compilers = 0;
-        for compiler in self.compilers.lock().iter() {
-            let mut compiler = compiler.lock();
-            if !compiler.is_killed {
-                compiler.measured =
+        if let Some(host) = ProcessId(std::process::id()).memory() {
+            self.host_memory.store(host, Relaxed);
+        }
+
+        let mut processes = workers;
+        for (id, compiler) in &mut *self.compilers.lock() {
+            if !compiler.abort.is_aborted() {
+                let measured =
                     compiler.pid.and_then(ProcessId::memory).unwrap_or(compiler.measured);
-                compilers += compiler.measured;
+                compiler.measured = measured;
+                *processes.entry(compiler.tenant).or_default() += measured;
+                self.accounts.lock().update(*id, |entry| entry.bytes = entry.bytes.max(measured));
             }
         }
 
-        let mut accounts = self.accounts.lock();
-        accounts.set_measured(host, workers);
-        accounts.compilers = compilers;
-        drop(accounts);
+        self.accounts.lock().set_measured(self.host_memory.load(Relaxed), &processes);
+        self.make_room(None);
         self.changed.notify_waiters();
+        self.accounts.lock().headroom()
+    }
+
+    /// If memory is full, drops idle instances and aborts work until enough will be free. `asker` is
+    /// the tenant that has just got more.
+    pub(super) fn make_room(&self, asker: Option<usize>) {
+        loop {
+            let tenants = self.accounts.lock().who_must_pay(asker);
+            if !tenants
+                .into_iter()
+                .any(|tenant| self.drop_idle(tenant) || self.abort(tenant, asker))
+            {
+                return;
+            }
+        }
+    }
+
+    fn drop_idle(&self, tenant: usize) -> bool {
+        let pools = self.pools.lock().clone();
+        pools.iter().filter_map(Weak::upgrade).any(|pool| pool.drop_one(tenant))
+    }
+
+    /// Returns false if the tenant must still pay, but has no work to abort.
+    fn abort(&self, tenant: usize, asker: Option<usize>) -> bool {
+        let accounts = self.accounts.lock();
+        // Another thread may have made room meanwhile.
+        if !accounts.who_must_pay(asker).contains(&tenant) {
+            return true;
+        }
+        let Some(victim) = accounts.choose_victim(tenant) else { return false };
+
+        let cause = accounts.explain_shortage(tenant);
+        victim
+            .abort(format!("the host aborted the call, because its tenant lacks memory: {cause}"));
+        drop(accounts);
+        self.last_aborts.lock().insert(tenant, (Instant::now(), cause));
+        self.kill_aborted_compilers();
+        true
     }
 
     pub(crate) fn running_compilers(&self) -> usize {
         self.compilers.lock().len()
     }
 
-    /// Kills the largest compiler for whose tenant and size `may_kill` is true. Those that are far
-    /// larger than expected come first. Returns whether there was one.
-    pub(crate) fn kill_compiler(&self, may_kill: impl Fn(usize, u64) -> bool) -> bool {
+    /// The tenants that have more than their share, the largest first.
+    pub(crate) fn tenants_above_share(&self) -> Vec<usize> {
+        self.accounts.lock().above_share()
+    }
+
+    /// Kills the tenant's largest compiler. Returns whether there was one.
+    pub(crate) fn kill_compiler(&self, tenant: usize) -> bool {
         let compilers = self.compilers.lock();
-        let running = compilers.iter().map(|it| it.lock()).filter(|it| !it.is_killed);
-        let candidates = running.filter(|it| it.measured > 0 && may_kill(it.tenant, it.measured));
-        let Some(mut largest) =
-            candidates.max_by_key(|it| (it.measured > 2 * it.expected, it.measured))
+        let own = compilers.values().filter(|it| it.tenant == tenant && it.pid.is_some());
+        let Some(largest) = own.filter(|it| !it.abort.is_aborted()).max_by_key(|it| it.measured)
         else {
             return false;
         };
 
-        largest.is_killed = true;
-        if let Some(pid) = largest.pid {
-            pid.signal(rustix::process::Signal::KILL);
-        }
+        largest.abort.abort(String::new());
+        drop(compilers);
+        self.kill_aborted_compilers();
         true
     }
 
-    /// Whether any work waits for this.
+    fn kill_aborted_compilers(&self) {
+        let compilers = self.compilers.lock();
+        let aborted = compilers.values().filter(|compiler| compiler.abort.is_aborted());
+        aborted.filter_map(|compiler| compiler.pid).for_each(|pid| pid.signal(Signal::KILL));
+    }
+
+    /// Why the tenant's work was aborted, if that has just happened.
+    pub(super) fn recent_abort(&self, tenant: usize) -> Option<String> {
+        let (time, cause) = self.last_aborts.lock().get(&tenant).cloned()?;
+        (time.elapsed() < ABORT_REMEMBERED_FOR).then_some(cause)
+    }
+
+    /// Whether any work waits for this, or was just aborted for it.
     pub(crate) fn is_short_of(&self, shortage: Shortage) -> bool {
-        self.waits.lock().keys().any(|(_, other)| *other == shortage)
+        let mut aborts = self.last_aborts.lock();
+        aborts.retain(|_, (time, _)| time.elapsed() < ABORT_REMEMBERED_FOR);
+        let has_aborted = shortage == Shortage::Memory && !aborts.is_empty();
+        drop(aborts);
+        has_aborted || self.waits.lock().keys().any(|(_, other)| *other == shortage)
     }
 }

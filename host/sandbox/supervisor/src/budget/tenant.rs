@@ -1,116 +1,108 @@
 //! Reserves memory for one tenant. All sizes are bytes.
 
-use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::Shortage;
+use tokio::time::timeout;
 
-use super::accounts::{Account, RequestKind, Waiter};
+use super::accounts::{Accounts, Entry, Request, ReservationId};
 use super::shared::Budget;
+use crate::abort::AbortSignal;
 
 /// The time between two log lines about a tenant's waits.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// A call's deadline runs during this wait, and the aborts may be those of another tenant's growth.
+const MAX_WAIT_FOR_ABORTS: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(crate) struct TenantBudget {
     pub(crate) shared: Arc<Budget>,
     pub(super) id: usize,
     pub(crate) name: Arc<str>,
-    /// The first waiting request of each kind holds its lock. The others queue for it.
-    lines: Mutex<BTreeMap<RequestKind, Arc<tokio::sync::Mutex<()>>>>,
-    /// Held by the call that may use [`RequestKind::PreferredGrowth`].
-    pub(super) preference: Arc<tokio::sync::Mutex<()>>,
     logged_at: Mutex<Option<Instant>>,
 }
 
 impl TenantBudget {
     pub(crate) fn new(shared: Arc<Budget>, id: usize, name: Arc<str>) -> Arc<Self> {
-        let (lines, preference, logged_at) = Default::default();
-        Arc::new(Self { shared, id, name, lines, preference, logged_at })
+        Arc::new(Self { shared, id, name, logged_at: Mutex::default() })
     }
 
-    /// Waits for memory that the host itself needs for a short time. Cancel-safe.
-    pub(crate) async fn reserve_buffer(self: &Arc<Self>, size: u64) -> BufferReservation {
-        let bytes = self.reserve(RequestKind::Buffer, || size).await;
-        BufferReservation { budget: self.clone(), bytes }
+    /// Waits for the memory of work that isn't a call. Doesn't wait for more than can become free, so
+    /// the work may be aborted later. Cancel-safe.
+    pub(crate) async fn reserve(self: &Arc<Self>, bytes: u64) -> Reservation {
+        let request = |accounts: &Accounts| {
+            let bytes = bytes.min(accounts.max_start_next_to_calls(self.id));
+            Request { tenant: self.id, bytes, instances: 0 }
+        };
+        self.wait_and_reserve(request).await
     }
 
-    /// Waits for memory, and returns how much it has reserved. Asks for the size again after each wait.
-    /// Cancel-safe.
-    pub(super) async fn reserve(&self, kind: RequestKind, size: impl Fn() -> u64) -> u64 {
-        let bytes = size();
-        let is_first = !self.shared.accounts.lock().waiting.contains_key(&(self.id, kind));
-        if is_first && self.try_reserve(kind, bytes) {
-            return bytes;
-        }
-        // Boxed, so that this rare path doesn't enlarge every call's future.
-        Box::pin(self.wait_in_line(kind, size)).await
+    /// Counts a buffer of the host that can neither wait nor be aborted.
+    pub(crate) fn count_buffer(self: &Arc<Self>, bytes: u64) -> Reservation {
+        let reservation = self.insert(&mut self.shared.accounts.lock(), bytes);
+        self.shared.make_room(Some(self.id));
+        reservation
     }
 
-    async fn wait_in_line(&self, kind: RequestKind, size: impl Fn() -> u64) -> u64 {
-        let _wait = self.register_wait(Shortage::Memory);
-        let line = self.lines.lock().entry(kind).or_default().clone();
-        let _first = line.lock().await;
-        let _leave_on_drop = WaiterGuard(self, kind);
-        let since = Instant::now();
+    /// Reserves the memory if that needs neither a wait nor an abort.
+    pub(super) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Option<Reservation> {
+        let mut accounts = self.shared.accounts.lock();
+        let has_room = accounts.waiting.is_empty() && accounts.fits_easily(bytes);
+        has_room.then(|| self.insert(&mut accounts, bytes))
+    }
 
-        loop {
+    /// Calls `request` again after each wait, because the need may change. Cancel-safe.
+    pub(super) async fn wait_and_reserve(
+        self: &Arc<Self>,
+        mut request: impl FnMut(&Accounts) -> Request,
+    ) -> Reservation {
+        let waiter = WaiterGuard(&self.shared, self.shared.next_id());
+        let mut wait = None;
+
+        let reservation = loop {
             // Created first, so that it also notices a change right after the attempt.
             let changed = pin!(self.shared.changed.notified());
-            let bytes = size();
-            self.shared.accounts.lock().waiting.insert((self.id, kind), Waiter { bytes, since });
-
-            if self.try_reserve(kind, bytes) {
-                return bytes;
+            {
+                let mut accounts = self.shared.accounts.lock();
+                let request = request(&accounts);
+                accounts.waiting.remove(&waiter.1);
+                if accounts.admits(request) {
+                    break self.insert(&mut accounts, request.bytes);
+                }
+                accounts.waiting.insert(waiter.1, request);
             }
+            wait.get_or_insert_with(|| self.register_wait(Shortage::Memory));
             changed.await;
-        }
+        };
+
+        drop((waiter, wait));
+        self.shared.make_room(Some(self.id));
+        reservation.wait_until_usable().await;
+        reservation
     }
 
-    fn try_reserve(&self, kind: RequestKind, bytes: u64) -> bool {
-        let mut accounts = self.shared.accounts.lock();
-        if !accounts.admits(self.id, kind, bytes) {
-            return false;
-        }
+    pub(super) fn insert(self: &Arc<Self>, accounts: &mut Accounts, bytes: u64) -> Reservation {
+        let id = self.shared.next_id();
+        accounts.insert(id, Entry { tenant: self.id, bytes, in_host: 0, abort: None });
+        Reservation { budget: self.clone(), id }
+    }
 
-        accounts.update(self.id, |account| match kind {
-            RequestKind::Instance | RequestKind::Trial => {
-                account.reserved += bytes;
-                account.instances += 1;
+    /// What the tenant's work lacks now. For memory, also says why, and what helps.
+    pub(crate) fn shortage(&self) -> Option<(Shortage, Option<String>)> {
+        match self.waits_for() {
+            Some(Shortage::Memory) => {
+                let cause = self.shared.accounts.lock().explain_shortage(self.id);
+                Some((Shortage::Memory, Some(cause)))
             }
-            RequestKind::Growth => account.reserved += bytes,
-            RequestKind::PreferredGrowth => {
-                account.reserved += bytes;
-                // In the same step, or another tenant could still find all calls paused.
-                account.paused_calls -= 1;
-            }
-            RequestKind::Buffer => account.buffers += bytes,
-        });
-        true
-    }
-
-    /// Changes the account, and lets waiting requests try again.
-    pub(super) fn update_and_wake(&self, change: impl FnOnce(&mut Account)) {
-        let mut accounts = self.shared.accounts.lock();
-        accounts.update(self.id, change);
-        let has_waiters = !accounts.waiting.is_empty();
-        drop(accounts);
-
-        if has_waiters {
-            self.shared.changed.notify_waiters();
+            Some(other) => Some((other, None)),
+            None => Some((Shortage::Memory, Some(self.shared.recent_abort(self.id)?))),
         }
     }
 
-    /// Whether an instance should be dropped after its call, because other work needs its memory.
-    pub(crate) fn should_make_room(&self) -> bool {
-        self.shared.accounts.lock().should_make_room(self.id)
-    }
-
-    /// What the tenant's work waits for now.
-    pub(crate) fn waits_for(&self) -> Option<Shortage> {
+    pub(super) fn waits_for(&self) -> Option<Shortage> {
         let waits = self.shared.waits.lock();
         waits.keys().rfind(|(tenant, _)| *tenant == self.id).map(|(_, shortage)| *shortage)
     }
@@ -122,8 +114,9 @@ impl TenantBudget {
         let mut logged_at = self.logged_at.lock();
         if logged_at.is_none_or(|time| time.elapsed() >= LOG_INTERVAL) {
             *logged_at = Some(Instant::now());
-            let (waits_for, host_memory_mib) = (shortage.label(), self.shared.capacity >> 20);
-            tracing::info!(tenant = &*self.name, waits_for, host_memory_mib, "work delayed");
+            let cause = self.shortage().and_then(|(_, cause)| cause);
+            let waits_for = shortage.label();
+            tracing::info!(tenant = &*self.name, waits_for, cause, "work delayed");
         }
         RegisteredWait(self, shortage)
     }
@@ -131,6 +124,60 @@ impl TenantBudget {
     #[cfg(test)]
     pub(crate) fn with_memory(bytes: u64) -> Arc<Self> {
         Self::new(Budget::new(Some(bytes)), 0, "acme".into())
+    }
+}
+
+/// Counts memory as a tenant's, until it is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct Reservation {
+    pub(super) budget: Arc<TenantBudget>,
+    pub(super) id: ReservationId,
+}
+
+impl Reservation {
+    /// Lets the budget take the memory back with this signal.
+    pub(super) fn set_abort(&self, abort: Option<AbortSignal>) {
+        self.update(|entry| entry.abort = abort);
+    }
+
+    /// Counts more memory. If it isn't free, aborts work, which may be this reservation's.
+    pub(super) fn grow(&self, change: impl FnOnce(&mut Entry)) {
+        self.update(change);
+        self.budget.shared.make_room(Some(self.budget.id));
+    }
+
+    /// Waits briefly until the work that was aborted for this memory has ended. Cancel-safe.
+    pub(super) async fn wait_until_usable(&self) {
+        let shared = &self.budget.shared;
+        let wait = async {
+            loop {
+                let changed = pin!(shared.changed.notified());
+                if !shared.accounts.lock().is_waiting_for_aborts() {
+                    return;
+                }
+                changed.await;
+            }
+        };
+        let _ = timeout(MAX_WAIT_FOR_ABORTS, wait).await;
+    }
+
+    pub(super) fn update(&self, change: impl FnOnce(&mut Entry)) {
+        self.budget.shared.accounts.lock().update(self.id, change);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        let shared = &self.budget.shared;
+        let mut accounts = shared.accounts.lock();
+        let was_tight = !accounts.waiting.is_empty() || !accounts.fits_easily(0);
+        accounts.remove(self.id);
+        drop(accounts);
+
+        if was_tight {
+            shared.changed.notify_waiters();
+        }
     }
 }
 
@@ -147,26 +194,12 @@ impl Drop for RegisteredWait<'_> {
     }
 }
 
-struct WaiterGuard<'a>(&'a TenantBudget, RequestKind);
+struct WaiterGuard<'a>(&'a Budget, ReservationId);
 
 impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
-        self.0.shared.accounts.lock().waiting.remove(&(self.0.id, self.1));
+        self.0.accounts.lock().waiting.remove(&self.1);
         // Others may have let this request go first.
-        self.0.shared.changed.notify_waiters();
-    }
-}
-
-/// Counts memory of the host as a tenant's, until it is dropped.
-#[derive(Debug)]
-#[must_use]
-pub struct BufferReservation {
-    budget: Arc<TenantBudget>,
-    bytes: u64,
-}
-
-impl Drop for BufferReservation {
-    fn drop(&mut self) {
-        self.budget.update_and_wake(|account| account.buffers -= self.bytes);
+        self.0.changed.notify_waiters();
     }
 }

@@ -89,14 +89,11 @@ impl UnnamedFile {
     }
 
     fn count(&mut self, bytes: u64) -> io::Result<()> {
-        let mut accounts = self.budget.shared.accounts.lock();
-        if !accounts.admits_file(self.budget.id, bytes) {
+        if !self.budget.shared.accounts.lock().add_file(self.budget.id, bytes) {
             let problem = "the tenant's code and files don't fit into the host's memory; \
                            put the cache on a disk that has free space and allows programs";
             return Err(io::Error::new(io::ErrorKind::OutOfMemory, problem));
         }
-
-        accounts.update(self.budget.id, |account| account.files += bytes);
         self.counted_bytes += bytes;
         Ok(())
     }
@@ -104,7 +101,7 @@ impl UnnamedFile {
 
 impl Drop for UnnamedFile {
     fn drop(&mut self) {
-        self.budget.update_and_wake(|account| account.files -= self.counted_bytes);
+        self.budget.shared.accounts.lock().remove_file(self.budget.id, self.counted_bytes);
     }
 }
 

@@ -1,4 +1,5 @@
-//! Compiles components on a few threads, with a fair queue for tenants.
+//! Lets confined compilers inspect and compile components. Compilations run on a few threads, with a
+//! fair queue for tenants.
 //!
 //! A component is read only when its turn has come, so waiting jobs need little memory. The result
 //! goes to the cache, where the tenant's next job for the same component finds it.
@@ -7,20 +8,23 @@ mod output;
 mod process;
 mod queue;
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_protocol::LinkedWorker;
+use pumphouse_protocol::bundle::MAX_INDEX_BYTES;
 use pumphouse_protocol::common::{ThreadError, spawn_thread};
+use pumphouse_protocol::compile::{MAX_FUNCTIONS_BYTES, MAX_SUMMARY_BYTES, Summary, Task};
 use tokio::sync::{Notify, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use crate::budget::{CompilerPermit, TenantBudget, UnnamedFile};
 use crate::cache::{DiskCache, artifact_key};
-use crate::component::{Fingerprint, file};
-use crate::digest::sha256;
+use crate::component::{ComponentReader, Fingerprint};
 use crate::errors::{CompilerFailure, ComponentError, SandboxError};
 use crate::settings::{CompileWorker, SandboxSettings};
 use crate::tenant::Tenant;
@@ -37,6 +41,14 @@ const MAX_JOBS_PER_TENANT: usize = 10_000;
 const BASE_MEMORY: u64 = 16 << 20;
 /// How much more it is expected to need for each byte of the file.
 const MEMORY_PER_BYTE: u64 = 16;
+
+/// Limits an artifact's size relative to its component. The usual ratio is three, or ten for small
+/// components.
+const MAX_ARTIFACT_RATIO: u64 = 32;
+/// Artifacts up to this size are accepted whatever their ratio is.
+const SMALL_ARTIFACT_BYTES: u64 = 4 << 20;
+/// Other tenants' deployments may wait for an inspection. An honest one takes a second at most.
+const MAX_INSPECTION_TIME: Duration = Duration::from_secs(120);
 
 /// The compiler's threads. Dropping this stops them and aborts the current compilations.
 pub(crate) struct Compiler(Arc<Shared>);
@@ -65,7 +77,7 @@ pub(crate) struct CompileRequest<'a> {
     /// The digest of the code, without the bundled files.
     pub(crate) digest: &'a str,
     /// The size of the code, with which the file starts.
-    pub(crate) code_bytes: usize,
+    pub(crate) code_bytes: u64,
     /// See [`JobInfo::has_priority`].
     pub(crate) has_priority: Arc<AtomicBool>,
 }
@@ -77,7 +89,7 @@ struct Job {
     functions_key: Arc<str>,
     /// The digest of the expected code. The file may have changed when it is read.
     digest: String,
-    code_bytes: usize,
+    code_bytes: u64,
     /// The artifact's key in the cache.
     key: Arc<str>,
     /// Cancelled at the shutdown, and when the caller stops waiting.
@@ -91,6 +103,15 @@ pub(crate) struct CompileOutput {
     /// `None` if an earlier job has stored it in the cache.
     pub(crate) artifact: Option<UnnamedFile>,
     pub(crate) is_cached: bool,
+}
+
+/// What an inspection has found.
+pub(crate) struct Inspection {
+    /// The supervisor's own digest of the whole file.
+    pub(crate) digest: String,
+    pub(crate) summary: Summary,
+    /// `None` if the component has no bundled files.
+    pub(crate) bundle: Option<UnnamedFile>,
 }
 
 impl Compiler {
@@ -171,6 +192,36 @@ impl Compiler {
 
         self.0.queue_changed.notify_waiters();
         result.await.unwrap_or(Err(ComponentError::ShutDown))
+    }
+
+    /// Waits for the memory to inspect a file of this size. Cancel-safe.
+    pub(crate) async fn admit_inspection(tenant: &Tenant, file_bytes: u64) -> CompilerPermit {
+        tenant.budget.wait_for_open_files().await;
+        // The file, and a copy of its bundle.
+        tenant.budget.add_compiler(file_bytes, 2 * file_bytes).await
+    }
+
+    /// A token for [`Self::inspect`]. The shutdown cancels it too.
+    pub(crate) fn new_cancellation(&self) -> CancellationToken {
+        self.0.stop.child_token()
+    }
+
+    /// Lets a compiler find out what a file needs. Blocks. It doesn't queue behind compilations,
+    /// because a component in the cache needs none.
+    pub(crate) fn inspect(
+        &self,
+        tenant: &Tenant,
+        path: &Path,
+        permit: CompilerPermit,
+        cancel: &CancellationToken,
+    ) -> Result<Inspection, ComponentError> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        runtime.map_err(ComponentError::host)?.block_on(self.0.inspect(
+            &tenant.budget,
+            path,
+            permit,
+            cancel,
+        ))
     }
 
     /// Whether a thread is compiling the artifact with this key.
@@ -257,45 +308,102 @@ impl Shared {
         job: &Job,
         permit: CompilerPermit,
     ) -> Result<CompileOutput, ComponentError> {
-        let mut component = file::read(&job.path, self.max_component_bytes)?;
+        let mut component = ComponentReader::open(&job.path, self.max_component_bytes)?;
         component.truncate(job.code_bytes);
-        if sha256(&component) != job.digest {
-            return Err(ComponentError::FileChanged);
-        }
+        let max_artifact = (component.remaining() * MAX_ARTIFACT_RATIO).max(SMALL_ARTIFACT_BYTES);
 
-        let new_file = || {
-            UnnamedFile::new(self.cache_folder.as_deref(), &job.budget)
-                .map_err(ComponentError::host)
+        let mut artifact = self.new_file(&job.budget)?;
+        let mut functions = self.cache.as_ref().map(|_| self.new_file(&job.budget)).transpose()?;
+        let functions_output: &mut dyn Write = match &mut functions {
+            Some(file) => file,
+            None => &mut io::sink(),
         };
-        let mut compilation = Compilation {
-            component,
+        let compilation = Compilation {
+            task: Task::Compile,
+            component: &mut component,
             previous_functions: self
                 .cache
                 .as_ref()
                 .and_then(|it| it.verified_copy(&job.functions_key, &job.budget)),
-            functions: if self.cache.is_some() { Some(new_file()?) } else { None },
-            budget: job.budget.clone(),
+            outputs: [(functions_output, MAX_FUNCTIONS_BYTES), (&mut artifact, max_artifact)],
+            budget: &job.budget,
             permit,
             is_low_priority: self.is_low_priority.load(Relaxed),
             requires_seccomp: self.requires_seccomp,
-            artifact: new_file()?,
         };
 
-        if let Some(worker) = &self.worker {
-            process::compile_in_process(worker, &mut compilation, &job.cancel).await?;
-        } else {
-            process::compile_on_thread(self.linked_worker.clone(), &mut compilation).await?;
+        let result = self.run_compiler(self.worker.as_ref(), compilation, &job.cancel).await;
+        // A changed file explains any error, and its code must not get into the cache.
+        if component.finish()? != job.digest {
+            return Err(ComponentError::FileChanged);
         }
+        result?;
 
-        drop(compilation.permit);
-        if let Some(functions) = &mut compilation.functions
+        if let Some(functions) = &mut functions
             && functions.size() > 0
             && self.store(&job.functions_key, functions)
         {
             self.queue.lock().mark_interpreter_cached(&job.functions_key);
         }
-        let is_cached = self.store(&job.key, &mut compilation.artifact);
-        Ok(CompileOutput { artifact: Some(compilation.artifact), is_cached })
+        let is_cached = self.store(&job.key, &mut artifact);
+        Ok(CompileOutput { artifact: Some(artifact), is_cached })
+    }
+
+    async fn inspect(
+        &self,
+        budget: &Arc<TenantBudget>,
+        path: &Path,
+        permit: CompilerPermit,
+        cancel: &CancellationToken,
+    ) -> Result<Inspection, ComponentError> {
+        let mut component = ComponentReader::open(path, self.max_component_bytes)?;
+        let max_bundle = component.remaining() + MAX_INDEX_BYTES;
+        let (mut bundle, mut summary) = (self.new_file(budget)?, Vec::new());
+        let compilation = Compilation {
+            task: Task::Inspect,
+            component: &mut component,
+            previous_functions: None,
+            outputs: [(&mut bundle, max_bundle), (&mut summary, MAX_SUMMARY_BYTES)],
+            budget,
+            permit,
+            // It has the priority of this thread.
+            is_low_priority: false,
+            requires_seccomp: self.requires_seccomp,
+        };
+
+        let mut worker = self.worker.clone();
+        if let Some(worker) = &mut worker {
+            worker.timeout = worker.timeout.min(MAX_INSPECTION_TIME);
+        }
+        let result = self.run_compiler(worker.as_ref(), compilation, cancel).await;
+        let digest = component.finish()?;
+        result?;
+
+        let malformed = || CompilerFailure::Crashed("malformed summary".to_owned());
+        let summary =
+            Summary::decode(&summary).ok_or_else(|| ComponentError::Compiler(malformed()))?;
+        let bundle = (bundle.size() > 0).then(|| bundle.into_read_only());
+        Ok(Inspection {
+            digest,
+            summary,
+            bundle: bundle.transpose().map_err(ComponentError::host)?,
+        })
+    }
+
+    async fn run_compiler(
+        &self,
+        worker: Option<&CompileWorker>,
+        compilation: Compilation<'_>,
+        stop: &CancellationToken,
+    ) -> Result<(), ComponentError> {
+        match worker {
+            Some(worker) => process::compile_in_process(worker, compilation, stop).await,
+            None => process::compile_on_thread(&self.linked_worker, compilation).await,
+        }
+    }
+
+    fn new_file(&self, budget: &Arc<TenantBudget>) -> Result<UnnamedFile, ComponentError> {
+        UnnamedFile::new(self.cache_folder.as_deref(), budget).map_err(ComponentError::host)
     }
 
     /// Returns whether the cache now has the file.

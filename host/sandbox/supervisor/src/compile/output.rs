@@ -1,30 +1,29 @@
 //! Reads what a compiler sends. The compiler may be compromised.
 //!
 //! The supervisor limits the sizes, and stores the content without looking at it. Only compilers and
-//! workers of the same tenant get it back.
+//! workers of the same tenant get it back. The one exception is a `Summary`, which has only numbers.
 
 use std::io::{self, Write};
 
 use pumphouse_protocol::compile::{
-    CompileError, DATA, INCOMPATIBLE, INVALID, MAX_ERROR_BYTES, MAX_FUNCTIONS_BYTES,
+    CompileError, DATA, INCOMPATIBLE, INVALID, MAX_ERROR_BYTES, NOT_A_COMPONENT,
 };
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-const BUFFER_BYTES: usize = 64 * 1024;
+pub(super) const BUFFER_BYTES: usize = 64 * 1024;
 
 /// Whether the compiler has accepted the component.
 pub(super) type Verdict = Result<(), CompileError>;
 
-/// Fails if the output is incomplete, malformed or too large.
+/// Writes each frame to its destination. Fails if the output is incomplete, malformed or too large.
 pub(super) async fn read(
     mut input: impl AsyncRead + Unpin,
-    functions: impl Write,
-    artifact: impl Write,
-    max_artifact_bytes: u64,
+    (first, max_first_bytes): (impl Write, u64),
+    (second, max_second_bytes): (impl Write, u64),
 ) -> io::Result<Verdict> {
-    let mut verdict = read_frame(&mut input, functions, MAX_FUNCTIONS_BYTES).await?;
+    let mut verdict = read_frame(&mut input, first, max_first_bytes).await?;
     if verdict.is_ok() {
-        verdict = read_frame(&mut input, artifact, max_artifact_bytes).await?;
+        verdict = read_frame(&mut input, second, max_second_bytes).await?;
     }
 
     if input.read(&mut [0]).await? != 0 {
@@ -40,6 +39,7 @@ async fn read_frame(
 ) -> io::Result<Verdict> {
     let to_error = match input.read_u8().await? {
         DATA => return read_content(input, data, max_bytes).await.map(Ok),
+        NOT_A_COMPONENT => CompileError::NotAComponent,
         INVALID => CompileError::Invalid,
         INCOMPATIBLE => CompileError::Incompatible,
         _ => return Err(io::Error::other("malformed response")),
@@ -88,7 +88,7 @@ mod tests {
 
     async fn decode(bytes: &[u8]) -> io::Result<Result<Vec<u8>, CompileError>> {
         let mut artifact = Vec::new();
-        let verdict = read(bytes, io::sink(), &mut artifact, 4).await?;
+        let verdict = read(bytes, (io::sink(), 4), (&mut artifact, 4)).await?;
         Ok(verdict.map(|()| artifact))
     }
 

@@ -1,7 +1,7 @@
 //! Runs a compiler for one component, in a process or on a thread.
 
 use std::future::ready;
-use std::io::{self, BufRead as _, BufReader, Write};
+use std::io::{self, BufRead as _, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
@@ -10,76 +10,71 @@ use std::time::Duration;
 
 use pumphouse_protocol::LinkedWorker;
 use pumphouse_protocol::common::{escape, lower_thread_priority, spawn_thread};
-use pumphouse_protocol::compile::CompilerArgs;
+use pumphouse_protocol::compile::{CompilerArgs, Task};
 use rustix::process::Signal;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::process::Child;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::output::{self, Verdict};
+use super::output::{self, BUFFER_BYTES, Verdict};
 use crate::budget::{CompilerPermit, TenantBudget, UnnamedFile, shortage_in};
+use crate::component::ComponentReader;
 use crate::errors::{CompilerFailure, ComponentError};
 use crate::os::ProcessId;
 use crate::settings::CompileWorker;
-
-/// Limits an artifact's size relative to its component. The usual ratio is three, or ten for small
-/// components.
-const MAX_ARTIFACT_RATIO: u64 = 32;
-/// Artifacts up to this size are accepted whatever their ratio is.
-const SMALL_ARTIFACT_BYTES: u64 = 64 * 1024 * 1024;
 
 const MAX_STDERR_BYTES: u64 = 8 * 1024;
 const MAX_REASON_BYTES: usize = 300;
 /// How long a worker may take to exit after it answered or failed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a compiler gets, and the files for what it returns.
-pub(super) struct Compilation {
-    pub(super) component: Vec<u8>,
+/// What a compiler gets, and where its two frames go.
+pub(super) struct Compilation<'a> {
+    pub(super) task: Task,
+    pub(super) component: &'a mut ComponentReader,
     pub(super) previous_functions: Option<UnnamedFile>,
-    /// `None` without a cache.
-    pub(super) functions: Option<UnnamedFile>,
-    pub(super) artifact: UnnamedFile,
-    pub(super) budget: Arc<TenantBudget>,
+    /// Each with its maximum size in bytes.
+    pub(super) outputs: [(&'a mut dyn Write, u64); 2],
+    pub(super) budget: &'a TenantBudget,
     pub(super) permit: CompilerPermit,
     pub(super) is_low_priority: bool,
     pub(super) requires_seccomp: bool,
 }
 
-impl Compilation {
+impl Compilation<'_> {
     async fn exchange(
         &mut self,
         mut to_compiler: impl AsyncWrite + Unpin,
         from_compiler: impl AsyncRead + Unpin,
     ) -> io::Result<Verdict> {
-        let max_bytes =
-            (self.component.len() as u64 * MAX_ARTIFACT_RATIO).max(SMALL_ARTIFACT_BYTES);
-
-        to_compiler.write_all(&std::mem::take(&mut self.component)).await?;
+        send(&mut *self.component, &mut to_compiler).await?;
         if let Some(mut previous) = self.previous_functions.take() {
-            let mut previous = BufReader::new(previous.rewound()?);
-            while !previous.fill_buf()?.is_empty() {
-                previous.consume(to_compiler.write(previous.buffer()).await?);
-            }
+            send(previous.rewound()?, &mut to_compiler).await?;
         }
         drop(to_compiler);
 
-        let functions: &mut dyn Write = match &mut self.functions {
-            Some(file) => file,
-            None => &mut io::sink(),
-        };
-        output::read(from_compiler, functions, &mut self.artifact, max_bytes).await
+        let [(first, max_first), (second, max_second)] = &mut self.outputs;
+        output::read(from_compiler, (first, *max_first), (second, *max_second)).await
     }
+}
+
+/// Holds only a small part in memory at a time.
+async fn send(input: impl Read, output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
+    let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
+    while !input.fill_buf()?.is_empty() {
+        input.consume(output.write(input.buffer()).await?);
+    }
+    Ok(())
 }
 
 /// Nothing limits or cancels such a compiler.
 pub(super) async fn compile_on_thread(
-    worker: Arc<dyn LinkedWorker>,
-    compilation: &mut Compilation,
+    worker: &Arc<dyn LinkedWorker>,
+    mut compilation: Compilation<'_>,
 ) -> Result<(), ComponentError> {
-    let component_bytes = compilation.component.len() as u64;
-    let socket = start_thread(&worker, &compilation.budget, component_bytes).await;
+    let component_bytes = compilation.component.remaining();
+    let socket = start_thread(worker, compilation.budget, compilation.task, component_bytes).await;
     let socket = socket.and_then(tokio::net::UnixStream::from_std).map_err(ComponentError::host)?;
 
     let (from_compiler, to_compiler) = socket.into_split();
@@ -93,6 +88,7 @@ pub(super) async fn compile_on_thread(
 async fn start_thread(
     worker: &Arc<dyn LinkedWorker>,
     budget: &TenantBudget,
+    task: Task,
     component_bytes: u64,
 ) -> io::Result<UnixStream> {
     let attempt = || -> io::Result<UnixStream> {
@@ -103,7 +99,7 @@ async fn start_thread(
         let compile = move || {
             lower_thread_priority();
             // If this fails, the exchange fails too.
-            let _ = worker.compile(&other_end, component_bytes);
+            let _ = worker.compile(&other_end, task, component_bytes);
         };
         spawn_thread("pumphouse-compile", compile).map_err(io::Error::other)?;
         Ok(socket)
@@ -114,14 +110,15 @@ async fn start_thread(
 /// The process has ended when this returns.
 pub(super) async fn compile_in_process(
     worker: &CompileWorker,
-    compilation: &mut Compilation,
+    mut compilation: Compilation<'_>,
     stop: &CancellationToken,
 ) -> Result<(), ComponentError> {
     let args = CompilerArgs {
+        task: compilation.task,
         host_pid: std::process::id().into(),
         max_memory: worker.max_memory,
         max_cpu_seconds: worker.max_cpu_time.as_secs().max(1),
-        component_bytes: compilation.component.len() as u64,
+        component_bytes: compilation.component.remaining(),
         is_low_priority: compilation.is_low_priority,
         requires_seccomp: compilation.requires_seccomp,
     };
@@ -251,7 +248,7 @@ mod tests {
         assert!(timeout(SECOND, &mut other_work).await.is_err());
 
         let worker: Arc<dyn LinkedWorker> = Arc::new(NoWorker);
-        let mut start = pin!(start_thread(&worker, &budget, 0));
+        let mut start = pin!(start_thread(&worker, &budget, Task::Compile, 0));
         assert!(timeout(SECOND, &mut start).await.is_err());
 
         drop(other_work);

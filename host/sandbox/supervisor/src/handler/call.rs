@@ -12,12 +12,13 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
 use super::component::LazyComponent;
+use crate::abort::AbortSignal;
 use crate::errors::ComponentError;
 use crate::pool::{InstanceSlot, WarmPool};
 use crate::resources::LoadedComponent;
 use crate::settings::{HandlerSpec, InstancePolicy};
-use crate::tcp::VersionConnections;
-use crate::tenant::{CallLog, Tenant, VersionLog};
+use crate::tcp::AdmittedCall;
+use crate::tenant::{CallLog, VersionLog};
 use crate::workers::{FinishedCall, GuestCall, RemoteCode, RemoteVersion};
 
 /// Everything that the calls of one version share.
@@ -39,6 +40,13 @@ impl VersionContext {
         waited: Duration,
     ) -> FinishedCall {
         let reused = slot.begin_call();
+        let outbox = slot.memory.as_mut().map(|memory| memory.begin_call(&call.abort));
+        if let Some((messages, memory)) =
+            call.invocation.effects.outbox.as_ref().zip(outbox.clone())
+        {
+            messages.count_in(memory);
+        }
+        let invocation = call.invocation;
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
         if let Some(identity) = &self.remote.identity
@@ -50,12 +58,20 @@ impl VersionContext {
             blame_outage(&mut finished.report.result, &outage);
         }
 
+        if finished.report.was_aborted
+            && let Some((memory, outbox)) = slot.memory.as_ref().zip(outbox.as_ref())
+        {
+            memory.record_abort(&invocation.message.id, outbox);
+        }
         if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
             // Such a call says nothing about the needs of the next one. And its instance may have
             // cached an outage's error.
             drop(kept);
         } else {
-            slot.end_call(finished.report.usage.memory_peak, kept);
+            if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
+                memory.record_call(finished.report.usage.memory_peak, &outbox);
+            }
+            slot.instance = kept;
         }
         if slot.instance.is_some() {
             self.component.pool.release(slot);
@@ -67,11 +83,11 @@ impl VersionContext {
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.
     async fn start_instance(&self) -> Result<Outcome, Fault> {
         let loaded = self.component.get().await?;
-        let slot = self.instances.acquire_for_trial().await;
+        let (slot, _) = self.instances.acquire().await;
         let invocation = &no_message();
         let log = Arc::new(CallLog::new(self.log.clone(), invocation));
-        let call =
-            GuestCall { purpose: Purpose::CheckStart, version: &self.remote, invocation, log };
+        let (purpose, abort) = (Purpose::CheckStart, AbortSignal::for_deployment());
+        let call = GuestCall { purpose, version: &self.remote, invocation, log, abort };
         self.run(&loaded.code, call, slot, Duration::ZERO).await.report.result
     }
 }
@@ -120,6 +136,8 @@ fn no_message() -> Invocation {
 /// A waiting or running call. It counts towards its tenant's unfinished calls until it is dropped.
 pub(super) struct Call {
     version: Arc<VersionContext>,
+    /// Leaves out waits for memory and connections. They say nothing about the processors, so they
+    /// must not throttle the tenant.
     created: Instant,
     is_finished: bool,
     /// Whether it finished without waiting long or running out of time.
@@ -149,15 +167,15 @@ impl Call {
 
         component.get().await?;
         let _handler_permit = component.handler.call_limit.clone().acquire_owned().await.ok();
-        let mut _connections = Vec::new();
+        let mut _connections = None;
         if let Some(tcp) = &remote.tcp {
-            let began = Instant::now();
-            _connections =
-                Box::pin(reserve_connections(tcp, &component.handler.owner.tenant)).await;
-            // This wait says nothing about the processors, so it must not throttle the tenant.
+            let (began, _blocked) =
+                (Instant::now(), component.handler.owner.tenant.count_as_blocked());
+            _connections = Some(Box::pin(tcp.admit()).await);
             self.created += began.elapsed();
         }
-        let mut slot = instances.acquire().await;
+        let (mut slot, waited_for_memory) = instances.acquire().await;
+        self.created += waited_for_memory;
 
         // While the call waited, the component may have been evicted, or its tenant reset.
         let mut loaded = component.get_loaded();
@@ -170,7 +188,7 @@ impl Call {
             // The compiler may need the slot's memory.
             drop(slot);
             loaded = Some(component.get().await?);
-            slot = instances.acquire().await;
+            (slot, _) = instances.acquire().await;
         };
         component.code.warm_up(remote).await?;
         Ok(ReadyCall { slot, component, call: self, _handler_permit, _connections })
@@ -199,7 +217,8 @@ impl Call {
         }
 
         let log = Arc::new(CallLog::new(log.clone(), invocation));
-        let call = GuestCall { purpose, version: remote, invocation, log: log.clone() };
+        let abort = instances.budget.new_abort_signal(&invocation.message.id);
+        let call = GuestCall { purpose, version: remote, invocation, log: log.clone(), abort };
         let started = Instant::now();
         let FinishedCall { mut report, is_late } =
             self.version.run(&loaded.code, call, slot, started - self.created).await;
@@ -232,38 +251,13 @@ impl Drop for Call {
     }
 }
 
-async fn reserve_connections(
-    tcp: &VersionConnections,
-    tenant: &Tenant,
-) -> Vec<OwnedSemaphorePermit> {
-    let _waiting = tenant.count_as_waiting();
-    let _blocked = BlockedGuard::new(tenant);
-    tcp.reserve().await
-}
-
-/// Counts a call as one that needs no processor, so that the tenant's other handlers get messages.
-struct BlockedGuard<'a>(&'a Tenant);
-
-impl<'a> BlockedGuard<'a> {
-    fn new(tenant: &'a Tenant) -> Self {
-        tenant.concurrency.enter_host_call();
-        Self(tenant)
-    }
-}
-
-impl Drop for BlockedGuard<'_> {
-    fn drop(&mut self) {
-        self.0.concurrency.leave_host_call();
-    }
-}
-
 /// A call that has its component and a pool slot. It may still have to wait for a processor.
 pub(super) struct ReadyCall {
     slot: InstanceSlot,
     component: Arc<LoadedComponent>,
     call: Call,
     _handler_permit: Option<OwnedSemaphorePermit>,
-    _connections: Vec<OwnedSemaphorePermit>,
+    _connections: Option<AdmittedCall>,
 }
 
 impl ReadyCall {

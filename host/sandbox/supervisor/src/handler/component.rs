@@ -15,7 +15,6 @@ use tokio::time::timeout;
 use crate::budget::UnnamedFile;
 use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
 use crate::compile::{CompileOutput, CompileRequest};
-use crate::component::{Bundle, Fingerprint};
 use crate::errors::ComponentError;
 use crate::identity::Identity;
 use crate::pool::Pool;
@@ -96,10 +95,10 @@ pub(super) struct ComponentFile {
     /// The digest without the bundled files. Versions with the same code share an artifact.
     pub(super) code_digest: Arc<str>,
     /// The size of the part that `code_digest` covers.
-    pub(super) code_bytes: usize,
+    pub(super) code_bytes: u64,
     /// Identifies the interpreter, if the component has one.
     pub(super) interpreter: Option<Arc<str>>,
-    pub(super) bundle: Option<Arc<Bundle>>,
+    pub(super) bundle: Option<Arc<UnnamedFile>>,
     /// Applies without `reuse_instances`.
     pub(super) default_policy: InstancePolicy,
     /// The size of an instance when it starts, in bytes.
@@ -276,7 +275,7 @@ impl LazyComponent {
 
     async fn compile_and_load(self: &Arc<Self>) -> LoadResult {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
-        let ComponentFile { path, digest, code_digest, interpreter, bundle, .. } = &self.file;
+        let ComponentFile { path, digest, code_digest, interpreter, .. } = &self.file;
         let (tenant, namespace) = (&owner.tenant, self.location.lock().namespace.name.clone());
         // After a reload, the previous handler may have started this compilation.
         let is_logged = resources.compiler.is_compiling(&self.key());
@@ -296,10 +295,7 @@ impl LazyComponent {
             Ok(output) => output?,
             Err(_) if is_logged => compiling.await?,
             Err(_) => {
-                let size = Fingerprint::read(path).size;
-                let code_size =
-                    size.saturating_sub(bundle.as_ref().map_or(0, |it| it.archive.size()));
-                let seconds = code_size.div_ceil(COMPILED_BYTES_PER_SECOND);
+                let seconds = self.file.code_bytes.div_ceil(COMPILED_BYTES_PER_SECOND);
                 tracing::info!(
                     handler = spec.name,
                     version = short_digest(digest),

@@ -4,22 +4,28 @@ use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread;
+use std::time::Instant;
 
-use pumphouse_protocol::common::{lower_thread_priority, thread_cpu_time};
+use parking_lot::Mutex;
+use pumphouse_protocol::common::lower_thread_priority;
+use pumphouse_protocol::{PAGE_BYTES, check_initial_memory};
+use tokio_util::sync::CancellationToken;
 
 use super::component::{ComponentFile, HandlerContext, LazyComponent};
 use super::version::LoadedVersion;
-use crate::budget::{BufferReservation, UnnamedFile};
-use crate::component::{Bundle, Fingerprint, Requirements, file, interpreter_digest, split};
+use crate::budget::{CompilerPermit, UnnamedFile};
+use crate::compile::{Compiler, Inspection};
+use crate::component::{ComponentReader, Fingerprint};
 use crate::digest::sha256;
 use crate::errors::ComponentError;
 use crate::resources::LoadedComponent;
+use crate::settings::InstancePolicy;
 use crate::tenant::Tenant;
 
 /// Larger files are read at low priority. Hashing one takes as much processor time as thousands of
 /// calls, and a tenant may deploy any number of them.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
-/// The host reads a file as a whole, so it may have at most a quarter of the host's memory.
+/// A compiler reads a file as a whole, so it may have at most a quarter of the host's memory.
 const MEMORY_DIVISOR: u64 = 4;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -43,9 +49,12 @@ pub(super) async fn from_file(
     path: &Path,
     priority: Priority,
 ) -> Result<Arc<LazyComponent>, ComponentError> {
-    let context = handler.clone();
-    let (component, cached) =
-        read_in_turn(handler, path, priority, move |path| inspect(&context, path)).await?;
+    let (context, cancel) = (handler.clone(), handler.resources.compiler.new_cancellation());
+    let _cancel_on_drop = cancel.clone().drop_guard();
+    let (component, cached) = read_in_turn(handler, path, priority, move |path, memory| {
+        inspect(&context, path, memory, &cancel)
+    })
+    .await?;
     let loaded = match cached {
         Cached::Compatible => return Ok(component),
         Cached::Artifact(artifact) => component.load_cached(artifact).await?,
@@ -99,8 +108,8 @@ pub(super) async fn file_digest(
     path: &Path,
 ) -> Result<String, ComponentError> {
     let limit = handler.resources.settings.max_component_bytes;
-    read_in_turn(handler, path, Priority::Background, move |path| {
-        Ok(sha256(file::read(path, limit)?))
+    read_in_turn(handler, path, Priority::Background, move |path, _memory| {
+        ComponentReader::open(path, limit)?.finish()
     })
     .await
 }
@@ -111,7 +120,7 @@ async fn read_in_turn<T: Send + 'static>(
     handler: &HandlerContext,
     path: &Path,
     priority: Priority,
-    work: impl Fn(&Path) -> Result<T, ComponentError> + Send + Sync + 'static,
+    work: impl FnOnce(&Path, CompilerPermit) -> Result<T, ComponentError> + Send + 'static,
 ) -> Result<T, ComponentError> {
     let path = path.to_owned();
     if priority == Priority::Urgent {
@@ -120,10 +129,9 @@ async fn read_in_turn<T: Send + 'static>(
         let tenant = handler.owner.tenant.clone();
         if tenant.rollback_budget.is_available() {
             let read = move || {
-                let _permits = (permit, memory);
-                let start = thread_cpu_time();
-                let result = work(&path);
-                tenant.rollback_budget.spend(thread_cpu_time().saturating_sub(start));
+                let (_permit, start) = (permit, Instant::now());
+                let result = work(&path, memory);
+                tenant.rollback_budget.spend(start.elapsed());
                 result
             };
             return handler.resources.run_blocking(read).await?;
@@ -136,57 +144,56 @@ async fn read_in_turn<T: Send + 'static>(
 
     let read = move || {
         // The thread keeps the permits, because it goes on if the caller stops waiting.
-        let _permits = (host_permit, tenant_permit, memory);
+        let _permits = (host_permit, tenant_permit);
         let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
-        if is_large { run_at_low_priority(|| work(&path)) } else { work(&path) }
+        if !is_large {
+            return work(&path, memory);
+        }
+        run_at_low_priority(|| work(&path, memory)).unwrap_or(Err(ComponentError::ShutDown))
     };
     handler.resources.run_blocking(read).await?
 }
 
-async fn reserve_for_file(
-    tenant: &Tenant,
-    path: &Path,
-) -> Result<BufferReservation, ComponentError> {
+async fn reserve_for_file(tenant: &Tenant, path: &Path) -> Result<CompilerPermit, ComponentError> {
     let size = Fingerprint::read(path).size;
     let limit = tenant.budget.shared.capacity / MEMORY_DIVISOR;
     if size > limit {
         return Err(ComponentError::TooLargeForHost { size, limit });
     }
 
-    tenant.budget.wait_for_open_files().await;
-    Ok(tenant.budget.reserve_buffer(size).await)
+    Ok(Compiler::admit_inspection(tenant, size).await)
 }
 
-/// Reads a file, and looks for its component in the disk cache. Blocks.
+/// Lets a compiler inspect a file, and looks for its component in the disk cache. Blocks.
 fn inspect(
     handler: &Arc<HandlerContext>,
     path: &Path,
+    memory: CompilerPermit,
+    cancel: &CancellationToken,
 ) -> Result<(Arc<LazyComponent>, Cached), ComponentError> {
     let HandlerContext { resources, spec, owner, .. } = &**handler;
-    let bytes = file::read(path, resources.settings.max_component_bytes)?;
-    let requirements = Requirements::parse(&bytes)?;
-    let (code, archive) = split(&bytes)?;
-    requirements.check_memory(spec.limits.memory)?;
-    let pool = resources.pool(requirements.profile()).map_err(ComponentError::NoPool)?;
+    let Inspection { digest, summary, bundle } =
+        resources.compiler.inspect(&owner.tenant, path, memory, cancel)?;
+    // The worker checks the sum of all memories when an instance starts.
+    check_initial_memory(summary.memory_pages, spec.limits.memory)
+        .map_err(ComponentError::Incompatible)?;
+    let pool = resources.pool(summary.profile).map_err(ComponentError::NoPool)?;
 
-    let digest = Arc::<str>::from(sha256(&bytes));
-    let (code_digest, bundle) = match archive {
-        Some(archive) => {
-            let bundle =
-                Bundle::read(archive, resources.settings.cache.as_deref(), &owner.tenant.budget);
-            (sha256(code).into(), Some(Arc::new(bundle?)))
-        }
-        None => (digest.clone(), None),
-    };
+    let digest = Arc::<str>::from(digest);
+    let to_text = |digest: [u8; 32]| Arc::from(hex::encode(digest));
     let file = ComponentFile {
         path: path.into(),
+        code_digest: summary.code_digest.map_or_else(|| digest.clone(), to_text),
         digest,
-        code_digest,
-        code_bytes: code.len(),
-        interpreter: interpreter_digest(code).map(Arc::from),
-        bundle,
-        default_policy: requirements.default_policy(),
-        initial_memory: requirements.initial_memory(),
+        code_bytes: summary.code_bytes,
+        interpreter: summary.interpreter.map(to_text),
+        bundle: bundle.map(Arc::new),
+        default_policy: if summary.reuses_instances {
+            InstancePolicy::Reused
+        } else {
+            InstancePolicy::Fresh
+        },
+        initial_memory: summary.memory_pages * PAGE_BYTES,
     };
     let component = LazyComponent::new(handler, file, pool);
 
@@ -220,17 +227,19 @@ fn settings_digest(component: &LazyComponent) -> String {
 }
 
 /// Uses a new thread, because a thread can't raise its priority again.
-fn run_at_low_priority<T: Send>(work: impl Fn() -> T + Sync) -> T {
+fn run_at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    let work = Mutex::new(Some(work));
+    let run = || work.lock().take().map(|work| work());
     thread::scope(|scope| {
         let thread =
             thread::Builder::new().name("pumphouse-read".into()).spawn_scoped(scope, || {
                 lower_thread_priority();
-                work()
+                run()
             });
         match thread {
             Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
             // The thread couldn't be started, so use this one.
-            Err(_) => work(),
+            Err(_) => run(),
         }
     })
 }
@@ -260,7 +269,7 @@ mod tests {
         ] {
             let handler =
                 LoadedHandler::new(resources.clone(), HandlerSpec::new(name, file.path())).unwrap();
-            let has_low_priority = read_in_turn(&handler.context, file.path(), priority, |_| {
+            let has_low_priority = read_in_turn(&handler.context, file.path(), priority, |_, _| {
                 Ok(thread::current().name() == Some("pumphouse-read"))
             });
             assert_eq!(has_low_priority.await.unwrap(), expected, "{name}");

@@ -16,12 +16,14 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_contract::canary::CanaryRecorder;
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::{BoxFuture, Handler, HandlerStatus, RunningCanary, Version};
+use pumphouse_contract::ports::{
+    BoxFuture, CallMemory, Handler, HandlerStatus, RunningCanary, Version,
+};
 use pumphouse_contract::{TextError, text_error};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-use crate::budget::BufferReservation;
+use crate::budget::{CallBuffer, Reservation};
 use crate::errors::ComponentError;
 use crate::identity::{Identity, NO_CREDENTIALS};
 use crate::resources::Resources;
@@ -116,8 +118,8 @@ impl LoadedHandler {
 
     /// Waits until the host has this many bytes for an upload, and counts them as the tenant's. Drop
     /// the reservation before you prepare the version.
-    pub async fn reserve_memory(&self, bytes: u64) -> BufferReservation {
-        self.context.owner.tenant.budget.reserve_buffer(bytes).await
+    pub async fn reserve_memory(&self, bytes: u64) -> Reservation {
+        self.context.owner.tenant.budget.reserve(bytes).await
     }
 
     /// The name, as `tenant/name`.
@@ -461,7 +463,7 @@ impl Handler for LoadedHandler {
 
     fn max_calls(&self) -> Option<usize> {
         let pool = self.current().map_or(usize::MAX, |version| version.component().pool.size);
-        // Each call reserves at least one connection of each rule.
+        // Each call counts as at least one connection of each rule.
         let connections = self.context.spec.grants.tcp.iter().map(|rule| rule.max_connections);
         Some(connections.fold(max_concurrency(&self.context.spec).min(pool), usize::min))
     }
@@ -480,7 +482,20 @@ impl Handler for LoadedHandler {
             if let Some(identity) = &self.context.identity {
                 identity.wait_until_usable().await;
             }
-            self.context.owner.tenant.concurrency.wait_for_capacity().await
+
+            // Further messages should stay at their broker, where other hosts can get them.
+            let mut is_short_of_memory = false;
+            if let Some(version) = self.current() {
+                is_short_of_memory =
+                    version.context.instances.budget.wait_for_earlier_calls().await;
+            }
+            let room = self.context.owner.tenant.concurrency.wait_for_capacity().await;
+            if is_short_of_memory { Some(NonZeroUsize::MIN) } else { room }
         })
+    }
+
+    fn wait_for_memory(&self, bytes: usize) -> BoxFuture<'_, Option<Arc<dyn CallMemory>>> {
+        let buffer = CallBuffer::reserve(&self.context.owner.tenant.budget, bytes as u64);
+        Box::pin(async { Some(buffer.await as Arc<dyn CallMemory>) })
     }
 }

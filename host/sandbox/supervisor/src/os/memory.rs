@@ -3,14 +3,20 @@
 use std::fs;
 use std::path::Path;
 
-/// In bytes. `None` on other systems than Linux.
-pub(crate) fn machine_memory() -> Option<u64> {
-    read_machine_memory(|path| fs::read_to_string(path).ok())
+/// Applies if the system doesn't say how much memory it has.
+const UNLIMITED: u64 = 1 << 50;
+
+/// The container's limit or the machine's memory, in bytes. Other systems than Linux count as
+/// unlimited.
+#[must_use]
+pub fn host_memory() -> u64 {
+    let container = read_cgroup_limit(|path| fs::read_to_string(path).ok());
+    machine_memory().min(container.unwrap_or(UNLIMITED))
 }
 
-/// In bytes. `None` if there is no limit.
-pub(crate) fn container_memory() -> Option<u64> {
-    read_cgroup_limit(|path| fs::read_to_string(path).ok())
+/// In bytes.
+pub(crate) fn machine_memory() -> u64 {
+    read_machine_memory(|path| fs::read_to_string(path).ok()).unwrap_or(UNLIMITED)
 }
 
 fn read_machine_memory(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {

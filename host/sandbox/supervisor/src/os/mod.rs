@@ -8,7 +8,8 @@ use std::fs::File;
 use std::path::PathBuf;
 
 pub use limits::{check_system_limits, raise_open_files};
-pub(crate) use memory::{container_memory, machine_memory};
+pub use memory::host_memory;
+pub(crate) use memory::machine_memory;
 pub(crate) use process_id::ProcessId;
 
 /// The path of the running program. Only on Linux does it lead to the same program after its file

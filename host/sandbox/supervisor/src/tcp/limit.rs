@@ -1,14 +1,15 @@
-//! The handles through which versions, instances and connections use a handler's limits.
+//! The handles through which versions, calls, instances and connections use a handler's limits.
 
+use std::pin::pin;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_protocol::network::TcpRule;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::sync::{Notify, watch};
 
-use super::demand::Demand;
-use super::table::{ConnectionTable, Demands};
+use super::table::ConnectionTable;
+use crate::abort::AbortSignal;
 
 /// The limits of all handlers that have `grants.tcp`.
 #[derive(Default)]
@@ -18,23 +19,34 @@ pub(crate) struct TcpLimits(Mutex<Vec<Weak<HandlerLimit>>>);
 struct HandlerLimit {
     handler: String,
     rules: Vec<TcpRule>,
-    /// For each rule, the connections that no call has reserved.
-    unreserved: Vec<Arc<Semaphore>>,
-    /// Calls reserve one at a time, so that each uses the latest prediction when its turn comes.
-    reserve_lock: tokio::sync::Mutex<()>,
     table: Mutex<ConnectionTable>,
+    /// The first call that waits for room holds this. The others queue for it.
+    line: tokio::sync::Mutex<()>,
+    /// Wakes that call.
+    changed: Notify,
 }
 
 impl HandlerLimit {
     fn new(handler: &str, rules: &[TcpRule]) -> Self {
-        let limits: Vec<usize> = rules.iter().map(|rule| rule.max_connections).collect();
+        let limits = rules.iter().map(|rule| rule.max_connections).collect();
         Self {
             handler: handler.to_owned(),
             rules: rules.to_vec(),
-            unreserved: limits.iter().map(|max| Arc::new(Semaphore::new(*max))).collect(),
-            reserve_lock: tokio::sync::Mutex::default(),
             table: Mutex::new(ConnectionTable::new(limits)),
+            line: tokio::sync::Mutex::default(),
+            changed: Notify::new(),
         }
+    }
+
+    /// Says that the handler has reached a rule's limit, and what helps.
+    fn explain_limit(&self, rule: usize) -> Option<String> {
+        let (handler, rule) = (&self.handler, self.rules.get(rule)?);
+        Some(format!(
+            "{handler} needs more than {} connections to {}; raise the grant's max_connections \
+             if the server allows it, or lower the concurrency",
+            rule.max_connections,
+            rule.server()
+        ))
     }
 }
 
@@ -59,42 +71,85 @@ impl TcpLimits {
             limit
         });
 
-        let demands = rules.iter().map(|rule| Demand::new(rule.max_connections)).collect();
-        Some(VersionConnections { limit, demands: Arc::new(Mutex::new(demands)) })
+        let id = limit.table.lock().add_version();
+        Some(VersionConnections { limit, id })
     }
 
-    /// Closes the connections of idle instances, if their tenant matches. They get no more calls.
-    pub(crate) fn close_idle_if(&self, matches: impl Fn(&str) -> bool) {
+    /// Closes the connections of surplus idle instances, and of all idle instances of the tenants
+    /// that match. They get no more calls.
+    pub(crate) fn close_idle(&self, must_close_all: impl Fn(&str) -> bool) {
         for limit in self.0.lock().iter().filter_map(Weak::upgrade) {
-            if matches(tenant_of(&limit.handler)) {
-                limit.table.lock().close_idle();
+            if must_close_all(tenant_of(&limit.handler)) {
+                limit.table.lock().retire_idle();
+            } else {
+                limit.table.lock().retire_surplus();
             }
         }
+    }
+
+    /// Names the limit that the tenant's calls wait for now, if there is one.
+    pub(crate) fn explain_wait(&self, tenant: &str) -> Option<String> {
+        let all = self.0.lock();
+        let mut own = all.iter().filter_map(Weak::upgrade);
+        own.find_map(|limit| {
+            let table = (tenant_of(&limit.handler) == tenant).then(|| limit.table.lock())?;
+            limit.explain_limit(table.full_rule.or_else(|| table.waited_rule())?)
+        })
     }
 }
 
 pub(crate) struct VersionConnections {
     limit: Arc<HandlerLimit>,
-    demands: Demands,
+    id: u64,
 }
 
 impl VersionConnections {
     /// Waits until every rule has room for one more call. Cancel-safe.
-    pub(crate) async fn reserve(&self) -> Vec<OwnedSemaphorePermit> {
-        let _guard = self.limit.reserve_lock.lock().await;
-        let mut permits = Vec::new();
-        for (rule, unreserved) in self.limit.unreserved.iter().enumerate() {
-            let count = self.demands.lock().get(rule).map_or(1, Demand::per_call);
-            let permit = unreserved.clone().acquire_many_owned(count as u32).await;
-            permits.extend(permit.ok());
+    pub(crate) async fn admit(&self) -> AdmittedCall {
+        let _first = self.limit.line.lock().await;
+        let _waiting = WaitGuard(&self.limit);
+        loop {
+            // Created first, so that it also notices a change right after the attempt.
+            let changed = pin!(self.limit.changed.notified());
+            if self.limit.table.lock().try_admit(self.id) {
+                return AdmittedCall { limit: self.limit.clone(), version: self.id };
+            }
+            changed.await;
         }
-        permits
     }
 
     /// Also begins the instance's first call.
-    pub(crate) fn add_instance(&self) -> Arc<InstanceConnections> {
-        let id = self.limit.table.lock().add_instance(self.demands.clone());
+    pub(crate) fn add_instance(&self, call: &AbortSignal) -> Arc<InstanceConnections> {
+        let id = self.limit.table.lock().add_instance(self.id, call.clone());
         Arc::new(InstanceConnections { limit: self.limit.clone(), id })
+    }
+}
+
+impl Drop for VersionConnections {
+    fn drop(&mut self) {
+        self.limit.table.lock().remove_version(self.id);
+        self.limit.changed.notify_waiters();
+    }
+}
+
+struct WaitGuard<'a>(&'a HandlerLimit);
+
+impl Drop for WaitGuard<'_> {
+    fn drop(&mut self) {
+        self.0.table.lock().full_rule = None;
+    }
+}
+
+/// Counts a call until it is dropped.
+pub(crate) struct AdmittedCall {
+    limit: Arc<HandlerLimit>,
+    version: u64,
+}
+
+impl Drop for AdmittedCall {
+    fn drop(&mut self) {
+        self.limit.table.lock().remove_call(self.version);
+        self.limit.changed.notify_waiters();
     }
 }
 
@@ -107,8 +162,8 @@ pub(crate) struct InstanceConnections {
 impl InstanceConnections {
     /// Begins another call. Returns false if the instance must be dropped, because its connections
     /// are closed or may be broken.
-    pub(crate) fn try_reuse(&self, is_retry: bool) -> bool {
-        self.limit.table.lock().try_reuse(self.id, is_retry)
+    pub(crate) fn try_reuse(&self, is_retry: bool, call: &AbortSignal) -> bool {
+        self.limit.table.lock().try_reuse(self.id, is_retry, call.clone())
     }
 
     /// Whether the instance has ever asked for a granted server.
@@ -129,11 +184,24 @@ impl InstanceConnections {
         let limit = self.limit.clone();
         Some(ConnectionPermit { rule: rule.clone(), signal, limit, instance: self.id, id })
     }
+
+    /// If calls keep each other from getting connections, aborts the youngest.
+    pub(crate) fn break_deadlocks(&self) {
+        let table = self.limit.table.lock();
+        for rule in 0..self.limit.rules.len() {
+            if let Some(call) = table.find_deadlock(rule)
+                && let Some(cause) = self.limit.explain_limit(rule)
+            {
+                call.abort(format!("the host aborted the call, because {cause}"));
+            }
+        }
+    }
 }
 
 impl Drop for InstanceConnections {
     fn drop(&mut self) {
         self.limit.table.lock().remove_instance(self.id);
+        self.limit.changed.notify_waiters();
     }
 }
 
@@ -150,5 +218,6 @@ pub(crate) struct ConnectionPermit {
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         self.limit.table.lock().close(self.instance, self.id);
+        self.limit.changed.notify_waiters();
     }
 }

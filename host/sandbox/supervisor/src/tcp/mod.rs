@@ -1,13 +1,14 @@
 //! Keeps the limits of `grants.tcp`, and decides when its connections end. See docs/adr/0100.
 //!
-//! Before a call starts, it reserves as many connections as its version's `demand` predicts
-//! (`limit`). That only keeps calls from waiting during their deadline. The `table` counts the real
-//! connections, whatever a worker does.
+//! The `table` counts the real connections, whatever a worker does. A call starts only if the table
+//! has room for it, so that it rarely waits for a connection during its deadline. `limit` has the
+//! handles that do the waiting.
 
-mod demand;
 mod limit;
 mod table;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use limit::{ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections};
+pub(crate) use limit::{
+    AdmittedCall, ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections,
+};

@@ -1,38 +1,60 @@
 //! The connections of one handler's instances, and the requests that wait for one.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
-use super::demand::Demand;
+use crate::abort::AbortSignal;
 
-/// One for each rule.
-pub(super) type Demands = Arc<Mutex<Vec<Demand>>>;
+/// What a new instance counts as until a call of its version has ended. MongoDB's clients open three.
+const FIRST_COUNT: usize = 3;
+/// After this time, an idle instance loses its connections, unless it is the last that was used.
+pub(super) const MAX_SURPLUS_TIME: Duration = Duration::from_secs(10);
 
 /// Identifies a rule by its index. Ids increase, so they also serve as timestamps.
 pub(super) struct ConnectionTable {
     /// For each rule.
     max_connections: Vec<usize>,
+    versions: BTreeMap<u64, Version>,
     instances: BTreeMap<u64, Instance>,
     last_id: u64,
     /// When a connected instance last ended a call without an ack.
     last_failure: u64,
     /// Lets most calls skip the search for waiting requests.
     may_have_waiting: bool,
+    /// The rule that keeps the next call from starting.
+    pub(super) full_rule: Option<usize>,
+}
+
+struct Version {
+    /// Its calls that were admitted, and haven't ended.
+    calls: usize,
+    /// For each rule, what an instance counts as until it has connected and ended a call: the
+    /// connections of the instance that ended a call last.
+    new_instance: Vec<usize>,
 }
 
 struct Instance {
-    demands: Demands,
-    /// `None` during a call.
-    idle_since: Option<u64>,
+    version: u64,
+    state: State,
     connections: Vec<Connection>,
-    /// For each rule, the most connections and requests during this call.
+    /// For each rule, the most connections and requests that it had during this call.
     peaks: BTreeMap<usize, usize>,
+    is_in_first_call: bool,
     has_connected: bool,
-    /// Whether the host has closed its connections. Such an instance is never called again.
-    is_evicted: bool,
+}
+
+enum State {
+    Running(AbortSignal),
+    Idle {
+        id: u64,
+        since: Instant,
+    },
+    /// The host has closed its connections. Such an instance is never called again.
+    Retired,
 }
 
 struct Connection {
@@ -45,37 +67,43 @@ struct Connection {
 }
 
 impl Instance {
+    /// Includes the requests that wait.
+    fn count(&self, rule: usize) -> usize {
+        self.connections.iter().filter(|it| it.rule == rule).count()
+    }
+
     fn count_allowed(&self, rule: usize) -> usize {
         self.connections.iter().filter(|it| it.rule == rule && it.is_allowed).count()
     }
 
-    fn first_waiting(&self, rule: usize) -> Option<u64> {
-        self.connections.iter().find(|it| it.rule == rule && !it.is_allowed).map(|it| it.id)
+    fn running_call(&self) -> Option<&AbortSignal> {
+        if let State::Running(call) = &self.state { Some(call) } else { None }
     }
 
-    fn record_demand(&mut self) {
-        for (rule, demand) in self.demands.lock().iter_mut().enumerate() {
-            let count = self.connections.iter().filter(|it| it.rule == rule).count();
-            let peak = self.peaks.entry(rule).or_default();
-            *peak = count.max(*peak);
-            demand.record(count);
+    fn idle_id(&self) -> Option<u64> {
+        if let State::Idle { id, .. } = self.state { Some(id) } else { None }
+    }
+
+    /// Does nothing to an instance without connections.
+    fn retire(&mut self) {
+        if !self.connections.is_empty() {
+            self.state = State::Retired;
+            self.connections.clear();
         }
-    }
-
-    fn evict(&mut self) {
-        self.is_evicted |= !self.connections.is_empty();
-        self.connections.clear();
     }
 }
 
+/// Versions and their calls.
 impl ConnectionTable {
     pub(super) fn new(max_connections: Vec<usize>) -> Self {
         Self {
             max_connections,
+            versions: BTreeMap::new(),
             instances: BTreeMap::new(),
             last_id: 0,
             last_failure: 0,
             may_have_waiting: false,
+            full_rule: None,
         }
     }
 
@@ -84,15 +112,74 @@ impl ConnectionTable {
         self.last_id
     }
 
-    pub(super) fn add_instance(&mut self, demands: Demands) -> u64 {
+    pub(super) fn add_version(&mut self) -> u64 {
+        let id = self.next_id();
+        let new_instance = vec![FIRST_COUNT; self.max_connections.len()];
+        self.versions.insert(id, Version { calls: 0, new_instance });
+        id
+    }
+
+    pub(super) fn remove_version(&mut self, version: u64) {
+        self.versions.remove(&version);
+    }
+
+    /// Counts a call if it has an idle instance, or if every rule has room for a new one. Otherwise,
+    /// sets [`Self::full_rule`].
+    pub(super) fn try_admit(&mut self, version: u64) -> bool {
+        let calls = self.versions.get(&version).map_or(0, |it| it.calls);
+        let is_only_call = self.versions.values().all(|it| it.calls == 0);
+
+        self.full_rule = None;
+        if !is_only_call && calls >= self.usable_instances(version).count() {
+            let mut limits = self.max_connections.iter().enumerate();
+            self.full_rule = limits.position(|(rule, max)| self.with_call_of(version, rule) > *max);
+        }
+        if self.full_rule.is_none() {
+            self.versions.entry(version).and_modify(|it| it.calls += 1);
+        }
+        self.full_rule.is_none()
+    }
+
+    pub(super) fn remove_call(&mut self, version: u64) {
+        self.versions.entry(version).and_modify(|it| it.calls -= 1);
+    }
+
+    fn usable_instances(&self, version: u64) -> impl Iterator<Item = &Instance> {
+        let own = self.instances.values().filter(move |it| it.version == version);
+        own.filter(|it| !matches!(it.state, State::Retired))
+    }
+
+    /// The connections that a rule needs if this version starts one more call. Leaves out the idle
+    /// instances of other versions, because those can be retired.
+    fn with_call_of(&self, asker: u64, rule: usize) -> usize {
+        let of_version = |(&id, version): (&u64, &Version)| {
+            let new_instance = version.new_instance.get(rule).copied().unwrap_or(1);
+            let (mut calls, mut connections) = (version.calls + usize::from(id == asker), 0);
+
+            let instances = self.usable_instances(id);
+            for instance in instances.filter(|it| id == asker || it.running_call().is_some()) {
+                let count = instance.count(rule);
+                let may_need_more = instance.is_in_first_call || count == 0;
+                connections += if may_need_more { count.max(new_instance) } else { count };
+                calls = calls.saturating_sub(1);
+            }
+            connections + calls * new_instance
+        };
+        self.versions.iter().map(of_version).sum()
+    }
+}
+
+/// Instances.
+impl ConnectionTable {
+    pub(super) fn add_instance(&mut self, version: u64, call: AbortSignal) -> u64 {
         let id = self.next_id();
         let instance = Instance {
-            demands,
-            idle_since: None,
+            version,
+            state: State::Running(call),
             connections: Vec::new(),
             peaks: BTreeMap::new(),
+            is_in_first_call: true,
             has_connected: false,
-            is_evicted: false,
         };
         self.instances.insert(id, instance);
         id
@@ -103,21 +190,18 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    pub(super) fn try_reuse(&mut self, instance: u64, is_retry: bool) -> bool {
+    pub(super) fn try_reuse(&mut self, instance: u64, is_retry: bool, call: AbortSignal) -> bool {
         let Some(instance) = self.instances.get_mut(&instance) else { return false };
-        if instance.is_evicted {
-            return false;
-        }
+        let Some(idle_id) = instance.idle_id() else { return false };
 
         // A server's restart breaks the connections of all idle instances. One message must not
         // spend its deliveries on them.
-        let was_idle_at_failure = instance.idle_since.is_some_and(|it| it < self.last_failure);
-        if is_retry && instance.has_connected && was_idle_at_failure {
+        if is_retry && instance.has_connected && idle_id < self.last_failure {
             return false;
         }
 
-        instance.idle_since = None;
-        instance.record_demand();
+        instance.state = State::Running(call);
+        self.may_have_waiting |= instance.connections.iter().any(|it| !it.is_allowed);
         self.allow_waiting();
         true
     }
@@ -126,27 +210,66 @@ impl ConnectionTable {
         self.instances.get(&instance).is_some_and(|it| it.has_connected)
     }
 
-    pub(super) fn end_call(&mut self, instance: u64, is_ack: bool) {
+    pub(super) fn end_call(&mut self, id: u64, is_ack: bool) {
         let now = self.next_id();
-        let Some(instance) = self.instances.get_mut(&instance) else { return };
-        for (rule, demand) in instance.demands.lock().iter_mut().enumerate() {
-            demand.end_call(instance.peaks.remove(&rule).unwrap_or(0), is_ack);
+        let is_in_the_way = self.full_rule.is_some_and(|rule| self.has_far_more(id, rule));
+        let Some(instance) = self.instances.get_mut(&id) else { return };
+
+        let peaks = std::mem::take(&mut instance.peaks);
+        if !is_in_the_way && let Some(version) = self.versions.get_mut(&instance.version) {
+            for (rule, count) in version.new_instance.iter_mut().enumerate() {
+                *count = instance.count(rule).max(peaks.get(&rule).copied().unwrap_or(1));
+            }
         }
 
         if !is_ack && instance.has_connected {
             self.last_failure = now;
         }
-        instance.idle_since = Some(now);
+        instance.is_in_first_call = false;
+        instance.state = State::Idle { id: now, since: Instant::now() };
+        if is_in_the_way {
+            instance.retire();
+        }
         self.allow_waiting();
     }
 
+    /// Whether the instance has more than twice the connections of another one. A client's pool keeps
+    /// all that one unusual message has opened.
+    fn has_far_more(&self, instance: u64, rule: usize) -> bool {
+        let Some(instance) = self.instances.get(&instance) else { return false };
+        let others = self.usable_instances(instance.version).filter(|it| !it.is_in_first_call);
+        let fewest = others.map(|it| it.count(rule)).filter(|count| *count > 0).min();
+        fewest.is_some_and(|fewest| instance.count(rule) > 2 * fewest)
+    }
+
+    pub(super) fn retire_idle(&mut self) {
+        self.instances.values_mut().filter(|it| it.idle_id().is_some()).for_each(Instance::retire);
+    }
+
+    /// Leaves the server's connections to its other clients, once a burst is over.
+    pub(super) fn retire_surplus(&mut self) {
+        let last_used = self.instances.values().filter_map(Instance::idle_id).max();
+        for instance in self.instances.values_mut() {
+            if let State::Idle { id, since } = instance.state
+                && Some(id) != last_used
+                && since.elapsed() >= MAX_SURPLUS_TIME
+            {
+                instance.retire();
+            }
+        }
+    }
+}
+
+/// Connections.
+impl ConnectionTable {
     /// Adds a request for a connection, and returns its id.
     pub(super) fn request(&mut self, instance: u64, rule: usize, signal: watch::Sender<()>) -> u64 {
         let id = self.next_id();
         if let Some(instance) = self.instances.get_mut(&instance) {
             instance.has_connected = true;
             instance.connections.push(Connection { id, rule, is_allowed: false, signal });
-            instance.record_demand();
+            let count = instance.count(rule);
+            instance.peaks.entry(rule).and_modify(|it| *it = count.max(*it)).or_insert(count);
             self.may_have_waiting = true;
         }
         self.allow_waiting();
@@ -160,72 +283,66 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    pub(super) fn close_idle(&mut self) {
-        let idle = self.instances.values_mut().filter(|it| it.idle_since.is_some());
-        idle.for_each(Instance::evict);
+    /// A rule for which a running call waits.
+    pub(super) fn waited_rule(&self) -> Option<usize> {
+        let running = self.instances.values().filter(|it| it.running_call().is_some());
+        running.flat_map(|it| &it.connections).find(|it| !it.is_allowed).map(|it| it.rule)
     }
 
+    /// If several calls have this rule's connections, and all of them wait for more, none may ever
+    /// end. Returns the youngest, unless one is aborted already.
+    pub(super) fn find_deadlock(&self, rule: usize) -> Option<AbortSignal> {
+        let mut calls = Vec::new();
+        for instance in self.instances.values().filter(|it| it.count_allowed(rule) > 0) {
+            let is_waiting = instance.connections.iter().any(|it| !it.is_allowed);
+            calls.push(instance.running_call().filter(|call| is_waiting && !call.is_aborted())?);
+        }
+        self.waited_rule().filter(|waited| *waited == rule)?;
+        let youngest = calls.iter().max_by_key(|call| call.start_order())?;
+        (calls.len() > 1).then(|| AbortSignal::clone(youngest))
+    }
+
+    /// The oldest call gets its connections first, so that one call has all that it needs, and not
+    /// every call a part.
     fn allow_waiting(&mut self) {
-        if !self.may_have_waiting {
+        if !std::mem::take(&mut self.may_have_waiting) {
             return;
         }
 
-        for (rule, max) in self.max_connections.clone().into_iter().enumerate() {
-            while let Some(id) = self.next_request(rule, max) {
-                self.make_room(rule, max);
-                let mut all = self.instances.values_mut().flat_map(|it| &mut it.connections);
-                if let Some(connection) = all.find(|it| it.id == id) {
-                    connection.is_allowed = true;
-                    connection.signal.send_replace(());
-                }
-            }
-        }
-
-        let mut all = self.instances.values().flat_map(|it| &it.connections);
-        self.may_have_waiting = all.any(|it| !it.is_allowed);
-    }
-
-    /// Chooses the oldest request that can't cause a deadlock, as in the banker's algorithm: the
-    /// instance with the most connections must still be able to get all that it needs.
-    ///
-    /// An instance that already has all it needs will finish, so its connections count as available.
-    /// Otherwise a busy version would starve a new one.
-    fn next_request(&self, rule: usize, max: usize) -> Option<u64> {
-        let (mut in_use, mut soon_free) = (0_usize, 0_usize);
-        let (mut max_held, mut max_needed) = (0_usize, 0_usize);
         let mut waiting = Vec::new();
-        for instance in self.instances.values().filter(|it| it.idle_since.is_none()) {
-            let held = instance.count_allowed(rule);
-            let needed = instance.demands.lock().get(rule)?.max_needed();
-            in_use += held;
-            if let Some(id) = instance.first_waiting(rule) {
-                max_needed = max_needed.max(needed);
-                waiting.push((id, held));
-            } else if held >= needed {
-                soon_free += held;
-                continue;
-            }
-            max_held = max_held.max(held);
+        for (&id, instance) in &self.instances {
+            let Some(call) = instance.running_call() else { continue };
+            let requests = instance.connections.iter().filter(|it| !it.is_allowed);
+            waiting.extend(requests.map(|it| (call.start_order(), it.id, id, it.rule)));
         }
+        waiting.sort_unstable();
 
-        let free_after_request = max.checked_sub(in_use + 1)?;
-        if max_held + free_after_request + soon_free < max_needed {
-            waiting.retain(|(_, held)| *held == max_held);
+        let mut full_rules = Vec::new();
+        for (_, id, instance, rule) in waiting {
+            if full_rules.contains(&rule) || !self.make_room(rule) {
+                self.may_have_waiting = true;
+                full_rules.push(rule);
+                full_rules.dedup();
+            } else if let Some(instance) = self.instances.get_mut(&instance)
+                && let Some(connection) = instance.connections.iter_mut().find(|it| it.id == id)
+            {
+                connection.is_allowed = true;
+                connection.signal.send_replace(());
+            }
         }
-        waiting.into_iter().map(|(id, _)| id).min()
     }
 
-    /// At the limit, closes the connections of the instance that was idle longest.
-    fn make_room(&mut self, rule: usize, max: usize) {
+    /// At the limit, retires the idle instance that has the most connections. Returns whether the
+    /// rule has room for one more.
+    fn make_room(&mut self, rule: usize) -> bool {
         let total: usize = self.instances.values().map(|it| it.count_allowed(rule)).sum();
-        if total < max {
-            return;
+        if self.max_connections.get(rule).is_some_and(|max| total < *max) {
+            return true;
         }
 
-        let idle = self.instances.values_mut().filter(|it| it.idle_since.is_some());
+        let idle = self.instances.values_mut().filter(|it| it.idle_id().is_some());
         let connected = idle.filter(|it| it.count_allowed(rule) > 0);
-        if let Some(instance) = connected.min_by_key(|it| it.idle_since) {
-            instance.evict();
-        }
+        let largest = connected.min_by_key(|it| (Reverse(it.count_allowed(rule)), it.idle_id()));
+        largest.map(Instance::retire).is_some()
     }
 }

@@ -1,13 +1,17 @@
 //! The limits, without sockets.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_protocol::network::TcpRule;
 use tokio::time::{advance, timeout};
 
-use super::demand::WINDOW;
-use super::limit::{ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections};
+use super::limit::{
+    AdmittedCall, ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections,
+};
+use super::table::MAX_SURPLUS_TIME;
+use crate::abort::AbortSignal;
 
 fn add_version(limits: &TcpLimits, max_connections: usize) -> VersionConnections {
     let rule = TcpRule { max_connections, ..TcpRule::parse("db:1").unwrap() };
@@ -17,12 +21,21 @@ fn add_version(limits: &TcpLimits, max_connections: usize) -> VersionConnections
 struct Call {
     instance: Arc<InstanceConnections>,
     permits: Vec<ConnectionPermit>,
+    abort: AbortSignal,
 }
 
 impl Call {
     fn begin(version: &VersionConnections, connections: usize) -> Self {
-        let mut call = Self { instance: version.add_instance(), permits: Vec::new() };
+        let abort = AbortSignal::for_call();
+        let mut call = Self { instance: version.add_instance(&abort), permits: Vec::new(), abort };
         (0..connections).for_each(|_| call.connect());
+        call
+    }
+
+    /// An idle instance.
+    fn finished(version: &VersionConnections, connections: usize) -> Self {
+        let call = Self::begin(version, connections);
+        call.instance.end_call(true);
         call
     }
 
@@ -33,61 +46,96 @@ impl Call {
     fn open(&self) -> usize {
         self.permits.iter().filter(|it| it.signal.has_changed().unwrap_or(false)).count()
     }
+
+    fn try_reuse(&self, is_retry: bool) -> bool {
+        self.instance.try_reuse(is_retry, &self.abort)
+    }
 }
 
-async fn concurrent_calls(version: &VersionConnections) -> usize {
-    let mut reservations = Vec::new();
-    while let Ok(permits) = timeout(Duration::from_millis(1), version.reserve()).await {
-        reservations.push(permits);
+async fn admit_all(version: &VersionConnections) -> Vec<AdmittedCall> {
+    let mut calls = Vec::new();
+    while let Ok(call) = timeout(Duration::from_millis(1), version.admit()).await {
+        calls.push(call);
     }
-    reservations.len()
+    calls
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_reserve_as_many_connections_as_recent_instances_needed() {
-    let version = add_version(&TcpLimits::default(), 12);
-    assert_eq!(concurrent_calls(&version).await, 3);
+async fn the_default_limit_lets_sixteen_calls_run_with_three_connections_each() {
+    let version = add_version(&TcpLimits::default(), TcpRule::DEFAULT_MAX_CONNECTIONS);
+    assert_eq!(admit_all(&version).await.len(), 16);
 
-    for (connections, expected) in [(1, 12), (3, 4), (1, 4), (1, 12), (20, 1)] {
-        advance(WINDOW).await;
-        Call::begin(&version, connections).instance.end_call(true);
-        assert_eq!(concurrent_calls(&version).await, expected, "after {connections}");
-    }
+    let _idle = Vec::from_iter((0..16).map(|_| Call::finished(&version, 3)));
+    assert_eq!(admit_all(&version).await.len(), 16);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_unusual_call_costs_only_its_own_connections_and_only_until_others_wait() {
+    let limits = TcpLimits::default();
+    let version = add_version(&limits, 48);
+    let (unusual, _ordinary) = (Call::finished(&version, 10), Call::finished(&version, 1));
+    let running = admit_all(&version).await;
+    assert_eq!(running.len(), 39);
+
+    assert!(unusual.try_reuse(false));
+    let mut next = pin!(version.admit());
+    assert!(timeout(Duration::from_secs(1), &mut next).await.is_err());
+    let cause = limits.explain_wait("acme").unwrap();
+    assert!(cause.starts_with("acme/orders needs more than 48 connections to db:1;"), "{cause}");
+
+    unusual.instance.end_call(true);
+    drop(running);
+    drop(next.await);
+    assert_eq!((unusual.open(), admit_all(&version).await.len()), (0, 48));
+    assert_eq!(limits.explain_wait("acme"), None);
 }
 
 #[test]
-fn a_cold_burst_of_calls_that_need_several_connections_finishes_within_the_limit() {
-    for (max, needed) in [(2, 2), (3, 3), (8, 3), (64, 3), (64, 16)] {
-        let version = add_version(&TcpLimits::default(), max);
-        let mut running: Vec<_> = (0..80).map(|_| Call::begin(&version, 1)).collect();
-        let mut idle = Vec::new();
+fn at_the_limit_the_idle_instance_with_the_most_connections_is_retired() {
+    let version = add_version(&TcpLimits::default(), 6);
+    let idle = [1, 4, 1].map(|connections| Call::finished(&version, connections));
+    let new = Call::begin(&version, 1);
+    assert_eq!((idle.each_ref().map(Call::open), new.open()), ([1, 0, 1], 1));
+}
 
-        // The calls take turns, so that as many as possible have a part of what they need.
-        while !running.is_empty() {
-            let next = running.iter().position(|call| call.open() == call.permits.len());
-            let mut call = running.remove(next.expect("a call that doesn't wait"));
-            if call.open() == needed {
-                call.instance.end_call(true);
-                idle.push(call);
-            } else {
-                call.connect();
-                running.push(call);
-            }
-            assert!(running.iter().chain(&idle).map(Call::open).sum::<usize>() <= max);
-        }
+#[test]
+fn calls_that_block_each_other_are_aborted_youngest_first() {
+    let version = add_version(&TcpLimits::default(), 4);
+    let [mut old, mut young] = [2, 2].map(|connections| Call::begin(&version, connections));
+    old.connect();
+    old.instance.break_deadlocks();
+    assert!(!young.abort.is_aborted(), "it may still finish");
+
+    young.connect();
+    old.instance.break_deadlocks();
+    old.instance.break_deadlocks();
+    assert_eq!((old.abort.is_aborted(), young.abort.is_aborted()), (false, true));
+    drop(young);
+    assert_eq!(old.open(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_last_idle_instance_keeps_its_connections_after_a_burst() {
+    let limits = TcpLimits::default();
+    let version = add_version(&limits, 48);
+    let idle = [1, 1, 1].map(|connections| Call::finished(&version, connections));
+    for (time, expected) in [(Duration::ZERO, [1, 1, 1]), (MAX_SURPLUS_TIME, [0, 0, 1])] {
+        advance(time).await;
+        limits.close_idle(|_| false);
+        assert_eq!(idle.each_ref().map(Call::open), expected);
     }
 }
 
 #[test]
 fn a_new_version_takes_connections_from_idle_instances_only() {
     let limits = TcpLimits::default();
-    let old = Call::begin(&add_version(&limits, 1), 1);
-    let new = Call::begin(&add_version(&limits, 1), 1);
+    let versions = [add_version(&limits, 1), add_version(&limits, 1)];
+    let [old, new] = versions.each_ref().map(|version| Call::begin(version, 1));
     assert_eq!((old.open(), new.open()), (1, 0));
 
     old.instance.end_call(true);
     assert_eq!((old.open(), new.open()), (0, 1));
-    assert!(!old.instance.try_reuse(false));
+    assert!(!old.try_reuse(false));
 }
 
 #[test]
@@ -102,7 +150,7 @@ fn a_busy_version_does_not_starve_a_new_one() {
     running[0].instance.end_call(true);
     assert_eq!(new.open(), 1);
     running[1].instance.end_call(true);
-    assert!(running[1].instance.try_reuse(false));
+    assert!(running[1].try_reuse(false));
 }
 
 #[test]
@@ -112,9 +160,9 @@ fn a_full_tenant_loses_only_its_idle_connections() {
     let (idle, running) = (Call::begin(&version, 1), Call::begin(&version, 1));
     idle.instance.end_call(true);
 
-    limits.close_idle_if(|tenant| tenant == "globex");
+    limits.close_idle(|tenant| tenant == "globex");
     assert_eq!(idle.open(), 1);
-    limits.close_idle_if(|tenant| tenant == "acme");
+    limits.close_idle(|tenant| tenant == "acme");
     assert_eq!((idle.open(), running.open()), (0, 1));
 }
 
@@ -128,8 +176,8 @@ fn a_retry_skips_connected_instances_that_were_idle_at_the_last_failure() {
     });
 
     let [earlier, unconnected, _failed, later] = &calls;
-    assert!(!earlier.instance.try_reuse(true));
-    assert!(earlier.instance.try_reuse(false));
-    assert!(unconnected.instance.try_reuse(true));
-    assert!(later.instance.try_reuse(true));
+    assert!(!earlier.try_reuse(true));
+    assert!(earlier.try_reuse(false));
+    assert!(unconnected.try_reuse(true));
+    assert!(later.try_reuse(true));
 }

@@ -65,6 +65,13 @@ impl Tenant {
         self.log_limiter.allows(&self.name, rate, author, text_bytes)
     }
 
+    /// Shows a call as waiting for memory or connections, until the guard is dropped. It needs no
+    /// processor meanwhile, so the tenant's other handlers still get messages.
+    pub(crate) fn count_as_blocked(&self) -> BlockedGuard<'_> {
+        self.concurrency.enter_host_call();
+        BlockedGuard(self.count_as_waiting())
+    }
+
     /// Shows a call as waiting, until the guard is dropped.
     pub(crate) fn count_as_waiting(&self) -> WaitingGuard<'_> {
         self.calls_without_instance.fetch_add(1, Relaxed);
@@ -85,6 +92,14 @@ pub(crate) struct WaitingGuard<'a>(&'a Tenant);
 impl Drop for WaitingGuard<'_> {
     fn drop(&mut self) {
         self.0.calls_without_instance.fetch_sub(1, Relaxed);
+    }
+}
+
+pub(crate) struct BlockedGuard<'a>(WaitingGuard<'a>);
+
+impl Drop for BlockedGuard<'_> {
+    fn drop(&mut self) {
+        self.0.0.concurrency.leave_host_call();
     }
 }
 
@@ -164,6 +179,7 @@ impl TenantRegistry {
         let status = tenants.values().map(|tenant| {
             let waiting_for_pools = pools.iter().map(|pool| pool.waiting(tenant.id));
             let without_instance = tenant.calls_without_instance.load(Relaxed);
+            let (waits_for, cause) = tenant.budget.shortage().unzip();
             TenantStatus {
                 name: tenant.name.to_string(),
                 usage: tenant.usage.snapshot(),
@@ -173,7 +189,8 @@ impl TenantRegistry {
                 waiting: waiting_for_pools.sum::<usize>() + without_instance,
                 throttled: tenant.concurrency.is_throttled(),
                 workers: WorkerStatus {
-                    waits_for: tenant.budget.waits_for(),
+                    waits_for,
+                    shortage_cause: cause.flatten(),
                     ..WorkerStatus::default()
                 },
             }

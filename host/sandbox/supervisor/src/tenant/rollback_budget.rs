@@ -1,4 +1,4 @@
-//! Limits the processor time that a tenant's rollbacks get at normal priority.
+//! Limits the time that a tenant's rollbacks get at normal priority.
 
 use std::time::{Duration, Instant};
 

@@ -37,6 +37,8 @@ use crate::identity::TokenQueue;
 /// connections for HTTP at a time, and 768 for TCP.
 const MAX_OPEN_REQUESTS: usize = 2_048;
 const MAX_HOST_NAME_BYTES: usize = 255;
+/// A larger frame counts as its tenant's memory, because the worker may never finish sending it.
+const LARGE_FRAME_BYTES: usize = 1 << 20;
 
 /// How long the host works on one worker's events before other tasks get the thread.
 const TIME_SLICE: Duration = Duration::from_micros(500);
@@ -79,7 +81,12 @@ async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
 
     loop {
         let permit = requests.clone().acquire_owned().await.map_err(io::Error::other)?;
-        let frame = read_event_frame(&mut input).await?;
+        let mut _memory = None;
+        let count = |length| {
+            let budget = &worker.tenant.budget;
+            _memory = (length > LARGE_FRAME_BYTES).then(|| budget.count_buffer(length as u64));
+        };
+        let frame = read_event_frame(&mut input, count).await?;
 
         let stopwatch = Stopwatch::start();
         let event = decode_event(&frame).ok_or(Violation);
@@ -346,7 +353,14 @@ pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
     };
     let hold = answer.hold.map(|hold| hold.clamp(MIN_HOLD, MAX_HOLD));
     let waited = answer.waited.min(elapsed);
-    CallReport { result, usage, waited, output: escape_lines(&answer.output), hold }
+    CallReport {
+        result,
+        usage,
+        waited,
+        output: escape_lines(&answer.output),
+        hold,
+        was_aborted: false,
+    }
 }
 
 fn escape_lines(lines: &Lines) -> Vec<String> {

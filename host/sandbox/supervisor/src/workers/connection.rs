@@ -86,13 +86,18 @@ async fn write_with_file(
     socket.async_io(Interest::WRITABLE, write).await
 }
 
-/// Reads one frame, without its length. Fails with `InvalidData` if it is too large.
-pub(super) async fn read_event_frame(input: &mut (impl AsyncRead + Unpin)) -> io::Result<Vec<u8>> {
+/// Reads one frame, without its length. Fails with `InvalidData` if it is too large. Passes its length
+/// to `count` before it takes the memory.
+pub(super) async fn read_event_frame(
+    input: &mut (impl AsyncRead + Unpin),
+    count: impl FnOnce(usize),
+) -> io::Result<Vec<u8>> {
     let length = input.read_u32_le().await? as usize;
     if length > MAX_EVENT_BYTES {
         return Err(io::ErrorKind::InvalidData.into());
     }
 
+    count(length);
     let mut bytes = vec![0; length];
     input.read_exact(&mut bytes).await?;
     Ok(bytes)

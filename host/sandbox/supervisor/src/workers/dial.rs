@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::future::pending;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use pumphouse_net::{Connection, Connector};
@@ -16,9 +16,12 @@ use super::connection::Frame;
 use super::socket::WorkerSocket;
 use super::state::TcpAccess;
 use super::worker::Worker;
-use crate::tcp::ConnectionPermit;
+use crate::tcp::{ConnectionPermit, InstanceConnections};
 
 const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
+/// A request that waits for a connection looks for a deadlock this often. Not immediately, because a
+/// call may end without that connection.
+const DEADLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connections of one worker, by the id of their request. Dropping this ends them.
 pub(super) struct Connections {
@@ -71,8 +74,10 @@ impl Connections {
         // Leaves the guest time to handle the failure.
         let max_time = (deadline / 2).min(MAX_DIAL_TIME);
         let (rule, mut signal) = (permit.rule.clone(), permit.signal.clone());
+        let instance = Arc::downgrade(&instance);
         let connect = Box::pin(async move {
-            if !matches!(timeout(max_time, signal.changed()).await, Ok(Ok(()))) {
+            if !timeout(max_time, wait_until_allowed(&mut signal, instance)).await.unwrap_or(false)
+            {
                 return Err(DialError::LimitReached);
             }
             connector.connect_tcp(&rule, &host, max_time).await
@@ -94,6 +99,19 @@ impl Connections {
         while let Some((id, _)) = self.tasks.try_join_next() {
             self.tcp_permits.remove(&id);
         }
+    }
+}
+
+/// Returns false if the request is dropped first.
+async fn wait_until_allowed(
+    signal: &mut watch::Receiver<()>,
+    instance: Weak<InstanceConnections>,
+) -> bool {
+    loop {
+        if let Ok(result) = timeout(DEADLOCK_INTERVAL, signal.changed()).await {
+            return result.is_ok();
+        }
+        instance.upgrade().inspect(|instance| instance.break_deadlocks());
     }
 }
 

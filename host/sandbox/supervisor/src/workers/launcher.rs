@@ -149,7 +149,7 @@ impl Launcher {
         };
         socket.write_all(&encode(&setup)).await.ok()?;
 
-        match decode_event(&read_event_frame(socket).await.ok()?)? {
+        match decode_event(&read_event_frame(socket, drop).await.ok()?)? {
             Event::Ready(missing) => Some(missing.0),
             _ => None,
         }

@@ -26,7 +26,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::isolation::{Isolation, IsolationStatus};
+use pumphouse_contract::isolation::{Isolation, IsolationStatus, Shortage};
 use pumphouse_contract::{TenantStatus, TextError};
 use pumphouse_net::Network;
 use pumphouse_protocol::LinkedWorker;
@@ -131,6 +131,13 @@ impl Workers {
     pub(crate) fn add_status(&self, status: &mut TenantStatus) {
         let workers = self.tenants.lock().get(status.name.as_str()).cloned();
         workers.inspect(|workers| workers.add_status(status));
+
+        if status.workers.waits_for.is_none()
+            && let Some(cause) = self.tcp_limits.explain_wait(&status.name)
+        {
+            status.workers.waits_for = Some(Shortage::Connections);
+            status.workers.shortage_cause = Some(cause);
+        }
     }
 }
 
@@ -153,7 +160,7 @@ fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
         time_to_fill = reclaimer.run(&workers);
         // Closing an idle TCP connection costs an instance. One for HTTP costs only a handshake.
         let largest = LazyCell::new(|| all.network().tenants_to_reclaim_from());
-        all.tcp_limits.close_idle_if(|tenant| largest.contains(tenant));
+        all.tcp_limits.close_idle(|tenant| largest.contains(tenant));
         if all.network().is_full() {
             workers.iter().for_each(|worker| worker.close_idle_connections());
         }

@@ -1,6 +1,6 @@
-//! Ends processes if memory, threads or open files run short: idle workers first, then workers that
-//! took memory without asking, then compilers, and other workers as the last resort. This must happen
-//! before the kernel kills one, because Kubernetes then ends the whole container.
+//! Ends processes if memory, threads or open files run short. For memory, the budget first aborts
+//! calls. If that isn't enough, idle workers end, and then the processes of tenants above their share.
+//! This must happen before the kernel kills one, because Kubernetes then ends the whole container.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,10 +14,6 @@ use crate::budget::Budget;
 
 /// Linux lets TCP use about 9% of the machine's memory. Above that, all connections stall.
 const MAX_SOCKET_PERCENT: u64 = 8;
-/// Killing a smaller compiler wouldn't help a tenant that waits.
-const LARGE_COMPILER_PERCENT: u64 = 10;
-/// How long a tenant may keep memory that it hasn't asked for, if another one waits.
-const MAX_OVERDRAWN_TIME: Duration = Duration::from_secs(5);
 /// While there are too few threads or files for all tenants' workers, the oldest is retired at this
 /// interval.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(5);
@@ -28,21 +24,20 @@ pub(super) struct Reclaimer {
     budget: Arc<Budget>,
     cores: usize,
     rotated_at: Instant,
-    /// By tenant.
-    overdrawn_since: HashMap<usize, Instant>,
 }
 
 impl Reclaimer {
     pub(super) fn new(budget: Arc<Budget>, cores: usize) -> Self {
-        Self { budget, cores, rotated_at: Instant::now(), overdrawn_since: HashMap::new() }
+        Self { budget, cores, rotated_at: Instant::now() }
     }
 
     /// Returns how soon the memory could run out.
     pub(super) fn run(&mut self, workers: &[Arc<Worker>]) -> Duration {
         self.limit_sockets(workers);
         let headroom = self.limit_memory(workers);
-        self.help_starving_tenants(workers);
-        self.kill_overdrawn(workers);
+        if self.budget.is_short_of(Shortage::Memory) {
+            end_largest_idle(workers, MemoryUsage::total);
+        }
         self.rotate(workers);
 
         let calls: usize = workers.iter().map(|worker| worker.max_computing()).sum();
@@ -67,50 +62,21 @@ impl Reclaimer {
             for worker in workers {
                 *by_tenant.entry(worker.tenant.id).or_default() += worker.memory().total();
             }
-            self.budget.measure(&by_tenant);
-
-            if let Some(headroom) = self.budget.accounts.lock().headroom() {
+            if let Some(headroom) = self.budget.measure(by_tenant) {
                 return headroom;
             }
+
+            let kill_for = |tenant| {
+                let own = workers.iter().filter(|worker| worker.tenant.id == tenant);
+                self.budget.kill_compiler(tenant)
+                    || kill_largest(&Vec::from_iter(own.cloned()), MemoryUsage::total)
+            };
             let has_freed_memory = end_largest_idle(workers, MemoryUsage::total)
-                || kill_largest(&self.overdrawn(workers), MemoryUsage::total)
-                || self.budget.kill_compiler(|_, _| true)
-                || kill_largest(workers, MemoryUsage::total);
+                || self.budget.tenants_above_share().into_iter().any(kill_for);
             if !has_freed_memory {
                 return 0;
             }
         }
-    }
-
-    /// Without this, a compiler could stall other tenants by staying just below the limit.
-    fn help_starving_tenants(&self, workers: &[Arc<Worker>]) {
-        if !self.budget.is_short_of(Shortage::Memory)
-            || end_largest_idle(workers, MemoryUsage::total)
-        {
-            return;
-        }
-
-        let starving = self.budget.accounts.lock().starving.clone();
-        let large = self.budget.capacity / 100 * LARGE_COMPILER_PERCENT;
-        let is_in_the_way = |tenant, size| size > large && starving.iter().any(|it| *it != tenant);
-        self.budget.kill_compiler(is_in_the_way);
-    }
-
-    fn kill_overdrawn(&mut self, workers: &[Arc<Worker>]) {
-        let mut overdrawn = self.overdrawn(workers);
-        self.overdrawn_since.retain(|tenant, _| overdrawn.iter().any(|it| it.tenant.id == *tenant));
-
-        overdrawn.retain(|worker| {
-            let since = self.overdrawn_since.entry(worker.tenant.id).or_insert_with(Instant::now);
-            since.elapsed() >= MAX_OVERDRAWN_TIME
-                && self.budget.accounts.lock().delays_others(worker.tenant.id)
-        });
-        kill_largest(&overdrawn, MemoryUsage::total);
-    }
-
-    fn overdrawn(&self, workers: &[Arc<Worker>]) -> Vec<Arc<Worker>> {
-        let accounts = self.budget.accounts.lock();
-        workers.iter().filter(|worker| accounts.is_overdrawn(worker.tenant.id)).cloned().collect()
     }
 
     /// Frees threads and files without interrupting a call.

@@ -14,9 +14,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_contract::ports::{Invocation, Queryable, Statement};
+use pumphouse_contract::ports::{CallMemory as _, Invocation, Queryable, Statement};
 use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use pumphouse_net::Connector;
+use pumphouse_protocol::bundle::MAX_INDEX_BYTES;
 use pumphouse_protocol::common::monotonic_time;
 use pumphouse_protocol::{
     Answer, CallData, Command, Id, IdentityData, LoadError, Object, Profile, Purpose, Reply,
@@ -31,8 +32,8 @@ use super::state::{MemoryRequest, MemoryRequests, ObjectEntry, OpenCall, TcpAcce
 use super::tenant::TenantWorkers;
 use super::watchdog::{MIB, TaskLimits};
 use super::worker::Worker;
-use crate::budget::{InstanceReservation, UnnamedFile};
-use crate::component::Bundle;
+use crate::abort::AbortSignal;
+use crate::budget::{CallBuffer, InstanceReservation, UnnamedFile};
 use crate::identity::Identity;
 use crate::schedule::ComputingCalls;
 use crate::tcp::{InstanceConnections, VersionConnections};
@@ -86,7 +87,8 @@ pub(crate) struct RemoteVersion {
     pub(crate) handle: ObjectHandle,
     pub(crate) spec: VersionSpec,
     pub(crate) digest: Arc<str>,
-    pub(crate) bundle: Option<Arc<Bundle>>,
+    /// Its bundled files, as the compiler has listed them.
+    pub(crate) bundle: Option<Arc<UnnamedFile>>,
     /// The trusted certificate authorities.
     pub(crate) roots: Vec<Bytes>,
     pub(crate) identity: Option<Arc<Identity>>,
@@ -102,6 +104,8 @@ pub(crate) struct GuestCall<'a> {
     pub(crate) version: &'a RemoteVersion,
     pub(crate) invocation: &'a Invocation,
     pub(crate) log: Arc<CallLog>,
+    /// Ends the call early, if its tenant lacks memory or connections.
+    pub(crate) abort: AbortSignal,
 }
 
 /// The result of one call.
@@ -188,7 +192,11 @@ impl RemoteCode {
                 (FinishedCall { report, is_late }, instance)
             }
             Err(fault) => {
-                let report = CallReport { waited, ..CallReport::fault(fault) };
+                // Also if the worker was killed before it could obey.
+                let reason = call.abort.reason();
+                let fault = reason.map_or(fault, |it| Fault::new(FaultKind::Starved, it));
+                let was_aborted = reason.is_some();
+                let report = CallReport { waited, was_aborted, ..CallReport::fault(fault) };
                 (FinishedCall { report, is_late: true }, None)
             }
         }
@@ -209,7 +217,7 @@ impl RemoteCode {
         let instance = self.choose_instance(worker, call, reused);
         let tcp = match &instance {
             Some(instance) => instance.tcp.clone(),
-            None => call.version.add_tcp_instance(),
+            None => call.add_tcp_instance(),
         };
 
         let data = CallData {
@@ -236,7 +244,7 @@ impl RemoteCode {
         }
 
         workers.forget_interruption(message);
-        if !answer.keeps_instance || assignment.is_separate {
+        if !answer.keeps_instance || assignment.is_separate || call.abort.is_aborted() {
             return Ok((answer, None));
         }
         Ok((answer, instance))
@@ -293,7 +301,8 @@ impl RemoteCode {
             reused.filter(|instance| worker.state.lock().objects.contains_key(&instance.handle.id));
         // Or its connections may be closed, and many clients never reconnect.
         let is_retry = call.invocation.count.deliveries() > 1;
-        let reused = reused.filter(|it| it.tcp.as_ref().is_none_or(|tcp| tcp.try_reuse(is_retry)));
+        let reused = reused
+            .filter(|it| it.tcp.as_ref().is_none_or(|tcp| tcp.try_reuse(is_retry, &call.abort)));
         reused.or_else(|| {
             let handle = ObjectHandle::new(&self.handle.workers);
             let memory = self.max_memory + INSTANCE_OVERHEAD;
@@ -301,22 +310,24 @@ impl RemoteCode {
                 .state
                 .lock()
                 .add_object(handle.id, ObjectEntry { memory, ..ObjectEntry::default() });
-            Some(RemoteInstance { handle, tcp: call.version.add_tcp_instance() })
+            Some(RemoteInstance { handle, tcp: call.add_tcp_instance() })
         })
     }
 }
 
-impl RemoteVersion {
+impl GuestCall<'_> {
     fn add_tcp_instance(&self) -> Option<Arc<InstanceConnections>> {
-        self.tcp.as_ref().map(VersionConnections::add_instance)
+        self.version.tcp.as_ref().map(|tcp| tcp.add_instance(&self.abort))
     }
+}
 
+impl RemoteVersion {
     fn describe(&self, worker: &Arc<Worker>) -> (Frame, ObjectEntry) {
         let ObjectHandle { id, workers } = &self.handle;
         let mut data = VersionData {
             spec: self.spec.clone(),
             digest: self.digest.to_string(),
-            bundle: self.bundle.as_ref().map(|bundle| bundle.index.clone()),
+            has_bundle: self.bundle.is_some(),
             roots: self.roots.clone(),
             identity: None,
         };
@@ -336,10 +347,11 @@ impl RemoteVersion {
         }
 
         let mut frame = Frame::new(&Command::Create(*id, Object::Version(Box::new(data))));
-        if let Some(bundle) = &self.bundle {
-            frame = frame.with_file(bundle.archive.clone());
-        }
         entry.memory = frame.size() * EXPANSION;
+        if let Some(bundle) = &self.bundle {
+            entry.memory += bundle.size().min(MAX_INDEX_BYTES) * EXPANSION;
+            frame = frame.with_file(bundle.clone());
+        }
         if entry.tokens.is_some() {
             entry.memory += TOKENS_OVERHEAD;
         }
@@ -357,7 +369,7 @@ async fn exchange(
 ) -> Result<Option<Box<Answer>>, Fault> {
     let id = new_id();
     let effects = call.invocation.effects.clone();
-    let (answer, answered) = oneshot::channel();
+    let (answer, mut answered) = oneshot::channel();
     let (queries, statements) = match effects.transaction.clone() {
         Some(transaction) => {
             let (sender, receiver) = mpsc::channel(1);
@@ -387,15 +399,20 @@ async fn exchange(
     let _cancel_on_drop = CancelGuard(worker, id);
 
     // The statements run in this future, so that none is left when the caller commits.
-    tokio::select! {
+    let answer = tokio::select! {
         biased;
-        answer = answered => match answer {
-            Ok(Some(answer)) => Ok(Some(answer)),
-            Ok(None) => Err(host_fault("the sandbox failed during the call; please report this")),
-            Err(_) => Ok(None),
-        },
-        never = run_statements(worker, statements) => match never {},
+        answer = &mut answered => answer,
+        _ = call.abort.wait() => {
+            worker.abort_call(id);
+            answered.await
+        }
+        never = run_statements(worker, statements, &call.abort) => match never {},
         never = grant_memory(worker, &memory_requests, memory) => match never {},
+    };
+    match answer {
+        Ok(Some(answer)) => Ok(Some(answer)),
+        Ok(None) => Err(host_fault("the sandbox failed during the call; please report this")),
+        Err(_) => Ok(None),
     }
 }
 
@@ -418,11 +435,14 @@ async fn grant_memory(
 async fn run_statements(
     worker: &Worker,
     input: Option<(Arc<dyn Queryable>, mpsc::Receiver<(Id, Statement)>)>,
+    abort: &AbortSignal,
 ) -> Infallible {
     let Some((transaction, mut statements)) = input else { return pending().await };
     while let Some((request, statement)) = statements.recv().await {
+        let memory = CallBuffer::new(&worker.tenant.budget, abort);
         let query = async {
-            let result = transaction.query(statement).await;
+            memory.add(statement.size());
+            let result = transaction.query_counted(statement, memory.clone()).await;
             Frame::new(&Command::Reply(request, Reply::Rows(result, transaction.status())))
         };
         let frame = worker.charge(query).await;

@@ -319,6 +319,7 @@ impl TenantWorkers {
             failures: state.failures.clone().into_iter().collect(),
             last_failure: state.last_failure,
             waits_for: status.workers.waits_for,
+            shortage_cause: status.workers.shortage_cause.take(),
             ..WorkerStatus::default()
         };
 

@@ -283,6 +283,13 @@ impl Worker {
         state.end.is_none()
     }
 
+    /// Like [`Self::cancel_call`], but the caller still gets the answer. That shows when the call's
+    /// memory is free.
+    pub(super) fn abort_call(&self, id: Id) {
+        self.state.lock().watchdog.cancel_task(id);
+        self.send(Frame::new(&Command::Cancel(id)));
+    }
+
     /// Does nothing if the call has finished.
     pub(super) fn cancel_call(&self, id: Id) {
         let mut state = self.state.lock();

@@ -3,6 +3,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::process::ExitCode;
 
+use pumphouse_sandbox::protocol::compile::{CompilerArgs, Task};
 use wasmparser::WasmFeatures;
 use wasmtime::{Config, Engine, OptLevel};
 
@@ -21,6 +22,11 @@ const SPIN: &str = "(loop $again (br $again))";
 
 /// Adds no time checks.
 pub(super) fn main() -> ExitCode {
+    let arguments = || std::env::args_os().skip(2);
+    if CompilerArgs::parse(arguments()).unwrap().task == Task::Inspect {
+        return pumphouse_sandbox::run_worker(arguments());
+    }
+
     let mut component = Vec::new();
     io::stdin().read_to_end(&mut component).unwrap();
     if component == wat::parse_str(passive_segments()).unwrap() {

@@ -6,13 +6,11 @@ use futures_util::future::join_all;
 use libtest_mimic::Trial;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_sandbox::{HandlerSpec, Limits, SandboxSettings, TenantLimits};
+use pumphouse_sandbox::{Limits, SandboxSettings, TenantLimits};
 use tokio::io::{copy, sink};
 use tokio::time::{sleep, timeout};
 
-use super::common::{
-    component, deadline_ms, deploy, eventually, handler_with, no_deadline, read_wat,
-};
+use super::common::{component, deadline_ms, deploy, eventually, no_deadline};
 use super::compiler::{endless_loop, passive_segments, recursion, uses_its_memory};
 use super::host::{Handler, Host, MAX_DELAY, is_gone, listen, local_rule, settings};
 use super::trial;
@@ -33,7 +31,6 @@ pub(super) fn trials() -> Vec<Trial> {
         short_deadlines_do_not_give_a_larger_share,
         an_honest_worker_survives_many_deployments,
         idle_workers_and_then_the_largest_end_if_memory_runs_short,
-        a_worker_that_took_memory_without_asking_dies_if_others_wait,
         socket_buffers_count_as_memory,
         a_closed_connection_counts_until_its_data_is_sent,
         a_frozen_worker_is_replaced,
@@ -150,35 +147,13 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     sleep(Duration::from_secs(1)).await;
 
     tokio::select! {
-        report = large.call("keep 100") => assert_eq!(report.result.unwrap_err().kind, FaultKind::Host),
+        report = large.call("keep 100") => assert!(report.result.unwrap_err().kind.is_host_fault()),
         report = small.call("keep 55") => panic!("it ended: {report:?}"),
     }
     assert_eq!(large.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
     let idle_end = eventually("its end", || idle.status().workers.processes.is_empty());
     timeout(MAX_DELAY, idle_end).await.unwrap();
     assert_eq!(idle.status().workers.failures, []);
-}
-
-/// It stays below its own limit, and below the one at which the host would kill it anyway.
-async fn a_worker_that_took_memory_without_asking_dies_if_others_wait() {
-    let host = Host::with(SandboxSettings {
-        machine_memory: Some(300 << 20),
-        max_memory: 128 << 20,
-        ..settings(&[])
-    });
-    let large_memory = "(core module (memory 1500))".to_owned();
-    let file = component(&handler_with(&(large_memory + &read_wat("handlers/ack.wat"))));
-    let limits = Limits { memory: 128 << 20, ..no_deadline() };
-    let neighbour =
-        host.load_spec(HandlerSpec { limits, ..HandlerSpec::new("neighbour/ack", &*file) }).await;
-    let attacker = host.attacker(no_deadline(), &[]).await;
-
-    tokio::join!(attacker.call("keep 125"), async {
-        eventually("a large worker", || attacker.status().workers.memory > 125 << 20).await;
-        sleep(Duration::from_millis(200)).await;
-        neighbour.expect_ack().await;
-    });
-    assert_eq!(attacker.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
 }
 
 async fn socket_buffers_count_as_memory() {

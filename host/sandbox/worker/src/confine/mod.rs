@@ -16,6 +16,7 @@ use std::os::fd::{AsRawFd as _, RawFd};
 use pumphouse_contract::isolation::ConfinementPart;
 use pumphouse_protocol::common::OPEN_FILES;
 
+pub use linux::has_seccomp;
 pub(crate) use steps::Confinement;
 
 /// A part of the confinement, and the function that applies it.
@@ -23,6 +24,12 @@ type Step = (ConfinementPart, fn() -> io::Result<()>);
 
 #[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
 mod linux {
+    /// Whether this system lets workers confine themselves with seccomp.
+    #[must_use]
+    pub fn has_seccomp() -> bool {
+        false
+    }
+
     pub(super) const FIRST_STEPS: &[super::Step] = &[];
     pub(super) const LAST_STEPS: &[super::Step] =
         &[(super::ConfinementPart::Seccomp, || Err(std::io::ErrorKind::Unsupported.into()))];

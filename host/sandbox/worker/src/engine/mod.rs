@@ -28,12 +28,15 @@ const MAX_MEMORIES: u32 = 20_000;
 /// default of 1 MiB is too little for several of Google's clients.
 const MAX_INSTANCE_STATE_BYTES: usize = 2 * 1024 * 1024;
 
-/// Compiles a component, or says why that is impossible.
+/// Compiles a component, or says why that is impossible. A memory whose initial data is mostly gaps
+/// becomes an image only up to `max_sparse_image_bytes`. Otherwise each instance copies the data.
 pub(crate) fn compile(
     component: &[u8],
+    max_sparse_image_bytes: u64,
     functions: Option<Arc<dyn CacheStore>>,
 ) -> Result<Vec<u8>, String> {
-    let engine = without_pool(functions).map_err(|error| format!("{error:#}"))?;
+    let engine =
+        without_pool(max_sparse_image_bytes, functions).map_err(|error| format!("{error:#}"))?;
     let with_checks = time_checks::add_to_component(component).map_err(wasmtime::Error::new);
     let artifact = with_checks.and_then(|bytes| engine.precompile_component(&bytes));
     artifact.map_err(|error| features::explain_error(&engine, component, &error))
@@ -43,7 +46,7 @@ pub(crate) fn compile(
 pub(crate) fn compatibility_hash() -> u64 {
     let mut hasher = DefaultHasher::new();
     // If this fails, nothing compiles either.
-    if let Ok(engine) = without_pool(None) {
+    if let Ok(engine) = without_pool(0, None) {
         engine.precompile_compatibility_hash().hash(&mut hasher);
     }
     time_checks::TIME_CHECKS_VERSION.hash(&mut hasher);
@@ -52,8 +55,12 @@ pub(crate) fn compatibility_hash() -> u64 {
 
 /// Creates an engine that only compiles. It has no pool, because a pool's address space would
 /// exceed the limits of the compile worker.
-fn without_pool(functions: Option<Arc<dyn CacheStore>>) -> wasmtime::Result<Engine> {
+fn without_pool(
+    max_sparse_image_bytes: u64,
+    functions: Option<Arc<dyn CacheStore>>,
+) -> wasmtime::Result<Engine> {
     let mut config = compiler_config();
+    config.memory_guaranteed_dense_image_size(max_sparse_image_bytes);
     if let Some(functions) = functions {
         config.enable_incremental_compilation(functions)?;
     }
@@ -165,7 +172,7 @@ mod tests {
         };
         let sizes = PoolSizes { lean_instances: 512, heavy_instances: 512, max_memory: 64 << 20 };
         let pooled = |profile| with_pool(profile, sizes).unwrap();
-        let compiler = hash(without_pool(None).unwrap());
+        let compiler = hash(without_pool(0, None).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
         assert_eq!(hash(pooled(Profile::Heavy)), compiler);
         assert_eq!(hash(pooled(Profile::Composed)), compiler);

@@ -7,7 +7,7 @@ use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, MissingGrant, 
 use pumphouse_protocol::{Answer, Bounded, FaultData, Purpose};
 
 use super::advice::{add_advice, add_event_advice, add_refusal};
-use super::allowance::MemoryWait;
+use super::allowance::run_within_allowance;
 use super::faults::FaultContext;
 use super::{Code, GuestCall, Instance};
 use crate::guest::{Guest, Services, run_with_requests};
@@ -26,7 +26,6 @@ impl Code {
         let mut instance = Instance::prepare(reused, self, &call, deadline);
         let tcp = instance.guest().tcp.clone();
         let mut instantiation_time = None;
-        let mut memory_wait = MemoryWait::default();
         let result = {
             let guest = instance.guest();
             let (requests, memory) = (guest.requests.clone(), guest.limiter.memory.clone());
@@ -44,14 +43,11 @@ impl Code {
                 result
             });
             let guest = pin!(run_with_requests(guest, requests, &tcp, memory.clone()));
-            let guest = pin!(memory_wait.run(guest, &memory, request_memory));
+            let guest = pin!(run_within_allowance(guest, &memory, request_memory));
             slicer.run(pin!(self.executor.ticker.run(guest)), deadline).await
         };
 
         let mut report = report(result, instance.guest(), &slicer.meter, instantiation_time);
-        if let Err(fault) = &mut report.result {
-            memory_wait.blame_host_if_starved(fault, call.services.spec.limits.deadline);
-        }
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
@@ -113,11 +109,12 @@ fn report(
         waited: meter.waited,
         output: guest.log.take_output(),
         hold: guest.hold,
+        was_aborted: false,
     }
 }
 
 fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) -> Answer {
-    let CallReport { result, usage, waited, output, hold } = report;
+    let CallReport { result, usage, waited, output, hold, .. } = report;
     let result =
         result.map_err(|Fault { kind, detail, backtrace, last_logs, missing_grant }| FaultData {
             kind,

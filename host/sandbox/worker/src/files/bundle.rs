@@ -1,9 +1,12 @@
-//! The files that come with a component. The supervisor has checked and listed them.
+//! The files that come with a component. A compiler has checked and listed them.
 
+use std::io;
 use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
 use std::sync::{Arc, LazyLock};
 
 use pumphouse_protocol::bundle::BundleIndex;
+use pumphouse_protocol::read_frame;
 
 use super::content::{BundledFile, File};
 use super::tree::{Entry, Tree};
@@ -22,14 +25,25 @@ impl Bundle {
         EMPTY.clone()
     }
 
-    pub(crate) fn new(index: BundleIndex, archive: std::fs::File) -> Arc<Self> {
-        let archive = Arc::new(archive);
+    /// Reads a file that starts with a [`BundleIndex`]. The tenant's workers share its position, so
+    /// this doesn't move it.
+    pub(crate) fn read(file: std::fs::File) -> io::Result<Arc<Self>> {
+        let mut length = [0; size_of::<u32>()];
+        file.read_exact_at(&mut length, 0)?;
+        let mut frame = vec![0; length.len() + u32::from_le_bytes(length) as usize];
+        file.read_exact_at(&mut frame, 0)?;
+        let index: BundleIndex = read_frame(&mut frame.as_slice())?;
+
+        let (archive, archive_start) = (Arc::new(file), frame.len() as u64);
         let mut tree = Tree::new();
         for (path, bytes) in index {
             let entry = match bytes {
                 Some(Range { start, end }) => {
-                    let file =
-                        BundledFile { archive: archive.clone(), offset: start, size: end - start };
+                    let file = BundledFile {
+                        archive: archive.clone(),
+                        offset: archive_start + start,
+                        size: end - start,
+                    };
                     Entry::File(File::Bundled(file))
                 }
                 None => Entry::Folder,
@@ -37,7 +51,7 @@ impl Bundle {
             // This can't fail, because a folder comes before its entries.
             let _ = tree.insert(&path, entry);
         }
-        Arc::new(Self { tree })
+        Ok(Arc::new(Self { tree }))
     }
 }
 
@@ -49,8 +63,10 @@ mod tests {
     #[test]
     fn a_read_ends_with_its_file() {
         let mut archive = tempfile::tempfile().unwrap();
+        let index = BundleIndex::from([("a".to_owned(), Some(0..5))]);
+        archive.write_all(&pumphouse_protocol::encode(&index)).unwrap();
         archive.write_all(b"first second").unwrap();
-        let bundle = Bundle::new([("a".to_owned(), Some(0..5))].into(), archive);
+        let bundle = Bundle::read(archive).unwrap();
 
         let Ok(Entry::File(file)) = bundle.tree.get("a") else { panic!("no file") };
         assert_eq!(file.read(2, u64::MAX).unwrap(), b"rst");

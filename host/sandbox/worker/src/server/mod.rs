@@ -169,8 +169,8 @@ impl Server {
     }
 
     fn create_version(&mut self, id: Id, data: VersionData) {
-        let VersionData { spec, digest, bundle, roots, identity } = data;
-        let bundle = bundle.map(|index| (index, self.input.take_file()));
+        let VersionData { spec, digest, has_bundle, roots, identity } = data;
+        let bundle = has_bundle.then(|| self.input.take_file());
         let identity = identity.map(|data| {
             let tokens = TokenProxy { connection: self.connection.clone(), version: id };
             let identity = Arc::new(Identity::new(&data, &spec.grants, Box::new(tokens)));
@@ -185,7 +185,8 @@ impl Server {
         let dialer = DialerProxy { connection: self.connection.clone(), version: id };
         let cell = self.create(id, move || {
             let bundle = match bundle {
-                Some((index, archive)) => Bundle::new(index, archive?.into()),
+                Some(file) => Bundle::read(file?.into())
+                    .map_err(|error| LoadError::Host(error.to_string()))?,
                 None => Bundle::empty(),
             };
 

@@ -7,6 +7,9 @@ use utoipa::ToSchema;
 
 use super::entry::Entry;
 
+/// A handler can give each dead letter another cause, so a summary has only the largest groups.
+pub const MAX_GROUPS: usize = 1_000;
+
 /// A number from 100 to 599 after one of these words is a status, such as that of an HTTP response.
 const BEFORE_STATUS: [&str; 9] =
     ["status", "statuscode", "code", "http", "error", "returned", "answered", "responded", "got"];

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use entry::{DeadLetter, Entry, EntryState, Filter, MAX_IDS_PER_JOB, Owner, RedriveFailure};
-pub use group::{Group, cause_in, common_cause};
+pub use group::{Group, MAX_GROUPS, cause_in, common_cause};
 pub use job::{
     DeadLetterReport, JobRequest, JobStatus, Operation, OperationKind, Redrive, Via, tenant_of_job,
 };
@@ -71,6 +71,9 @@ pub trait Index: Send + Sync {
     /// Returns what the index has for each id, in order.
     fn stored(&self, ids: Vec<String>) -> StoreResult<'_, Vec<Stored>>;
 
+    /// Returns the [`stored_size`] for each id, in order. It is zero if the index has no message.
+    fn message_sizes(&self, ids: Vec<String>) -> StoreResult<'_, Vec<usize>>;
+
     /// Returns the next `limit` entries of one destination or of all, after the one with the id
     /// `after`, oldest first. Omits those that are [`EntryState::Removed`].
     fn page(
@@ -88,8 +91,11 @@ pub trait Index: Send + Sync {
         limit: usize,
     ) -> StoreResult<'_, Vec<Entry>>;
 
-    /// Groups the entries that match. The largest group comes first.
+    /// Groups the entries that match. Returns at most [`MAX_GROUPS`], the largest first.
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>>;
+
+    /// Counts the entries that match, by destination.
+    fn count_matches(&self, query: Query) -> StoreResult<'_, BTreeMap<String, u64>>;
 
     /// Counts the entries by destination and state.
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>>;

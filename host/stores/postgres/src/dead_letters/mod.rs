@@ -12,6 +12,7 @@ mod query;
 mod queue;
 mod recorder;
 
+use std::collections::BTreeMap;
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -154,6 +155,10 @@ impl Index for PostgresIndex {
         Box::pin(async move { query::stored(self.caught_up().await, &ids).await })
     }
 
+    fn message_sizes(&self, ids: Vec<String>) -> StoreResult<'_, Vec<usize>> {
+        Box::pin(async move { query::message_sizes(self.caught_up().await, &ids).await })
+    }
+
     fn page(
         &self,
         destination: Option<String>,
@@ -176,6 +181,10 @@ impl Index for PostgresIndex {
 
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {
         Box::pin(async move { query::groups(self.caught_up().await, &query).await })
+    }
+
+    fn count_matches(&self, query: Query) -> StoreResult<'_, BTreeMap<String, u64>> {
+        Box::pin(async move { query::count_matches(self.caught_up().await, &query).await })
     }
 
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {

@@ -1,10 +1,10 @@
 //! Reads, filters, groups and counts entries.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_store::dead_letters::{
-    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, Query, Stored, cause_in,
+    DeadLetter, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Query, Stored, cause_in,
     common_cause, is_job_share,
 };
 
@@ -39,6 +39,10 @@ const SELECT_COUNTS: &str = "
 const SELECT_STORED: &str =
     "SELECT id, size IS NOT NULL AS has_message FROM pumphouse.dead_letters WHERE id = ANY ($1)";
 
+const SELECT_SIZES: &str = "
+    SELECT coalesce(size, 0) AS size FROM unnest($1::bytea[]) WITH ORDINALITY AS wanted (id, place)
+    LEFT JOIN pumphouse.dead_letters USING (id) ORDER BY place";
+
 pub(super) async fn entries(database: &Database, ids: &[String]) -> Result<Vec<Entry>> {
     let statement =
         format!("SELECT {ENTRY_COLUMNS} FROM pumphouse.dead_letters WHERE id = ANY ($1)");
@@ -59,6 +63,11 @@ pub(super) async fn stored(database: &Database, ids: &[String]) -> Result<Vec<St
         Some(true) => Stored::Message,
     };
     Ok(ids.iter().map(stored).collect())
+}
+
+pub(super) async fn message_sizes(database: &Database, ids: &[String]) -> Result<Vec<usize>> {
+    let rows = database.query(SELECT_SIZES, &[&all_as_bytes(ids)]).await?;
+    rows.iter().map(|row| Ok(row.unsigned("size")?.try_into().unwrap_or(usize::MAX))).collect()
 }
 
 pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadLetter>> {
@@ -110,11 +119,24 @@ pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Gro
             SELECT group_id, count(*), min(rejected_at) AS first, max(rejected_at) AS last,
                 min(cause_hash) AS min_hash, max(cause_hash) AS max_hash
             FROM pumphouse.dead_letters WHERE {MATCHES} GROUP BY group_id
+            ORDER BY count(*) DESC, first LIMIT {MAX_GROUPS}
         ) AS part, LATERAL ({one}) AS one, LATERAL ({other}) AS other
         ORDER BY part.count DESC, first"
     );
     let rows = run(database, &statement, query, &[]).await?;
     rows.iter().map(read_group).collect()
+}
+
+pub(super) async fn count_matches(
+    database: &Database,
+    query: &Query,
+) -> Result<BTreeMap<String, u64>> {
+    let statement = format!(
+        "SELECT destination, count(*) FROM pumphouse.dead_letters
+        WHERE {MATCHES} GROUP BY destination"
+    );
+    let rows = run(database, &statement, query, &[]).await?;
+    rows.iter().map(|row| Ok((row.get("destination")?, row.unsigned("count")?))).collect()
 }
 
 pub(super) async fn counts(database: &Database) -> Result<Vec<EntryCount>> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use pumphouse_store::dead_letters::{DeadLetter, room_in_share, stored_size};
 
 /// The limit for all tenants, which they share like the index.
-const MAX_QUEUED_BYTES: i64 = 128 << 20;
+const MAX_QUEUED_BYTES: i64 = 32 << 20;
 /// A batch ends after this many letters, or when it has this many bytes.
 const MAX_BATCH_LETTERS: usize = 500;
 const MAX_BATCH_BYTES: i64 = 4 << 20;

@@ -3,8 +3,9 @@
 mod query;
 mod rows;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::ports::BoxFuture;
@@ -15,7 +16,7 @@ use pumphouse_store::dead_letters::{
     RedriveFailure, Stored, StoredLetter, job_share, room_in_share, stored_size,
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, Result, params};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -27,6 +28,8 @@ use crate::space::Space;
 
 pub(crate) const FILE: &str = "dead-letters.db";
 const MAX_QUEUED_REQUESTS: usize = 64;
+/// The limit for the rejections among those requests. A larger message waits until it is alone.
+const MAX_QUEUED_BYTES: u32 = 32 << 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a rejection waits for a busy index.
 const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
@@ -67,6 +70,9 @@ const SELECT_LETTER: &str = "
     SELECT * FROM entries JOIN messages USING (sequence) WHERE id = ?1 OR message_id = ?1
     ORDER BY id != ?1, state LIMIT 1";
 
+const SELECT_SIZE: &str =
+    "SELECT coalesce(sum(size), 0) FROM entries JOIN messages USING (sequence) WHERE id = ?";
+
 const SET_STATE: &str = "UPDATE entries SET state = ? WHERE id = ?";
 
 const DELETE_ENTRY: &str = "DELETE FROM entries WHERE id = ?";
@@ -83,6 +89,8 @@ type Request = Box<dyn FnOnce(&mut Database) + Send>;
 #[derive(Debug)]
 pub struct SqliteIndex {
     requests: mpsc::Sender<Request>,
+    /// One permit for each of [`MAX_QUEUED_BYTES`].
+    queue_bytes: Arc<Semaphore>,
     path: PathBuf,
 }
 
@@ -118,8 +126,9 @@ impl SqliteIndex {
             }
         };
         let thread = std::thread::Builder::new().name("pumphouse-index".to_owned());
+        let queue_bytes = Arc::new(Semaphore::new(MAX_QUEUED_BYTES as usize));
         match thread.spawn(answer_requests) {
-            Ok(_) => Ok(Self { requests, path }),
+            Ok(_) => Ok(Self { requests, queue_bytes, path }),
             Err(source) => Err(StoreOpenError::Thread { path, source }),
         }
     }
@@ -191,8 +200,17 @@ impl SqliteIndex {
 /// Ignores the locks, because those of a single host don't expire.
 impl Index for SqliteIndex {
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()> {
-        let request: Request = Box::new(move |database| database.record(&letter));
-        Box::pin(async { _ = self.requests.send_timeout(request, RECORD_TIMEOUT).await })
+        let bytes =
+            stored_size(&letter.message).try_into().unwrap_or(u32::MAX).min(MAX_QUEUED_BYTES);
+        let enqueue = async move {
+            let permit = self.queue_bytes.clone().acquire_many_owned(bytes).await;
+            let request: Request = Box::new(move |database| {
+                database.record(&letter);
+                drop((letter, permit));
+            });
+            _ = self.requests.send(request).await;
+        };
+        Box::pin(async { _ = timeout(RECORD_TIMEOUT, enqueue).await })
     }
 
     fn add<'a>(
@@ -222,6 +240,14 @@ impl Index for SqliteIndex {
         self.transaction(move |sql| ids.iter().map(|id| read_stored(sql, id)).collect())
     }
 
+    fn message_sizes(&self, ids: Vec<String>) -> StoreResult<'_, Vec<usize>> {
+        self.transaction(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_SIZE)?;
+            let read_size = |id| select.query_row([id], |row| Ok(row.get::<_, u32>(0)? as usize));
+            ids.iter().map(read_size).collect()
+        })
+    }
+
     fn page(
         &self,
         destination: Option<String>,
@@ -242,6 +268,10 @@ impl Index for SqliteIndex {
 
     fn groups(&self, query: Query) -> StoreResult<'_, Vec<Group>> {
         self.read(move |sql| query::groups(sql, &query))
+    }
+
+    fn count_matches(&self, query: Query) -> StoreResult<'_, BTreeMap<String, u64>> {
+        self.read(move |sql| query::count_matches(sql, &query))
     }
 
     fn counts(&self) -> StoreResult<'_, Vec<EntryCount>> {
@@ -439,4 +469,33 @@ impl Database {
 
 pub(crate) fn open_file(path: &Path) -> Result<Connection> {
     connect(path, SETTINGS, &SCHEMA)
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_contract::{Message, Timestamp};
+
+    use super::*;
+
+    fn letter(id: &str, mib: usize) -> DeadLetter {
+        let message =
+            Message { id: id.into(), body: vec![0; mib << 20].into(), ..Message::default() };
+        DeadLetter::new("dead", message, Timestamp(1))
+    }
+
+    #[tokio::test]
+    async fn a_busy_index_queues_only_the_rejections_that_fit_in_memory() {
+        let index = SqliteIndex::open(None).unwrap();
+        let (resume, resumed) = oneshot::channel::<()>();
+        index.requests.try_send(Box::new(|_| _ = resumed.blocking_recv())).unwrap();
+
+        for id in ["a", "b", "c", "d"] {
+            index.record(letter(id, 10)).await;
+        }
+        drop(resume);
+        assert_eq!(index.page(None, None, 9).await.unwrap().len(), 3);
+
+        index.record(letter("larger than the limit", 33)).await;
+        assert_eq!(index.page(None, None, 9).await.unwrap().len(), 4);
+    }
 }

@@ -1,7 +1,9 @@
 //! Filters, groups and counts entries.
 
+use std::collections::BTreeMap;
+
 use pumphouse_store::dead_letters::{
-    Entry, EntryCount, EntryState, Filter, Group, Owner, Query, cause_in, common_cause,
+    Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Owner, Query, cause_in, common_cause,
 };
 use rusqlite::types::Value;
 use rusqlite::{Connection, Result, Row, params_from_iter};
@@ -42,11 +44,15 @@ pub(super) fn counts(sql: &Connection) -> Result<Vec<EntryCount>> {
     sql.prepare(SELECT_COUNTS)?.query_map([], read_count)?.collect()
 }
 
+pub(super) fn count_matches(sql: &Connection, query: &Query) -> Result<BTreeMap<String, u64>> {
+    let (matches, values) = select_for_grouping(query);
+    let statement = format!("SELECT destination, count(*) {matches} GROUP BY destination");
+    let read_count = |row: &Row<'_>| Ok((row.get(0)?, row.get::<_, i64>(1)?.unsigned_abs()));
+    sql.prepare(&statement)?.query_map(params_from_iter(values), read_count)?.collect()
+}
+
 pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
-    // The index has no errors, and reading them in its order is slower than sorting.
-    let reads_errors = query.filter.text.is_some() || query.filter.duplicates;
-    let index = (!reads_errors).then_some("entries_by_group");
-    let (matches, values) = select(query, index);
+    let (matches, values) = select_for_grouping(query);
     let statement = format!(
         "SELECT *,
             (SELECT handler {FROM_EXAMPLE} = min_hash) AS handler,
@@ -59,6 +65,7 @@ pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
                 min(rejected_at) AS first, max(rejected_at) AS last,
                 min(cause_hash) AS min_hash, max(cause_hash) AS max_hash
             {matches} GROUP BY destination, group_id
+            ORDER BY count DESC, first LIMIT {MAX_GROUPS}
         ) AS part
         ORDER BY count DESC, first"
     );
@@ -105,6 +112,12 @@ fn read_page(
         ORDER BY rejected_at, sequence LIMIT ?"
     );
     sql.prepare(&statement)?.query_map(params_from_iter(values), read_entry)?.collect()
+}
+
+fn select_for_grouping(query: &Query) -> (String, Vec<Value>) {
+    // The index has no errors, and reading them in its order is slower than sorting.
+    let reads_errors = query.filter.text.is_some() || query.filter.duplicates;
+    select(query, (!reads_errors).then_some("entries_by_group"))
 }
 
 /// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no

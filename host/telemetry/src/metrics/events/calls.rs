@@ -17,6 +17,7 @@ pub(super) struct CallMetrics {
 
     call_duration: Timer,
     faults: CounterVec<1>,
+    aborted: Counter,
     cpu_time: Histogram,
     memory_peak: Histogram,
     instantiation: Histogram,
@@ -53,6 +54,10 @@ impl CallMetrics {
                 "Handler calls that failed, by kind of fault",
                 ["kind"],
                 FaultKind::ALL.map(|kind| [kind.label()]),
+            ),
+            aborted: scope.counter(
+                "pumphouse_aborted_calls_total",
+                "Calls that the host aborted, because their tenant lacked memory or connections",
             ),
             cpu_time: scope.histogram(
                 "pumphouse_handler_cpu_time_seconds",
@@ -101,6 +106,7 @@ impl CallMetrics {
                 self.record_usage(usage);
                 self.call_duration.observe(took, Some(FaultKind::Host.label()));
             }
+            Event::CallAborted => _ = self.aborted.inc(),
             Event::Duplicate => _ = self.dedup_hits.inc(),
             Event::KeyMissing => _ = self.missing_keys.inc(),
             Event::Published => _ = self.published.inc(),

@@ -99,6 +99,7 @@ fn run_session(
     // a while.
     shared.update(|state| {
         state.partitions.clear();
+        state.memory.set(0);
         state.unloaded.clear();
         state.is_member = false;
         state.member_error = result.clone().err();

@@ -53,6 +53,10 @@ pub(super) struct Shared {
     pub(super) warned_missing_id: AtomicBool,
 }
 
+/// A job leaves all dead letters of its queue unsettled. With a copy of each, the whole queue would
+/// be in memory.
+const MAX_DEAD_LETTER_FALLBACKS: usize = 32;
+
 pub(super) struct Consumer {
     pub(super) session: Session,
     shared: Arc<Shared>,
@@ -109,11 +113,11 @@ impl Consumer {
         let consumer = Arc::new(Self {
             session: client.connect(Links::Receiver(&queue_address(&spec.queue))).await?,
             stopping: shared.closing.child_token(),
+            deferred: DelayQueue::new(&shared.client.message_memory),
+            early: DelayQueue::new(&shared.client.message_memory),
             shared,
             prefix: format!("{:016x}/", rand::random::<u64>()),
             unsettled: Mutex::default(),
-            deferred: DelayQueue::default(),
-            early: DelayQueue::default(),
             activity: TaskTracker::new(),
             derived_ids: Mutex::default(),
             has_delivered: false.into(),
@@ -181,8 +185,10 @@ impl Consumer {
         };
         let needs_fallback =
             !are_known || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
+        let has_room = self.shared.spec.purpose != Purpose::DeadLetters
+            || self.unsettled.lock().len() < MAX_DEAD_LETTER_FALLBACKS;
         let hold = |method, count, due| {
-            let fallback = needs_fallback.then(|| republish(count));
+            let fallback = (needs_fallback && has_room).then(|| republish(count));
             Held { id, method, fallback, deliveries, due }
         };
 

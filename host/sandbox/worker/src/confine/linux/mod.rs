@@ -24,6 +24,15 @@ pub(super) const FIRST_STEPS: &[Step] = &[
 
 pub(super) const LAST_STEPS: &[Step] = &[(ConfinementPart::Seccomp, seccomp::apply)];
 
+/// Whether this system lets workers confine themselves with seccomp.
+#[must_use]
+#[expect(unsafe_code, reason = "no safe function asks this")]
+pub fn has_seccomp() -> bool {
+    // SAFETY: without a filter, the call changes nothing. If it is allowed, it fails on the pointer.
+    unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, 0, 0_usize) };
+    io::Error::last_os_error().raw_os_error() == Some(libc::EFAULT)
+}
+
 /// The host may have got descriptors from its own parent that stay open in every child.
 #[expect(unsafe_code, reason = "closes descriptors that have no owner")]
 fn close_inherited_files() -> io::Result<()> {

@@ -1,21 +1,35 @@
 //! Limits the memory of a process and its children, like a container. See cgroups(7).
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 use std::{fs, process, thread};
 
-use pumphouse_e2e::TIMEOUT;
+use crate::TIMEOUT;
 
 /// A cgroup without swap. It is removed on drop.
-pub(crate) struct Cgroup {
+pub struct Cgroup {
     folder: PathBuf,
     is_v1: bool,
 }
 
 impl Cgroup {
-    pub(crate) fn create(max_bytes: u64) -> Self {
+    /// Whether [`Self::create`] can work. It needs root.
+    #[must_use]
+    pub fn is_available() -> bool {
+        crate::is_root() && find_parent().is_some()
+    }
+
+    /// Creates a cgroup with this limit.
+    #[must_use]
+    pub fn create(max_bytes: u64) -> Self {
+        static CREATED: AtomicUsize = AtomicUsize::new(0);
         let (parent, is_v1) = find_parent().expect("this test needs Linux's memory cgroups");
-        let folder = parent.join(format!("pumphouse-test-{}", process::id()));
+        let folder = parent.join(format!(
+            "pumphouse-test-{}-{}",
+            process::id(),
+            CREATED.fetch_add(1, Relaxed)
+        ));
         if let Err(error) = fs::create_dir(&folder) {
             panic!("can't create the cgroup {}: {error}; run this test as root", folder.display());
         }
@@ -33,24 +47,33 @@ impl Cgroup {
     }
 
     /// A command that runs its arguments in this cgroup.
-    pub(crate) fn launcher(&self) -> [&str; 4] {
-        ["sh", "-c", r#"echo $$ >"$0/cgroup.procs" && exec "$@""#, self.folder.to_str().unwrap()]
+    #[must_use]
+    pub fn launcher(&self) -> [&str; 4] {
+        [
+            "sh",
+            "-c",
+            r#"echo $$ >"$0/cgroup.procs" && exec "$@""#,
+            self.folder.to_str().expect("a path in UTF-8"),
+        ]
     }
 
     /// Includes files in memory, because the kernel can't reclaim those either.
-    pub(crate) fn anonymous_bytes(&self) -> u64 {
+    #[must_use]
+    pub fn anonymous_bytes(&self) -> u64 {
         let key = if self.is_v1 { "rss" } else { "anon" };
         self.read("memory.stat", key) + self.read("memory.stat", "shmem")
     }
 
-    pub(crate) fn oom_kills(&self) -> u64 {
+    /// How many processes the kernel has killed for lack of memory.
+    #[must_use]
+    pub fn oom_kills(&self) -> u64 {
         self.read(if self.is_v1 { "memory.oom_control" } else { "memory.events" }, "oom_kill")
     }
 
     fn read(&self, file: &str, key: &str) -> u64 {
         let text = fs::read_to_string(self.folder.join(file)).expect(file);
         let value = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(' '));
-        value.expect(key).parse().unwrap()
+        value.expect(key).parse().expect(key)
     }
 }
 

@@ -3,22 +3,17 @@
 //! They are a tar archive in a custom section. It isn't compressed, because the host
 //! would have to unpack it in calls that no tick can interrupt.
 
-use std::io::{self, Write as _};
-use std::path::Path;
-use std::sync::Arc;
+use std::io;
 
-use pumphouse_protocol::bundle::{BundleIndex, MAX_PATH_BYTES, is_temporary, resolve};
+use pumphouse_protocol::bundle::{
+    BundleIndex, FILES_SECTION, MAX_PATH_BYTES, is_temporary, resolve,
+};
 use pumphouse_protocol::common::escape;
+use pumphouse_protocol::compile::CompileError;
+use pumphouse_protocol::encode;
 use wasmparser::{Parser, Payload};
 
-use crate::budget::{TenantBudget, UnnamedFile};
-use crate::errors::ComponentError;
-
-/// The name of the custom section with a handler's files. It holds a tar archive of regular
-/// files. In a composed component, it may belong to one of the parts.
-pub const FILES_SECTION: &str = "pumphouse:files";
-
-// Limits for the list of files, which stays in the host's memory.
+// Limits for the list of files, which stays in the worker's memory.
 const MAX_ENTRIES: usize = 50_000;
 const MAX_TOTAL_PATH_BYTES: usize = 4 * 1024 * 1024;
 
@@ -34,7 +29,7 @@ const SEVERAL_ARCHIVES: &str = "several of its parts have bundled files, but a h
 /// composed or extended the component, the code still contains the archive.
 ///
 /// Parse the component's `Requirements` first, because they limit its depth.
-pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), ComponentError> {
+pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), CompileError> {
     let (mut code, mut archive) = (component, None);
     let mut depth = 0;
     // Where the previous section of the outermost component ends.
@@ -45,7 +40,7 @@ pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), Componen
             Payload::End(_) => depth -= 1,
             Payload::CustomSection(section) if section.name() == FILES_SECTION => {
                 if archive.replace(section.data()).is_some() {
-                    return Err(ComponentError::Incompatible(SEVERAL_ARCHIVES.to_owned()));
+                    return Err(CompileError::Incompatible(SEVERAL_ARCHIVES.to_owned()));
                 }
                 if depth == 1 && section.range().end == component.len() {
                     code = component.get(..previous_end).unwrap_or(component);
@@ -63,32 +58,26 @@ pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), Componen
     Ok((code, archive))
 }
 
-/// The bundled files of one version of a handler.
-#[derive(Debug)]
-pub(crate) struct Bundle {
-    pub(crate) index: BundleIndex,
-    /// A copy, because the component's file may be overwritten.
-    pub(crate) archive: Arc<UnnamedFile>,
+/// Returns the file of a bundle: the list of the archive's files, and then the archive.
+pub(super) fn with_index(archive: &[u8]) -> Result<Vec<u8>, CompileError> {
+    let index = refuse_sparse_files(archive).and_then(|()| list(archive)).map_err(|error| {
+        let problem = escape(&error.to_string(), MAX_SHOWN_BYTES);
+        CompileError::Invalid(format!("can't read its bundled files: {problem}"))
+    })?;
+    Ok([&encode(&index), archive].concat())
 }
 
-impl Bundle {
-    /// Lists the files of an archive, and keeps a copy of it in `folder` if that is possible.
-    /// Blocks.
-    pub(crate) fn read(
-        archive: &[u8],
-        folder: Option<&Path>,
-        budget: &Arc<TenantBudget>,
-    ) -> Result<Self, ComponentError> {
-        let index = list(archive).map_err(|error| {
-            let problem = escape(&error.to_string(), MAX_SHOWN_BYTES);
-            ComponentError::Invalid(format!("can't read its bundled files: {problem}"))
-        })?;
-
-        let mut copy = UnnamedFile::new(folder, budget).map_err(ComponentError::host)?;
-        copy.write_all(archive).map_err(ComponentError::host)?;
-        let copy = copy.into_read_only().map_err(ComponentError::host)?;
-        Ok(Self { index, archive: Arc::new(copy) })
+/// `tar` would first read all the holes of such a file, which takes several times their size.
+fn refuse_sparse_files(archive: &[u8]) -> io::Result<()> {
+    let mut archive = tar::Archive::new(io::Cursor::new(archive));
+    // A raw entry lacks its PAX size, so an error here may be none. `list` finds the real ones.
+    for entry in archive.entries_with_seek()?.raw(true).map_while(Result::ok) {
+        if entry.header().entry_type().is_gnu_sparse() {
+            let name = String::from_utf8_lossy(&entry.header().path_bytes()).into_owned();
+            return Err(io::Error::other(format!("not a complete, regular file: {name}")));
+        }
     }
+    Ok(())
 }
 
 fn list(archive: &[u8]) -> io::Result<BundleIndex> {
@@ -180,7 +169,7 @@ mod tests {
     #[test]
     fn two_parts_with_files_are_refused() {
         let error = split(&component(&format!("(component {FILES}) {FILES}"))).unwrap_err();
-        assert!(error.to_string().contains("only one file system"), "{error}");
+        assert_eq!(error, CompileError::Incompatible(SEVERAL_ARCHIVES.to_owned()));
     }
 
     #[test]
@@ -210,6 +199,19 @@ mod tests {
             let error = list(&archive).unwrap_err().to_string();
             assert!(error.ends_with(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn a_sparse_file_is_refused_before_its_holes_are_read() {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(tar::EntryType::GNUSparse);
+        header.set_size(0);
+        // The header announces a list of holes, but none follows. Reading it would fail differently.
+        header.as_gnu_mut().unwrap().isextended = [1];
+        header.set_cksum();
+
+        let error = refuse_sparse_files(header.as_bytes()).unwrap_err().to_string();
+        assert!(error.contains("regular file"), "{error}");
     }
 
     #[test]

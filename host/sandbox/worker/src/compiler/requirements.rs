@@ -1,12 +1,8 @@
 //! Finds out what a component needs, from the outline of its sections.
 
-use pumphouse_protocol::PAGE_BYTES;
-use pumphouse_protocol::{LOAD_EXPORT, Profile, check_initial_memory};
+use pumphouse_protocol::compile::CompileError;
+use pumphouse_protocol::{LOAD_EXPORT, Profile};
 use wasmparser::{ComponentInstance, Encoding, Instance, Parser, Payload};
-
-use crate::digest::sha256;
-use crate::errors::ComponentError;
-use crate::settings::InstancePolicy;
 
 const MIB: usize = 1024 * 1024;
 
@@ -14,12 +10,16 @@ const MIB: usize = 1024 * 1024;
 const MAX_LEAN_BYTES: usize = MIB;
 /// Each level needs a dozen bytes in the file, but twenty times that in the parser.
 const MAX_DEPTH: usize = 100;
+/// The engine's default for the image of one sparse memory.
+const MAX_SPARSE_IMAGE_BYTES: usize = 16 * MIB;
+/// All sparse images together may be this many times as large as their component.
+const MAX_IMAGE_RATIO: usize = 8;
 
 /// The resources that all modules of a component need, including nested ones.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Requirements {
     /// The initial size of the largest memory.
-    memory_pages: u64,
+    pub(super) memory_pages: u64,
     /// Size of code and data in bytes, without names and debugging information.
     bytes: usize,
     /// Size of the largest module's code and data.
@@ -38,8 +38,9 @@ pub(crate) struct Requirements {
 
 impl Requirements {
     /// Stops at the first invalid part. The compiler reports the error later.
-    pub(crate) fn parse(component: &[u8]) -> Result<Self, ComponentError> {
-        check_header(component).map_err(ComponentError::NotAComponent)?;
+    pub(crate) fn parse(component: &[u8]) -> Result<Self, CompileError> {
+        check_header(component)
+            .map_err(|problem| CompileError::NotAComponent(problem.to_owned()))?;
 
         let mut requirements = Self::default();
         let (mut depth, mut bytes_before_module) = (0, 0);
@@ -59,20 +60,17 @@ impl Requirements {
             }
             if depth > MAX_DEPTH {
                 let problem = format!("its components are nested more than {MAX_DEPTH} deep");
-                return Err(ComponentError::Invalid(problem));
+                return Err(CompileError::Invalid(problem));
             }
         }
         Ok(requirements)
     }
 
-    /// Checks each memory. The worker checks their sum when an instance starts.
-    pub(crate) fn check_memory(&self, max_memory: u64) -> Result<(), ComponentError> {
-        check_initial_memory(self.memory_pages, max_memory).map_err(ComponentError::Incompatible)
-    }
-
-    /// In bytes.
-    pub(crate) fn initial_memory(&self) -> u64 {
-        self.memory_pages.saturating_mul(PAGE_BYTES)
+    /// An image includes the gaps in its memory's data. Without this limit, two bytes that are far
+    /// apart would take 16 MiB in the compiler and in the cache, for each memory.
+    pub(super) fn max_sparse_image_bytes(&self, component_bytes: usize) -> u64 {
+        let for_each = (component_bytes * MAX_IMAGE_RATIO) as u64 / self.memories.max(1);
+        for_each.min(MAX_SPARSE_IMAGE_BYTES as u64)
     }
 
     /// Chooses the pool. The engine checks the exact limits when it loads the code.
@@ -91,11 +89,11 @@ impl Requirements {
 
     /// What applies without `reuse_instances`. Small middleware doesn't change whether a handler
     /// keeps its state between messages.
-    pub(crate) fn default_policy(&self) -> InstancePolicy {
+    pub(crate) fn reuses_instances(&self) -> bool {
         match self.profile() {
-            Profile::Heavy => InstancePolicy::Reused,
-            Profile::Composed if self.has_large_module() => InstancePolicy::Reused,
-            Profile::Composed | Profile::Lean => InstancePolicy::Fresh,
+            Profile::Heavy => true,
+            Profile::Composed => self.has_large_module(),
+            Profile::Lean => false,
         }
     }
 
@@ -173,10 +171,10 @@ fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
 /// Identifies the interpreter of a Python or JavaScript handler. Our runtimes always export a
 /// loader, so this returns `None` for a component without one.
 ///
-/// Hashes the list of functions in the module with the most code. The code itself differs, because
+/// Returns the list of functions in the module with the most code. The code itself differs, because
 /// a JavaScript build writes its snapshot's addresses into a function. A wrong match only costs
 /// time: the compiler looks up each function by its content.
-pub(crate) fn interpreter_digest(component: &[u8]) -> Option<String> {
+pub(crate) fn interpreter_functions(component: &[u8]) -> Option<&[u8]> {
     let mut has_interpreter = false;
     let mut max_code_bytes = 0;
     let (mut module_functions, mut interpreter_functions) = (0..0, 0..0);
@@ -194,7 +192,7 @@ pub(crate) fn interpreter_digest(component: &[u8]) -> Option<String> {
             _ => {}
         }
     }
-    if has_interpreter { component.get(interpreter_functions).map(sha256) } else { None }
+    if has_interpreter { component.get(interpreter_functions) } else { None }
 }
 
 #[cfg(test)]
@@ -251,10 +249,10 @@ mod tests {
 
     #[test]
     fn a_composed_component_is_reused_only_if_one_of_its_parts_is_large() {
-        for (bytes, policy) in [(MIB / 2, InstancePolicy::Fresh), (MIB, InstancePolicy::Reused)] {
+        for (bytes, expected) in [(MIB / 2, false), (MIB, true)] {
             let part = format!("(component (core module (data \"{}\")))", "x".repeat(bytes));
             let component = wat::parse_str(format!("(component {})", part.repeat(3))).unwrap();
-            assert_eq!(Requirements::parse(&component).unwrap().default_policy(), policy);
+            assert_eq!(Requirements::parse(&component).unwrap().reuses_instances(), expected);
         }
     }
 
@@ -291,7 +289,7 @@ mod tests {
                   (core module (func))
                   (export "{export}" (func 0)))"#
             );
-            interpreter_digest(&wat::parse_str(text).unwrap())
+            interpreter_functions(&wat::parse_str(text).unwrap()).map(<[u8]>::to_vec)
         };
 
         let first = digest(LOAD_EXPORT, "", 1);

@@ -1,0 +1,75 @@
+//! Eight Kafka subscriptions, each with 100,000 records of 1 KB. Each call takes a second.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use pumphouse_e2e::TIMEOUT;
+use pumphouse_test_brokers::{Kafka, KafkaRecord};
+use serde_json::json;
+use tokio::runtime::Runtime;
+
+const SUBSCRIPTIONS: usize = 8;
+const PARTITIONS: u32 = 12;
+const RECORDS: usize = 100_000;
+const BATCH: usize = 2_000;
+
+/// One topic, which each subscription reads with a new group.
+pub(crate) struct Backlogs {
+    server: Kafka,
+    groups: AtomicUsize,
+    _runtime: Runtime,
+}
+
+impl Backlogs {
+    pub(crate) fn fill() -> Self {
+        let runtime = Runtime::new().unwrap();
+        let server = runtime.block_on(Kafka::start()).unwrap();
+        runtime.block_on(server.create_topic("backlog", PARTITIONS, json!({}))).unwrap();
+
+        let body = json!({ "do": "sleep", "ms": 1_000, "padding": "x".repeat(960) }).to_string();
+        for first in (0..RECORDS).step_by(BATCH) {
+            let records = Vec::from_iter((first..first + BATCH).map(|number| KafkaRecord {
+                key: Some(number.to_string()),
+                value: Some(body.clone()),
+                headers: Default::default(),
+            }));
+            runtime.block_on(server.send("backlog", &records)).unwrap();
+        }
+        Self { server, groups: AtomicUsize::new(0), _runtime: runtime }
+    }
+
+    pub(crate) fn configuration(&self) -> String {
+        let mut text = format!(
+            "[kafka]
+             bootstrap_servers = {:?}
+             [tenants.backlogs.handlers.work]
+             component = '{{guests}}/conformance.wasm'
+             grants.logging = false\n",
+            self.server.addresses()
+        );
+        for number in 0..SUBSCRIPTIONS {
+            let group = self.groups.fetch_add(1, Relaxed);
+            text += &format!(
+                "[subscriptions.backlog-{number}]
+                 source.kafka = {{ topic = 'backlog', group = 'group-{group}', start = 'earliest' }}
+                 handler = 'backlogs/work'\n"
+            );
+        }
+        text
+    }
+
+    /// Starts a host through this command. Returns the messages that it handles in a second, once
+    /// all subscriptions work.
+    pub(crate) fn measure_rate(&self, launcher: &[&str], duration: Duration) -> f64 {
+        let env = crate::env_with(&self.configuration());
+        let mut host = env.spawn_through(launcher);
+        host.wait_ready();
+
+        let acks = || host.metrics().sum("pumphouse_deliveries_total", &[("outcome", "ack")]);
+        host.wait_until(TIMEOUT, "the first 500 acks", || acks() >= 500.0);
+        let (before, began) = (acks(), Instant::now());
+        sleep(duration);
+        (acks() - before) / began.elapsed().as_secs_f64()
+    }
+}
