@@ -14,6 +14,9 @@ pub(super) const MIB: u64 = 1024 * 1024;
 /// How long a worker may take to answer after a deadline or a cancellation. In the worker, a deadline
 /// can end up to `MAX_START_DELAY` later than here.
 const GRACE: Duration = Duration::from_millis(1_500);
+/// An aborted task gets this time before [`GRACE`] begins. Its worker is often busy filling the memory
+/// of many calls. Meanwhile the memory budget still kills a worker that endangers the host.
+const ABORT_TIME: Duration = Duration::from_secs(5);
 /// If two checks are further apart, the host was frozen or overloaded. Answers may be waiting unread,
 /// so the rest of that time doesn't count.
 const MAX_STEP: Duration = Duration::from_millis(200);
@@ -65,8 +68,17 @@ impl Watchdog {
 
     /// The worker must now end the task.
     pub(super) fn cancel_task(&mut self, id: Id) {
+        self.shorten_deadline(id, self.now);
+    }
+
+    /// The worker must soon end the task, because memory is short.
+    pub(super) fn abort_task(&mut self, id: Id) {
+        self.shorten_deadline(id, self.now + ABORT_TIME);
+    }
+
+    fn shorten_deadline(&mut self, id: Id, latest: Duration) {
         if let Some((_, deadline)) = self.tasks.get_mut(&id) {
-            *deadline = self.now.min(*deadline);
+            *deadline = latest.min(*deadline);
         }
     }
 
@@ -189,6 +201,13 @@ mod tests {
         let mut watchdog = with_task(MINUTE, MINUTE);
         watchdog.cancel_task(1);
         assert_eq!(first_failure(watchdog, STEP), Some((WorkerFailure::Deadline, 1_600)));
+    }
+
+    #[test]
+    fn an_aborted_task_has_more_time_to_end() {
+        let mut watchdog = with_task(MINUTE, MINUTE);
+        watchdog.abort_task(1);
+        assert_eq!(first_failure(watchdog, STEP), Some((WorkerFailure::Deadline, 6_600)));
     }
 
     #[test]

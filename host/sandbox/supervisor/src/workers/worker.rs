@@ -286,7 +286,7 @@ impl Worker {
     /// Like [`Self::cancel_call`], but the caller still gets the answer. That shows when the call's
     /// memory is free.
     pub(super) fn abort_call(&self, id: Id) {
-        self.state.lock().watchdog.cancel_task(id);
+        self.state.lock().watchdog.abort_task(id);
         self.send(Frame::new(&Command::Cancel(id)));
     }
 

@@ -147,7 +147,7 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     sleep(Duration::from_secs(1)).await;
 
     tokio::select! {
-        report = large.call("keep 100") => assert!(report.result.unwrap_err().kind.is_host_fault()),
+        report = large.call("keep 118") => assert!(report.result.unwrap_err().kind.is_host_fault()),
         report = small.call("keep 55") => panic!("it ended: {report:?}"),
     }
     assert_eq!(large.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
