@@ -134,7 +134,10 @@ impl JsonMessage {
 
 fn as_text(body: &[u8]) -> Option<&str> {
     let controls = body.iter().filter(|byte| **byte < b' ' && !byte.is_ascii_whitespace());
-    std::str::from_utf8(body).ok().filter(|_| controls.count() <= MAX_CONTROL_CHARACTERS)
+    if controls.count() > MAX_CONTROL_CHARACTERS {
+        return None;
+    }
+    std::str::from_utf8(body).ok()
 }
 
 /// Refuses lists and objects before they take memory.
