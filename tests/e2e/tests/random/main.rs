@@ -99,7 +99,10 @@ fn fixed_trial(number: usize, tags: &'static str) -> Trial {
         broker => broker,
     };
     Trial::test(format!("{group}::run_{number}"), move || {
-        run_and_check(&find_plans(0, MESSAGES as usize, &format!("no-short-memory,{tags}"), 1)[0])
+        let mut plan = find_plans(0, MESSAGES as usize, tags, 1).remove(0);
+        // These runs must work without root.
+        plan.features.has_short_memory = false;
+        run_and_check(&plan)
     })
 }
 
