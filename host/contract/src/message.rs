@@ -12,8 +12,8 @@ use crate::{BrokerCount, Lease, Timestamp};
 /// The header with a message's type. A dead letter repeats it as `originalMessageType`.
 pub const TYPE_HEADER: &str = "type";
 
-/// Even an empty header takes room.
-const HEADER_OVERHEAD: usize = 32;
+/// Even an empty header takes this much room.
+const HEADER_OVERHEAD: usize = 64;
 
 /// A header's value, with the broker's data type, so that a dead letter can keep it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,6 +7,10 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+/// A source ends a batch once it has this much, if its broker allows that. So a receive stays small
+/// even if its messages are much larger than expected.
+pub const MAX_RECEIVE_BYTES: usize = 8 << 20;
+
 /// Messages get an eighth of the host's memory.
 const HOST_DIVISOR: usize = 8;
 /// The parts that are always allowed add up to a quarter of that.
@@ -15,7 +19,7 @@ const GUARANTEED_DIVISOR: usize = 4;
 /// The memory for the messages of one host. Clones share it.
 #[derive(Debug, Clone)]
 pub struct MessageMemory {
-    host_memory: usize,
+    capacity: usize,
     used: Arc<AtomicUsize>,
     holders: Arc<AtomicUsize>,
 }
@@ -31,17 +35,31 @@ impl MessageMemory {
     /// For a host whose container or machine has this much memory.
     #[must_use]
     pub fn new(host_memory: u64) -> Self {
-        Self {
-            host_memory: host_memory.try_into().unwrap_or(usize::MAX),
-            used: Arc::default(),
-            holders: Arc::default(),
-        }
+        Self::with_capacity(usize::try_from(host_memory).unwrap_or(usize::MAX) / HOST_DIVISOR)
+    }
+
+    /// A separate amount, whose holders share it in the same way.
+    #[must_use]
+    pub fn with_capacity(capacity: usize) -> Self {
+        Self { capacity, used: Arc::default(), holders: Arc::default() }
     }
 
     /// The size of the whole, of which one holder gets at most half.
     #[must_use]
     pub fn capacity(&self) -> usize {
-        self.host_memory / HOST_DIVISOR
+        self.capacity
+    }
+
+    /// The whole, divided by the number of holders.
+    #[must_use]
+    pub fn equal_part(&self) -> usize {
+        self.capacity / self.holders.load(Relaxed).max(1)
+    }
+
+    /// What all holders have together.
+    #[must_use]
+    pub fn used(&self) -> usize {
+        self.used.load(Relaxed)
     }
 
     /// Adds a holder, such as a pump or a source that reads ahead.
@@ -69,15 +87,25 @@ impl Default for MessageHolder {
 impl MessageHolder {
     /// How much it may have in all: half of what the others leave, or its guaranteed part.
     pub fn limit(&self) -> usize {
-        let of_others = self.memory.used.load(Relaxed).saturating_sub(self.held());
-        let capacity = self.memory.capacity();
-        let guaranteed = capacity / GUARANTEED_DIVISOR / self.memory.holders.load(Relaxed).max(1);
-        guaranteed.max(capacity.saturating_sub(of_others) / 2)
+        let of_others = self.memory.used().saturating_sub(self.held());
+        let guaranteed = self.memory.equal_part() / GUARANTEED_DIVISOR;
+        guaranteed.max(self.memory.capacity.saturating_sub(of_others) / 2)
+    }
+
+    /// The memory that it shares with the other holders.
+    pub fn memory(&self) -> &MessageMemory {
+        &self.memory
     }
 
     /// How much it has.
     pub fn held(&self) -> usize {
         self.held.load(Relaxed)
+    }
+
+    /// Counts more until the guard is dropped, even beyond the limit.
+    pub fn count(self: &Arc<Self>, bytes: usize) -> CountedBytes {
+        self.add(bytes);
+        CountedBytes { holder: self.clone(), bytes }
     }
 
     /// Counts more, even beyond the limit.
@@ -106,6 +134,20 @@ impl Drop for MessageHolder {
     }
 }
 
+/// Counts bytes for a holder, until it is dropped.
+#[derive(Debug)]
+#[must_use]
+pub struct CountedBytes {
+    holder: Arc<MessageHolder>,
+    bytes: usize,
+}
+
+impl Drop for CountedBytes {
+    fn drop(&mut self) {
+        self.holder.remove(self.bytes);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -117,7 +159,7 @@ mod tests {
         for _round in 0..50 {
             for holder in &holders {
                 holder.set(holder.limit());
-                assert!(memory.used.load(Relaxed) < memory.capacity() * 5 / 4);
+                assert!(memory.used() < memory.capacity() * 5 / 4);
             }
         }
         assert!(holders.iter().all(|holder| holder.held().abs_diff(1_000) < 5), "{holders:?}");

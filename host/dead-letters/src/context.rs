@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Clock;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::store::{KeyStore, StoreError};
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{DeadLetter, Entry, EntryState, Filter, Index, Owner};
@@ -22,6 +23,9 @@ pub(crate) const PAGE_SIZE: usize = 1_000;
 pub(crate) const NO_ROOM: &str = "the host has no room for its message; select fewer dead letters \
     and add --scan, or free space in host.state";
 
+/// All passes together may use a quarter of the host's memory, and so one pass an eighth.
+const BOOKKEEPING_DIVISOR: u64 = 4;
+
 /// The result of a step that needs a broker or the index. An error ends the job or the pass.
 pub(crate) type JobResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -33,10 +37,18 @@ pub(crate) struct Context {
     /// Has the locks of the destinations.
     pub(crate) keys: Arc<dyn KeyStore>,
     pub(crate) tokens: Arc<dyn Tokens>,
+    /// For what all passes remember about the dead letters that they have seen.
+    pub(crate) bookkeeping: MessageMemory,
 }
 
 impl Context {
-    pub(crate) fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
+    pub(crate) fn new(
+        store: &Store,
+        catalog: Arc<dyn Catalog>,
+        clock: Arc<dyn Clock>,
+        host_memory: u64,
+    ) -> Self {
+        let bookkeeping = usize::try_from(host_memory / BOOKKEEPING_DIVISOR).unwrap_or(usize::MAX);
         let (index, keys) = (store.dead_letters.clone(), store.keys.clone());
         Self {
             index,
@@ -45,6 +57,7 @@ impl Context {
             clock,
             keys,
             tokens: store.tokens.clone(),
+            bookkeeping: MessageMemory::with_capacity(bookkeeping),
         }
     }
 

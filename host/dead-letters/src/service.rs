@@ -33,11 +33,17 @@ pub struct DeadLetterService {
 }
 
 impl DeadLetterService {
-    /// Creates the service. It does nothing until it's called.
+    /// Creates the service. It does nothing until it's called. `host_memory` is the number of bytes
+    /// that the host's container or machine has.
     #[must_use]
-    pub fn new(store: &Store, catalog: Arc<dyn Catalog>, clock: Arc<dyn Clock>) -> Self {
+    pub fn new(
+        store: &Store,
+        catalog: Arc<dyn Catalog>,
+        clock: Arc<dyn Clock>,
+        host_memory: u64,
+    ) -> Self {
         Self {
-            context: Arc::new(Context::new(store, catalog, clock)),
+            context: Arc::new(Context::new(store, catalog, clock, host_memory)),
             cluster: store.cluster.clone(),
             jobs: Arc::default(),
             tasks: TaskTracker::new(),

@@ -51,7 +51,9 @@ pub struct Host {
 impl Host {
     pub(crate) fn new(services: Services, lock: StateLock, listeners: Listeners) -> Self {
         let Services { registry, store, clock, .. } = &services;
-        let dead_letters = Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone()));
+        let memory = pumphouse_sandbox::host_memory();
+        let dead_letters =
+            Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone(), memory));
         let readiness = readiness::watch(services.clone());
 
         let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());

@@ -100,7 +100,7 @@ impl Backend {
             quota.check_memory(new.admission)?;
             let message_id = new.message.id.clone();
             if let Some(id) = &new.deduplication_id {
-                index.dedup.insert(id, &message_id, now);
+                index.dedup.insert(id, &message_id, now, &self.quota.recent_ids);
             }
             // The queue is locked here, so the numbers follow its order.
             let sequence = self.next_sequence.fetch_add(1, Ordering::Relaxed);

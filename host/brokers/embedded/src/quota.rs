@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pumphouse_contract::Headers;
 use pumphouse_contract::copy::names;
+use pumphouse_contract::message_memory::MessageMemory;
 
 use crate::error::StorageError;
 use crate::limits::Limits;
@@ -21,6 +22,8 @@ const METADATA_BYTES: usize = 512;
 /// Even an empty header needs about this much memory. It counts if a message has very many.
 const HEADER_OVERHEAD: usize = 64;
 const UNCOUNTED_HEADERS: usize = 32;
+/// Deduplication ids may take a quarter as much memory as the messages.
+const RECENT_IDS_DIVISOR: usize = 4;
 
 /// Why a message is added. This decides how much room it must leave.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,11 +88,14 @@ pub(crate) struct Quota {
     total: Usage,
     /// The message bytes that the durable broker also keeps in memory.
     cached_bytes: AtomicUsize,
+    /// For the deduplication ids of all queues, if the broker is in memory.
+    pub(crate) recent_ids: MessageMemory,
 }
 
 impl Quota {
     pub(crate) fn new(limits: Limits) -> Arc<Self> {
-        Arc::new(Self { limits, total: Usage::default(), cached_bytes: AtomicUsize::new(0) })
+        let recent_ids = MessageMemory::with_capacity(limits.memory_bytes / RECENT_IDS_DIVISOR);
+        Arc::new(Self { limits, total: Usage::default(), cached_bytes: 0.into(), recent_ids })
     }
 
     /// Counts a message towards a queue's usage, even beyond the limits. The guard checks them.
@@ -120,6 +126,11 @@ pub(crate) struct QuotaGuard {
 }
 
 impl QuotaGuard {
+    /// Roughly the message's size.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Checks the limit on the number of messages.
     pub(crate) fn check_messages(&self, admission: Admission) -> Result<(), StorageError> {
         let limit = self.quota.limits.messages;

@@ -13,6 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
 use pumphouse_contract::Message;
+use pumphouse_contract::message_memory::MAX_RECEIVE_BYTES;
 use pumphouse_contract::ports::ReceiveRequest;
 use tokio::time::Instant;
 use tokio_postgres::Row;
@@ -90,19 +91,31 @@ impl RowReader {
 
         // Limit the time for large rows, so that the other rows' leases don't end meanwhile.
         let deadline = Instant::now() + queue.timeouts.poll_margin;
-        let mut received = Vec::new();
+        let (mut received, mut large_bytes, mut surplus) = (Vec::new(), 0, Vec::new());
         for row in rows {
             if let Some(content) = decode_row(&row)? {
                 received.push((row, content));
+            } else if large_bytes >= MAX_RECEIVE_BYTES {
+                surplus.push(row); // the statement saw only its compressed size
             } else if Instant::now() < deadline {
                 let id: String = column(&row, "id")?;
                 match Box::pin(self.read_large(queue, &row, deadline)).await {
-                    Ok(content) => received.extend(content.map(|content| (row, content))),
+                    Ok(None) => {}
+                    Ok(Some(content)) => {
+                        large_bytes += content.0.footprint();
+                        received.push((row, content));
+                    }
                     Err(CallError { text: error, .. }) => {
                         tracing::warn!(queue = queue.name, id, error, "large message not read");
                     }
                 }
             }
+        }
+
+        if !surplus.is_empty()
+            && let Err(CallError { text: error, .. }) = Box::pin(put_back(queue, &surplus)).await
+        {
+            tracing::warn!(queue = queue.name, error, "large messages not put back");
         }
         Ok(received)
     }
@@ -189,6 +202,19 @@ impl RowReader {
         );
         Ok(Some((Message::default(), Some(explanation))))
     }
+}
+
+/// Ends the leases of these rows, and takes back their deliveries.
+async fn put_back(queue: &Queue, rows: &[Row]) -> Result<(), CallError> {
+    let (mut ids, mut receipts) = (Vec::<i64>::new(), Vec::new());
+    for row in rows {
+        ids.push(column(row, "msg_id")?);
+        receipts.push(format!("{}/{}", column::<&str>(row, "id")?, column::<i32>(row, "read_ct")?));
+    }
+
+    let parameters = [(&ids as _, Type::INT8_ARRAY), (&receipts as _, Type::TEXT_ARRAY)];
+    queue.query(include_str!("sql/put_back.sql"), &parameters, queue.timeouts.settle).await?;
+    Ok(())
 }
 
 /// Reads the whole queue, unless one of the oldest rows can be leased.

@@ -126,6 +126,15 @@ pub trait Version: Send + Sync {
     /// The host can't call this version now, for example because its component can't be loaded.
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>>;
 
+    /// Like [`Self::ready`], for the repeat of an aborted call. Also waits until an instance of
+    /// this many bytes fits, so that the call isn't aborted at the same size again.
+    ///
+    /// # Errors
+    /// As for [`Self::ready`].
+    fn ready_to_repeat(&self, _memory: u64) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        self.ready()
+    }
+
     /// Waits for a free instance and calls the handler.
     fn call(&self, invocation: Invocation) -> BoxFuture<'_, CallReport> {
         Box::pin(async move {

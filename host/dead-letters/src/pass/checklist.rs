@@ -25,6 +25,11 @@ use crate::selection::Selection;
 /// The maximum number of dead letters that run concurrently, and that a crash can thus repeat.
 const MAX_ROUND_SIZE: usize = 32;
 
+/// Roughly the bytes that a pass keeps for each entry of the index, in addition to its ordering key.
+const INDEXED_BYTES: usize = 256;
+/// The same for each dead letter that has arrived. That includes its lease.
+const RECEIVED_BYTES: usize = 1024;
+
 pub(super) struct Checklist<'a> {
     selection: &'a Selection<'a>,
     /// The subscriptions that must get dead letters with the same key in order.
@@ -33,6 +38,8 @@ pub(super) struct Checklist<'a> {
     /// The dead letters that the pass isn't done with, by id.
     pending: HashMap<String, Pending>,
     next_sequence: usize,
+    /// Roughly the memory that all of this takes.
+    bytes: usize,
     failures: Failures,
     /// Whether the broker can count the destination's messages.
     reports_depth: bool,
@@ -110,6 +117,7 @@ impl<'a> Checklist<'a> {
             coverage: Coverage::default(),
             pending: HashMap::new(),
             next_sequence: 0,
+            bytes: 0,
             failures: Failures::default(),
             has_kept_newly_visible: false,
             reports_depth,
@@ -142,6 +150,7 @@ impl<'a> Checklist<'a> {
             // possible gap if it matches the filter, ignoring its state.
             let waiting = Entry { state: EntryState::Waiting, ..entry };
             if self.selection.request.filter.matches(&waiting) {
+                self.bytes += INDEXED_BYTES;
                 self.missing_earlier.insert(waiting.id);
             }
             return false;
@@ -150,6 +159,7 @@ impl<'a> Checklist<'a> {
             return false;
         }
         self.coverage.add_indexed(&entry);
+        self.bytes += INDEXED_BYTES + key_bytes(&entry);
 
         // A scan looks for every dead letter, and every pass looks for leftovers.
         let is_selected = self.selects(&entry);
@@ -173,6 +183,7 @@ impl<'a> Checklist<'a> {
                 continue;
             }
             self.missing_earlier.remove(&entry.id);
+            self.bytes += RECEIVED_BYTES + key_bytes(&entry);
             batch.read += 1;
             batch.is_progress |= !self.selection.is_after_start(&entry);
 
@@ -182,7 +193,7 @@ impl<'a> Checklist<'a> {
                 batch.leftovers.push(entry);
             } else if !self.selects(&entry) {
                 // If the pass was looking for it, finding it was all there was to do.
-                self.pending.remove(&entry.id);
+                self.remove_pending(&entry);
             } else if self.must_keep_newly_visible(&entry) {
                 self.has_kept_newly_visible = true;
             } else if self.must_keep_unindexed(&entry) {
@@ -212,7 +223,7 @@ impl<'a> Checklist<'a> {
 
     /// Records a dead letter's result. Returns whether the job selects it, and so must report it.
     pub(super) fn finish(&mut self, entry: &Entry, result: DeadLetterResult) -> bool {
-        self.pending.remove(&entry.id);
+        self.remove_pending(entry);
         self.has_missing |= result == DeadLetterResult::NotFound;
         if !self.selects(entry) {
             return false;
@@ -234,6 +245,16 @@ impl<'a> Checklist<'a> {
             }
         }
         true
+    }
+
+    /// Roughly the memory that the pass needs for the dead letters that it has seen.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Whether the dead letter must be redriven after the earlier ones with its key.
+    pub(super) fn needs_order(&self, entry: &Entry) -> bool {
+        self.ordering_group(entry).is_some()
     }
 
     pub(super) fn has_pending(&self) -> bool {
@@ -396,10 +417,27 @@ impl<'a> Checklist<'a> {
             return false;
         }
 
+        self.bytes += pending_bytes(&entry);
         self.pending.insert(entry.id.clone(), Pending { sequence: self.next_sequence, entry });
         self.next_sequence += 1;
         true
     }
+
+    fn remove_pending(&mut self, entry: &Entry) {
+        self.bytes -= self.pending.remove(&entry.id).map_or(0, |it| pending_bytes(&it.entry));
+    }
+}
+
+fn key_bytes(entry: &Entry) -> usize {
+    entry.ordering_key.as_ref().map_or(0, String::len)
+}
+
+/// A pending entry counts twice, because [`sorted`] copies it.
+fn pending_bytes(entry: &Entry) -> usize {
+    let texts = [&entry.id, &entry.destination, &entry.message_id, &entry.error].into_iter();
+    let optional = [&entry.version, &entry.first_error, &entry.redrive_error, &entry.ordering_key];
+    let text_bytes: usize = texts.chain(optional.into_iter().flatten()).map(String::len).sum();
+    2 * (size_of::<Pending>() + text_bytes)
 }
 
 /// In the order of their rejection.

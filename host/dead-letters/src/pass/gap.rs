@@ -25,6 +25,8 @@ pub(super) enum InitialDepth {
 pub(super) enum Gap {
     /// The index had no room for some entries.
     DiskFull,
+    /// The pass had no memory to keep track of them all.
+    TooMany,
     /// A discard has kept dead letters that appeared only after it had removed others.
     KeptNewlyVisible,
     /// A discard has kept dead letters that the index didn't list at the start.
@@ -43,6 +45,9 @@ impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::DiskFull => "the disk of host.state is too full to list them all",
+            Self::TooMany => {
+                "they are too many for this host's memory; repeat a redrive or discard to continue it, or give the host more memory"
+            }
             Self::KeptNewlyVisible => {
                 "some were hidden behind the discarded ones, and were kept; --save discards those too"
             }

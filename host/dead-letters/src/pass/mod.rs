@@ -37,33 +37,31 @@
 //! removal. A freeze just after that does no harm: a late call or publish is only a duplicate, and
 //! a late removal removes what is already resolved.
 //!
-//! This file does the I/O. [`Checklist`] decides, and [`Reader`] has the leases.
+//! This file and `process` do the I/O. [`Checklist`] decides, and [`Reader`] has the leases.
 
 mod checklist;
 mod coverage;
 mod gap;
 mod idle;
 mod memory;
+mod process;
 mod reader;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use pumphouse_contract::DeadLetterResult;
-use pumphouse_store::dead_letters::{
-    DeadLetter, DeadLetterReport, Entry, EntryState, Operation, Stored,
-};
+use pumphouse_store::dead_letters::{DeadLetter, DeadLetterReport, Entry, EntryState, Stored};
 use tokio::time::{Instant, timeout};
 
 use self::checklist::{Checklist, Received};
-use self::gap::InitialDepth;
+use self::gap::{Gap, InitialDepth};
 use self::idle::IdleTimer;
 use self::memory::PassMemory;
-use self::reader::{Reader, RemovalError};
+use self::reader::Reader;
 use crate::catalog::DestinationInfo;
 use crate::context::{Context, JobResult};
-use crate::job::{EntryResult, Job, Unresolved};
+use crate::job::{EntryResult, Job};
 use crate::lock::DestinationLock;
 use crate::owner::OwnerCheck;
 use crate::redrive::Redriver;
@@ -73,7 +71,6 @@ use crate::selection::Selection;
 const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 
-const LEFTOVER: &str = "after an earlier redrive or discard";
 const NOT_FOUND: &str = "not in its destination: the broker has dropped it, or another host or \
     program has removed or leased it; the index keeps a copy, which --missing selects";
 
@@ -144,12 +141,9 @@ struct Pass<'a> {
     memory: PassMemory,
     /// Whether the pass ends early, because another job waits for the destination.
     is_turn_over: bool,
-}
-
-/// A dead letter that only needs to be removed.
-struct ReadyToRemove {
-    entry: Entry,
-    resolution: EntryResult,
+    /// Whether the pass has left out entries or dead letters, because they don't fit into memory. It
+    /// then can't tell which are missing, nor which comes first in its group.
+    is_partial: bool,
 }
 
 impl<'a> Pass<'a> {
@@ -178,13 +172,19 @@ impl<'a> Pass<'a> {
             checklist: Checklist::new(selection, ordered_subscriptions, destination.reports_depth),
             memory: PassMemory::new(context, destination),
             is_turn_over: false,
+            is_partial: false,
         }
     }
 
     async fn run(&mut self) -> JobResult {
         self.load_index().await?;
         if self.checklist.is_index_only() {
-            return self.process(None, &self.checklist.remaining()).await;
+            let mut entries = self.checklist.remaining();
+            if self.is_partial {
+                self.add_gap(Gap::TooMany);
+                entries.retain(|entry| !self.checklist.needs_order(entry));
+            }
+            return self.process(None, &entries).await;
         }
 
         let depth = self.read_initial_depth().await;
@@ -202,7 +202,8 @@ impl<'a> Pass<'a> {
         // Clear the flag if this pass has succeeded and released its messages, and no old lease can
         // be left. A pass without a filter looks for every dead letter of the index, so it has
         // already waited for the hidden ones.
-        let has_waited_for_all = self.job.request.filter.selects_all() && !self.must_stop();
+        let has_waited_for_all =
+            self.job.request.filter.selects_all() && !self.must_stop() && !self.is_partial;
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
         let are_own_leases_over = reader.release_all().await;
         if result.is_ok() && are_old_leases_over && are_own_leases_over {
@@ -223,6 +224,14 @@ impl<'a> Pass<'a> {
         while self.checklist.has_pending() || self.job.may_select_more() {
             if self.must_stop() {
                 return Ok(());
+            }
+
+            if !self
+                .memory
+                .has_room_after(self.checklist.bytes() + self.job.progress.result_bytes())
+            {
+                self.is_partial = true;
+                break;
             }
 
             let letters = reader.receive(RECEIVE_WAIT.min(max_silence), &self.memory).await?;
@@ -250,6 +259,13 @@ impl<'a> Pass<'a> {
         }
         self.job.progress.set_waiting_for(None);
 
+        if self.is_partial {
+            if self.checklist.has_pending() || self.job.may_select_more() {
+                self.add_gap(Gap::TooMany);
+            }
+            return Ok(());
+        }
+
         self.finish_overdue().await?;
         self.report_gap(depth).await;
         // Process the rest: dead letters that are blocked, and those that must be redriven in order
@@ -262,10 +278,6 @@ impl<'a> Pass<'a> {
         let source = timeout(BROKER_TIMEOUT, self.context.catalog.open_reader(name)).await;
         let source = source.map_err(|_| "its broker did not answer in time")??;
         Ok(Reader::new(self.context, name, self.selection.started_at, source))
-    }
-
-    fn is_discard(&self) -> bool {
-        matches!(self.job.request.operation, Operation::Discard)
     }
 
     fn must_stop(&self) -> bool {
@@ -281,8 +293,8 @@ impl<'a> Pass<'a> {
     async fn load_index(&mut self) -> JobResult {
         let (context, name) = (self.context, &self.destination.name);
         let add = |entry: Entry| {
-            let is_selected = self.checklist.add_indexed(entry);
-            if is_selected {
+            self.is_partial |= !self.memory.has_room_for_index_after(self.checklist.bytes());
+            if !self.is_partial && self.checklist.add_indexed(entry) {
                 self.job.progress.add_selected(1);
             }
         };
@@ -375,189 +387,13 @@ impl<'a> Pass<'a> {
             if self.checklist.needs_recount(depth) { self.read_depth().await } else { None };
 
         if let Some(gap) = self.checklist.gap(depth, recount) {
-            let name = &self.destination.name;
-            self.job.progress.add_error(format!("{name} may have more dead letters: {gap}"));
+            self.add_gap(gap);
         }
     }
 
-    /// Redrives or discards dead letters in *rounds*. Those of one round are resolved concurrently,
-    /// and then removed together. `reader` is `None` in an index-only pass.
-    async fn process(
-        &mut self,
-        mut reader: Option<&mut Reader<'_>>,
-        mut queue: &[Entry],
-    ) -> JobResult {
-        while !queue.is_empty() {
-            // Only a real redrive takes turns, because its rate or its handlers can make it slow.
-            let may_be_slow = self.redriver.is_some() && !self.job.request.dry_run;
-            if may_be_slow && self.lock.is_turn_over().await? {
-                self.is_turn_over = true;
-                break;
-            }
-
-            let max_calls = |entry: &Entry| self.redriver.as_ref()?.max_calls(entry);
-            let max = self.checklist.round_size(queue, max_calls);
-            let max = self.reserve_round(queue.get(..max).unwrap_or_default()).await?;
-            let Some(count) = self.job.wait_for_round(max).await else { break };
-            let round = queue.split_off(..count).unwrap_or_default();
-
-            let attempts = round.iter().map(|entry| self.resolve(reader.as_deref(), entry));
-            let attempts = join_all(attempts).await;
-
-            let mut resolved = Vec::new();
-            for (entry, attempt) in round.iter().zip(attempts) {
-                match attempt {
-                    Ok(plan) if self.job.request.dry_run => self.finish(entry, plan),
-                    Ok(resolution) => {
-                        resolved.push(ReadyToRemove { entry: entry.clone(), resolution })
-                    }
-                    Err(why) => self.finish(entry, why.into()),
-                }
-            }
-            self.remove(reader.as_deref_mut(), resolved).await?;
-        }
-        Ok(())
-    }
-
-    /// Returns how many of these dead letters fit in memory together.
-    async fn reserve_round(&self, entries: &[Entry]) -> JobResult<usize> {
-        // Only a redrive reads the messages, and a single one always fits.
-        if self.redriver.is_none() || entries.len() == 1 {
-            return Ok(entries.len());
-        }
-
-        let ids = entries.iter().map(|entry| entry.id.clone()).collect();
-        Ok(self.memory.reserve(self.context.index.message_sizes(ids).await?))
-    }
-
-    /// Does everything that comes before a dead letter's removal. The error says why it must stay.
-    async fn resolve(
-        &self,
-        reader: Option<&Reader<'_>>,
-        entry: &Entry,
-    ) -> Result<EntryResult, Unresolved> {
-        if let Some(first) = self.checklist.failed_predecessor(entry) {
-            let why = format!("{first} has the same ordering key and must succeed first");
-            return Err(Unresolved::Failed(why));
-        }
-
-        self.job.wait_for_rate().await;
-        // Another host may have received it meanwhile.
-        if reader.is_some_and(|reader| reader.has_lost(&entry.id)) {
-            return Err(Unresolved::failed(
-                "its lease ended before the job reached it; repeat the command",
-            ));
-        }
-        // A discard must not hit another tenant's dead letter. A redrive has its own check.
-        if self.is_discard() && entry.state != EntryState::Resolved {
-            let filter = &self.job.request.filter;
-            self.owners.check_selection(filter, entry).await.map_err(Unresolved::failed)?;
-        }
-
-        self.job.log_step(entry, "started");
-        let resolution = match (&self.redriver, entry.state) {
-            (Some(redriver), EntryState::Waiting | EntryState::Missing) => {
-                redriver.redrive(entry, &self.owners).await?
-            }
-            // A discard, or a leftover: only the removal remains.
-            _ => {
-                self.lock.confirm().await.map_err(Unresolved::failed)?;
-                self.describe_removal(entry)
-            }
-        };
-
-        if !self.job.request.dry_run && !self.is_discard_of_missing() {
-            // The message is handled, so a failure here must not prevent its removal. `remove`
-            // writes the state again.
-            let _ = self.set_state(vec![entry.id.clone()], EntryState::Resolved).await;
-        }
-        Ok(resolution)
-    }
-
-    /// Whether the job is `discard --missing`, which only deletes entries of the index. It must not
-    /// mark them `Resolved`. If the broker delivered such a message after all, the next job would
-    /// remove it as a leftover, although the operator has only asked to delete its entry.
-    fn is_discard_of_missing(&self) -> bool {
-        self.checklist.is_index_only() && self.is_discard()
-    }
-
-    /// The result of a dead letter that is removed without a redrive. The operator sees the detail
-    /// after the result, as in "discarded from the index".
-    fn describe_removal(&self, entry: &Entry) -> EntryResult {
+    fn add_gap(&self, gap: Gap) {
         let name = &self.destination.name;
-        let place = match entry.state {
-            EntryState::Missing => "the index".to_owned(),
-            _ if self.destination.keeps_removed_messages => {
-                format!("{name}, which erases it only when its retention ends")
-            }
-            _ => name.clone(),
-        };
-
-        match entry.state {
-            _ if self.job.request.dry_run => {
-                EntryResult::new(DeadLetterResult::Planned, format!("to remove it from {place}"))
-            }
-            EntryState::Waiting | EntryState::Missing => {
-                EntryResult::new(DeadLetterResult::Discarded, format!("from {place}"))
-            }
-            EntryState::Resolved | EntryState::Removed => {
-                EntryResult::new(DeadLetterResult::Removed, LEFTOVER)
-            }
-        }
-    }
-
-    async fn remove_leftovers(
-        &mut self,
-        reader: &mut Reader<'_>,
-        entries: Vec<Entry>,
-    ) -> JobResult {
-        if entries.is_empty() {
-            return Ok(());
-        }
-
-        let resolved = entries.into_iter().map(|entry| ReadyToRemove {
-            entry,
-            resolution: EntryResult::new(DeadLetterResult::Removed, LEFTOVER),
-        });
-        self.remove(Some(reader), resolved.collect()).await
-    }
-
-    /// Removes dead letters from the destination, records that in the index, and finishes them.
-    async fn remove(
-        &mut self,
-        reader: Option<&mut Reader<'_>>,
-        resolved: Vec<ReadyToRemove>,
-    ) -> JobResult {
-        if let Err(error) = self.lock.confirm().await {
-            for ReadyToRemove { entry, resolution } in resolved {
-                self.finish(&entry, not_removed(&resolution, &RemovalError::NotAttempted));
-            }
-            return Err(error);
-        }
-
-        let ids: Vec<_> = resolved.iter().map(|resolved| resolved.entry.id.clone()).collect();
-        let errors = match reader {
-            Some(reader) => reader.remove(ids).await,
-            None => HashMap::new(),
-        };
-
-        let (mut leftovers, mut removed) = (Vec::new(), Vec::new());
-        for ReadyToRemove { entry, resolution } in resolved {
-            if let Some(error) = errors.get(&entry.id) {
-                self.finish(&entry, not_removed(&resolution, error));
-                leftovers.push(entry.id);
-            } else {
-                self.checklist.add_removed(&entry);
-                self.finish(&entry, resolution);
-                removed.push(entry.id);
-            }
-        }
-
-        if self.is_discard_of_missing() {
-            return Ok(self.context.index.forget(self.lock.key_lock(), removed).await?);
-        }
-        self.set_state(leftovers, EntryState::Resolved).await?;
-        self.set_state(removed, EntryState::Removed).await
+        self.job.progress.add_error(format!("{name} may have more dead letters: {gap}"));
     }
 
     async fn set_state(&self, ids: Vec<String>, state: EntryState) -> JobResult {
@@ -585,11 +421,4 @@ impl<'a> Pass<'a> {
             redriver.count(entry, result);
         }
     }
-}
-
-/// The result of a dead letter that was redriven or discarded, but whose removal failed.
-fn not_removed(EntryResult { result, detail }: &EntryResult, error: &RemovalError) -> EntryResult {
-    let result = result.label();
-    let detail = format!("{result} {detail}, but {error}; don't redrive it, discard it later");
-    EntryResult::new(DeadLetterResult::NotRemoved, detail)
 }

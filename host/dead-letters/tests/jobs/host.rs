@@ -90,6 +90,7 @@ impl Host {
             settings: settings(),
         };
         change(&mut subscription);
+        let host_memory = (subscription.message_memory.capacity() as u64).saturating_mul(8);
         let pump = Pump::start_paused(subscription);
 
         let catalog = Arc::new(TestCatalog {
@@ -102,7 +103,7 @@ impl Host {
         });
         let state = Arc::new(ExpiringLocks::new(store.keys));
         let store = Store { keys: state.clone(), ..store };
-        let service = DeadLetterService::new(&store, catalog.clone(), clock.clone());
+        let service = DeadLetterService::new(&store, catalog.clone(), clock.clone(), host_memory);
         Self {
             service,
             catalog,

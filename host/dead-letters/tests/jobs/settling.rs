@@ -72,3 +72,23 @@ async fn a_pass_receives_and_redrives_only_as_many_as_fit_in_memory() {
     let traffic = host.catalog.traffic.lock();
     assert_eq!((traffic.largest_receive, traffic.largest_removal), (2, 1));
 }
+
+#[tokio::test]
+async fn a_redrive_of_more_dead_letters_than_fit_in_memory_says_so_and_continues_when_repeated() {
+    let memory = MessageMemory::new(400_000);
+    let host = Host::start_with(|subscription| subscription.message_memory = memory).await;
+    for number in 0..60 {
+        host.reject_large(number, 10).await;
+    }
+
+    let mut handled = Vec::new();
+    for _repetition in 0..20 {
+        let status = host.run(job(redrive(), &[])).await;
+        assert!(status.results.iter().all(|report| report.result == Handled), "{status:?}");
+        handled.push(status.results.len());
+
+        let Some(error) = status.errors.first() else { break };
+        assert!(error.contains("too many for this host's memory"), "{error}");
+    }
+    assert!(handled.len() > 1 && handled.iter().sum::<usize>() == 60, "{handled:?}");
+}

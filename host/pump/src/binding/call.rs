@@ -116,7 +116,11 @@ impl Caller {
             Role::Baseline(_) | Role::Ordinary => self.handler.version(),
         });
 
-        let instance = version.ready().await.map_err(Box::new);
+        let ready = match record.aborted_at_size {
+            Some(bytes) => version.ready_to_repeat(bytes),
+            None => version.ready(),
+        };
+        let instance = ready.await.map_err(Box::new);
         slot.start_call(permits);
         Ok(PreparedCall { instance, effects, role })
     }

@@ -137,7 +137,10 @@ impl Binding {
             CallEnd::Interrupted(call, cause) => {
                 Box::pin(self.decide_interrupted(call, cause, attempt)).await?
             }
-            CallEnd::Aborted(call) => self.decide_aborted(call, attempt),
+            CallEnd::Aborted(call) => {
+                attempt.record.aborted_at_size = Some(call.report.usage.memory_peak);
+                self.decide_aborted(call, attempt)
+            }
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };

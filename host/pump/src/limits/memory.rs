@@ -1,14 +1,14 @@
 //! Keeps the messages of a pump within its part of the host's memory. All sizes are bytes.
 //!
 //! A broker doesn't say beforehand how large its messages are. So a receive asks for as many as fit
-//! if they are as large as the recent ones.
+//! if they are as large as the recent ones. If they are larger, the source ends the batch early.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use pumphouse_contract::Delivery;
-use pumphouse_contract::message_memory::{MessageHolder, MessageMemory};
+use pumphouse_contract::message_memory::{CountedBytes, MessageHolder, MessageMemory};
 use tokio::time::sleep;
 
 /// The expected size until the first message arrives.
@@ -17,7 +17,7 @@ const FIRST_SIZE: usize = 1 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct ReceivedMessages {
-    holder: MessageHolder,
+    holder: Arc<MessageHolder>,
     /// The size of the largest recent message. Each receive of smaller ones halves it.
     recent_size: AtomicUsize,
     /// What the open receives may return.
@@ -29,7 +29,7 @@ impl ReceivedMessages {
     pub(crate) fn new(memory: &MessageMemory) -> Arc<Self> {
         let (expected, is_full) = Default::default();
         let recent_size = AtomicUsize::new(FIRST_SIZE);
-        Arc::new(Self { holder: memory.add_holder(), recent_size, expected, is_full })
+        Arc::new(Self { holder: memory.add_holder().into(), recent_size, expected, is_full })
     }
 
     /// Waits until another message fits, and returns how many do. A pump without messages may always
@@ -56,13 +56,12 @@ impl ReceivedMessages {
     }
 
     /// Counts each message of a receive, until its guard is dropped.
-    pub(crate) fn add(self: &Arc<Self>, deliveries: &[Delivery]) -> Vec<CountedMessage> {
+    pub(crate) fn add(&self, deliveries: &[Delivery]) -> Vec<CountedBytes> {
         let sizes = Vec::from_iter(deliveries.iter().map(|it| it.message.footprint()));
         let largest = sizes.iter().copied().fold(self.recent_size.load(Relaxed) / 2, usize::max);
         self.recent_size.store(largest.max(1), Relaxed);
 
-        self.holder.add(sizes.iter().sum());
-        sizes.into_iter().map(|bytes| CountedMessage { all: self.clone(), bytes }).collect()
+        sizes.into_iter().map(|bytes| self.holder.count(bytes)).collect()
     }
 
     /// A text for the status, while receives wait for memory.
@@ -85,16 +84,5 @@ pub(crate) struct ExpectedMessages {
 impl Drop for ExpectedMessages {
     fn drop(&mut self) {
         self.all.expected.fetch_sub(self.bytes, Relaxed);
-    }
-}
-
-pub(crate) struct CountedMessage {
-    all: Arc<ReceivedMessages>,
-    bytes: usize,
-}
-
-impl Drop for CountedMessage {
-    fn drop(&mut self) {
-        self.all.holder.remove(self.bytes);
     }
 }

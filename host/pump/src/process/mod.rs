@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use pumphouse_contract::message_memory::CountedBytes;
 use pumphouse_contract::ports::{Action, SettleFailure};
 use pumphouse_contract::routing::{BindingState, Unmatched};
 use pumphouse_contract::{BrokerCount, Decision, Delivery, Reason, RejectionCause, TraceContext};
@@ -26,7 +27,6 @@ use crate::incoming::Incoming;
 use crate::lanes::{Place, Unfinished};
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
-use crate::limits::memory::CountedMessage;
 use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
 use crate::record::log::{self, FirstTime};
@@ -71,7 +71,7 @@ async fn run_task(
     leased: LeasedDelivery,
     place: Option<Place>,
     mut slot: Slot,
-    (expected_settlement, _memory): (ExpectedSettlement, CountedMessage),
+    (expected_settlement, _memory): (ExpectedSettlement, CountedBytes),
 ) {
     let _in_progress = context.progress.begin(leased.message(), context.now());
     let recall = Recall::new(context.name(), &context.signals, Some(&leased));

@@ -39,6 +39,8 @@ pub(crate) struct AttemptRecord<'a> {
     /// The call that has led to the decision.
     pub(crate) call: Option<TimedReport>,
     pub(crate) has_committed: bool,
+    /// The size in bytes at which the host has aborted the last call, if it has.
+    pub(crate) aborted_at_size: Option<u64>,
     /// This attempt or an earlier one has committed, and its messages can't be published (T-6).
     pub(crate) has_unpublished_commit: bool,
     /// The handler's messages that their destinations have confirmed.
@@ -57,6 +59,7 @@ impl<'a> AttemptRecord<'a> {
             unfinished_call_since: None,
             call: None,
             has_committed: false,
+            aborted_at_size: None,
             has_unpublished_commit: false,
             published: Vec::new(),
             mark_may_be_of_other_message: false,

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use pumphouse_contract::ports::Statement;
+use sha2::{Digest as _, Sha256};
 
 use crate::wire::Wire;
 
@@ -13,8 +14,9 @@ const MAX_PARAMETERS: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct StatementCache {
-    /// By text. A text can be prepared with several lists of types.
-    statements: HashMap<String, Vec<Prepared>>,
+    /// By the hash of the text, because the texts of all connections would need too much memory. A
+    /// text can be prepared with several lists of types.
+    statements: HashMap<[u8; 32], Vec<Prepared>>,
     count: usize,
     /// The pool's count of schema changes when this cache was last emptied.
     generation: u64,
@@ -34,22 +36,22 @@ impl StatementCache {
     }
 
     pub(crate) fn find(&self, statement: &Statement) -> Option<&Prepared> {
-        let mut candidates = self.statements.get(&statement.text)?.iter();
+        if !is_worth_keeping(statement) {
+            return None;
+        }
+        let mut candidates = self.statements.get(&hash(statement))?.iter();
         candidates.find(|it| it.types.iter().copied().eq(types(statement)))
     }
 
-    /// A name for a new statement, if it is worth keeping. One without parameters usually has its
-    /// values in the text, and is never seen again.
+    /// A name for a new statement, if the cache will keep it.
     pub(crate) fn new_name(&self, statement: &Statement) -> Option<String> {
-        let is_kept = self.count < MAX_STATEMENTS
-            && statement.text.len() <= MAX_TEXT_BYTES
-            && (1..=MAX_PARAMETERS).contains(&statement.parameters.len());
+        let is_kept = self.count < MAX_STATEMENTS && is_worth_keeping(statement);
         is_kept.then(|| format!("pumphouse_{}", self.count))
     }
 
     pub(crate) fn insert(&mut self, name: String, statement: &Statement, inferred_types: Vec<u32>) {
         let prepared = Prepared { name, types: types(statement).collect(), inferred_types };
-        self.statements.entry(statement.text.clone()).or_default().push(prepared);
+        self.statements.entry(hash(statement)).or_default().push(prepared);
         self.count += 1;
     }
 
@@ -62,6 +64,16 @@ impl StatementCache {
             *self = Self { generation, ..Self::default() };
         }
     }
+}
+
+/// A statement without parameters usually has its values in the text, and is never seen again.
+fn is_worth_keeping(statement: &Statement) -> bool {
+    statement.text.len() <= MAX_TEXT_BYTES
+        && (1..=MAX_PARAMETERS).contains(&statement.parameters.len())
+}
+
+fn hash(statement: &Statement) -> [u8; 32] {
+    Sha256::digest(&statement.text).into()
 }
 
 fn types(statement: &Statement) -> impl Iterator<Item = u32> {

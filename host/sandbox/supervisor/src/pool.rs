@@ -217,6 +217,10 @@ impl InstanceSlot {
         self.instance.take()
     }
 
+    fn has_room_for(&self, size: u64) -> bool {
+        self.memory.as_ref().is_none_or(|memory| memory.allowance >= size)
+    }
+
     fn belongs_to(&self, group: &Arc<InstanceGroup>) -> bool {
         Arc::ptr_eq(&self.group, group)
     }
@@ -268,15 +272,17 @@ impl WarmPool {
         Self { pool, group, budget, policy }
     }
 
-    /// Returns an idle instance, or waits for a slot and for memory. Also returns how long it has
-    /// waited for memory. Cancel-safe.
-    pub(crate) async fn acquire(&self) -> (InstanceSlot, Duration) {
-        if let Some(slot) = self.take_idle() {
+    /// Returns an idle instance, or waits for a slot and for memory. The instance may have `min_size`
+    /// bytes, if the tenant can get that much. Also returns how long it has waited for memory.
+    /// Cancel-safe.
+    pub(crate) async fn acquire(&self, min_size: u64) -> (InstanceSlot, Duration) {
+        if let Some(slot) = self.take_idle(min_size) {
             return (slot, Duration::ZERO);
         }
         let mut slot = self.pool.acquire(&self.group).await;
-        if slot.instance.is_none() {
-            slot.memory = self.budget.try_reserve();
+        if slot.instance.is_none() || !slot.has_room_for(min_size) {
+            (slot.instance, slot.memory) = (None, None);
+            slot.memory = self.budget.try_reserve(min_size);
         }
         if slot.memory.is_some() {
             return (slot, Duration::ZERO);
@@ -284,13 +290,13 @@ impl WarmPool {
 
         let began = Instant::now();
         // Boxed, so that this rare path doesn't enlarge every call's future.
-        (Box::pin(self.wait_for_memory(slot)).await, began.elapsed())
+        (Box::pin(self.wait_for_memory(slot, min_size)).await, began.elapsed())
     }
 
     /// Takes an instance that becomes idle meanwhile, because that has its memory already.
-    async fn wait_for_memory(&self, mut slot: InstanceSlot) -> InstanceSlot {
+    async fn wait_for_memory(&self, mut slot: InstanceSlot, min_size: u64) -> InstanceSlot {
         let _blocked = self.group.owner.tenant.count_as_blocked();
-        let mut reserve = pin!(self.budget.reserve());
+        let mut reserve = pin!(self.budget.reserve(min_size));
         loop {
             tokio::select! {
                 biased;
@@ -300,7 +306,7 @@ impl WarmPool {
                 }
                 () = self.group.became_idle.notified() => {}
             }
-            if let Some(idle) = self.take_idle() {
+            if let Some(idle) = self.take_idle(min_size) {
                 return idle;
             }
         }
@@ -323,7 +329,7 @@ impl WarmPool {
         // In a full pool, no instance becomes idle: each goes to a call that waits for a slot. So
         // `Some(None)` ends the wait without an instance.
         let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
-        let find = || match self.take_idle() {
+        let find = || match self.take_idle(0) {
             Some(idle) => Some(Some(idle)),
             None if is_pool_full() => Some(None),
             None => None,
@@ -333,12 +339,14 @@ impl WarmPool {
     }
 
     /// Takes the most recently used instance, so that the others can expire.
-    fn take_idle(&self) -> Option<InstanceSlot> {
+    fn take_idle(&self, min_size: u64) -> Option<InstanceSlot> {
         if self.policy == InstancePolicy::Fresh {
             return None;
         }
         let mut idle = self.pool.idle.lock();
-        let index = idle.iter().rposition(|entry| entry.slot.belongs_to(&self.group))?;
+        let fits =
+            |slot: &InstanceSlot| slot.belongs_to(&self.group) && slot.has_room_for(min_size);
+        let index = idle.iter().rposition(|entry| fits(&entry.slot))?;
         Some(idle.remove(index).slot)
     }
 }

@@ -1,4 +1,5 @@
-//! Eight Kafka subscriptions, each with 100,000 records of 1 KB. Each call takes a second.
+//! Eight Kafka subscriptions, each with 100,000 records of 1 KB. Each call takes a second. During
+//! the attacks, further subscriptions read records that expand a thousand times.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread::sleep;
@@ -13,6 +14,8 @@ const SUBSCRIPTIONS: usize = 8;
 const PARTITIONS: u32 = 12;
 const RECORDS: usize = 100_000;
 const BATCH: usize = 2_000;
+/// Each has a topic with about 450 MB of records, which fit into one fetch.
+pub(crate) const COMPRESSIONS: [&str; 2] = ["gzip", "zstd"];
 
 /// One topic, which each subscription reads with a new group.
 pub(crate) struct Backlogs {
@@ -36,6 +39,16 @@ impl Backlogs {
             }));
             runtime.block_on(server.send("backlog", &records)).unwrap();
         }
+
+        let body =
+            json!({ "do": "sleep", "ms": 1_000, "padding": "x".repeat(900_000) }).to_string();
+        let records = vec![KafkaRecord { key: None, ..KafkaRecord::new("", &body) }; 20];
+        for topic in COMPRESSIONS {
+            runtime.block_on(server.create_topic(topic, PARTITIONS, json!({}))).unwrap();
+            let send =
+                json!({ "do": "send", "topic": topic, "records": records, "compression": topic });
+            (0..25).for_each(|_| runtime.block_on(server.run(send.clone())).unwrap());
+        }
         Self { server, groups: AtomicUsize::new(0), _runtime: runtime }
     }
 
@@ -57,6 +70,19 @@ impl Backlogs {
             );
         }
         text
+    }
+
+    /// Goes after [`Self::configuration`].
+    pub(crate) fn expanding_subscriptions(&self) -> String {
+        let subscription = |topic| {
+            let group = self.groups.fetch_add(1, Relaxed);
+            format!(
+                "[subscriptions.expanding-{topic}]
+                 source.kafka = {{ topic = '{topic}', group = 'group-{group}', start = 'earliest' }}
+                 handler = 'backlogs/work'\n"
+            )
+        };
+        COMPRESSIONS.map(subscription).concat()
     }
 
     /// Starts a host through this command. Returns the messages that it handles in a second, once

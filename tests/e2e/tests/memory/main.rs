@@ -109,6 +109,12 @@ fn attack_host(memory: u64) {
 
     check_small_tenant(&host, &sent);
     assert_eq!(cgroup.oom_kills(), 0, "the kernel killed a process");
+    for compression in backlog::COMPRESSIONS {
+        let labels = [("subscription", &*format!("expanding-{compression}")), ("outcome", "ack")];
+        let acks = host.metrics().sum("pumphouse_deliveries_total", &labels);
+        println!("records with {compression}: {acks} handled");
+        assert!(acks > 0.0, "no record with {compression} was handled");
+    }
     assert!(!delayed_tenants.is_empty(), "the attack was too weak: no tenant waited for memory");
     assert!(
         uploads.contains_key(COMPILER_KILLED),
@@ -128,7 +134,8 @@ fn configure() -> TestEnv {
              concurrency = {concurrency}\n"
         )
     };
-    let mut text = BACKLOGS.configuration() + &tenant(SMALL_TENANT, "", 16);
+    let mut text = BACKLOGS.configuration() + &BACKLOGS.expanding_subscriptions();
+    text += &tenant(SMALL_TENANT, "", 16);
     for attacker in &ATTACKERS {
         text += &tenant(attacker.name, attacker.keys, CONCURRENCY);
         text += &format!("[tenants.{}.handlers.bomb]\n", attacker.name);

@@ -94,7 +94,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 /// Dependencies that only some crates may have.
-const RESTRICTED: [(&str, &[&str]); 14] = [
+const RESTRICTED: [(&str, &[&str]); 15] = [
     ("wasmtime", &["pumphouse-http", "pumphouse-worker"]),
     ("wasmtime-wasi", &["pumphouse-http", "pumphouse-worker"]),
     ("wasmtime-wasi-http", &["pumphouse-http", "pumphouse-worker"]),
@@ -104,6 +104,7 @@ const RESTRICTED: [(&str, &[&str]); 14] = [
     ("rocketmq-client-rust", &["pumphouse-rocketmq"]),
     ("rocketmq-runtime", &["pumphouse-rocketmq"]),
     ("rdkafka", &["pumphouse-kafka"]),
+    ("rdkafka-sys", &["pumphouse-kafka"]),
     ("tokio-postgres", &["pumphouse-pgmq", "pumphouse-postgres", "pumphouse-sql"]),
     ("opentelemetry", &["pumphouse-otel"]),
     ("axum", &["pumphouse-admin"]),

@@ -95,8 +95,9 @@ impl Fixture {
         let server = shared_server().await;
         let url = server.create_database().await.unwrap();
         let catalog = OneDestination::new(broker);
-        let host =
-            async || DeadLetterService::new(&open(&url).await, catalog.clone(), clock.clone());
+        let host = async || {
+            DeadLetterService::new(&open(&url).await, catalog.clone(), clock.clone(), u64::MAX)
+        };
         let (a, b) = (host().await, host().await);
         Self { a, b, store: open(&url).await, catalog, url, _server: server }
     }
@@ -322,7 +323,7 @@ async fn without_the_store_a_request_for_a_job_fails() {
     let store = try_open("postgres://nobody@127.0.0.1:1/none").await.unwrap();
     let clock = Arc::new(SystemClock::new());
     let catalog = OneDestination::new(EmbeddedQueues::memory(clock.clone()));
-    let host = DeadLetterService::new(&store, catalog, clock);
+    let host = DeadLetterService::new(&store, catalog, clock, u64::MAX);
 
     assert!(host.start(request(Operation::Scan)).await.is_err());
     assert!(host.wait("job", 0, MINUTE).await.is_err());

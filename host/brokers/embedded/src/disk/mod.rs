@@ -270,7 +270,7 @@ fn load_queues(
             first_received_at: row.first_received_at,
             message: None,
             is_dead_letter: is_dead_letter(&row.headers),
-            _quota: quota.count(usage, row.size, &row.headers),
+            quota: quota.count(usage, row.size, &row.headers),
         };
         let delayed_until = row.remaining_delay.map(|delay| now.plus(delay));
         queue.update(|index| match delayed_until {

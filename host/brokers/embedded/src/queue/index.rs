@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 use pumphouse_contract::copy::is_dead_letter;
+use pumphouse_contract::message_memory::MAX_RECEIVE_BYTES;
 use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_contract::{Lease, Message, Mono, Timestamp};
 
@@ -33,7 +34,7 @@ pub(crate) struct Entry {
     /// Whether it has rejection metadata.
     pub(crate) is_dead_letter: bool,
     /// Frees the message's share of the quota when it is removed.
-    pub(crate) _quota: QuotaGuard,
+    pub(crate) quota: QuotaGuard,
 }
 
 impl Entry {
@@ -46,7 +47,7 @@ impl Entry {
             first_received_at: None,
             is_dead_letter: is_dead_letter(&message.headers),
             message: Some(message),
-            _quota: quota,
+            quota,
         }
     }
 }
@@ -217,11 +218,22 @@ impl Index {
         }
     }
 
+    /// How many of the first `max` ready messages make one batch.
+    fn batch_size(&self, max: usize) -> usize {
+        let mut bytes = 0;
+        let batch = self.ready.iter().take(max).take_while(|sequence| {
+            let has_room = bytes < MAX_RECEIVE_BYTES;
+            bytes += self.items.get(sequence).map_or(0, |item| item.entry.quota.bytes());
+            has_room
+        });
+        batch.count()
+    }
+
     /// Reserves up to `max` messages and counts their delivery. Call [`Self::confirm_take`] or
     /// [`Self::cancel_take`] next.
     pub(crate) fn take(&mut self, max: usize, lease: Lease, now: Timestamp) -> Vec<TakenMessage> {
         self.expire_timers(lease.received);
-        let batch = self.ready.drain(..max.min(self.ready.len())).filter_map(|sequence| {
+        let batch = self.ready.drain(..self.batch_size(max)).filter_map(|sequence| {
             let Item { entry, state } = self.items.get_mut(&sequence)?;
             *state = Availability::Taken;
             entry.count = entry.count.saturating_add(1);

@@ -13,6 +13,17 @@ use crate::support::*;
 const FILE: &str = "broker.sqlite";
 
 #[tokio::test]
+async fn a_receive_reads_only_a_few_large_messages_from_the_disk() {
+    let queue = TestQueue::durable().await;
+    for _ in 0..5 {
+        queue.publish(None, &"x".repeat(3 << 20)).await;
+    }
+    let queue = queue.reopen().await;
+    assert_eq!(queue.receive(10, NOW, LONG).await.len(), 3);
+    assert_eq!(queue.receive(10, NOW, LONG).await.len(), 2);
+}
+
+#[tokio::test]
 async fn reopening_keeps_counts_delays_and_order_and_ends_leases() {
     let queue = TestQueue::durable().await;
     for (key, body) in

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::message_memory::MessageHolder;
 use pumphouse_contract::with_causes;
 use pumphouse_reader::Secret;
 use rdkafka::client::{NativeClient, OAuthToken};
@@ -35,6 +36,8 @@ pub(crate) enum Rebalance {
 /// Each client has one. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Context {
+    /// Counts the batches that a consumer has unpacked.
+    pub(super) batches: Arc<MessageHolder>,
     token: Option<Secret>,
     uses_tls: bool,
     state: Arc<Mutex<State>>,
@@ -55,12 +58,13 @@ impl State {
 }
 
 impl Context {
-    pub(super) fn new(settings: &ClientSettings) -> Self {
+    pub(super) fn new(settings: &ClientSettings, batches: MessageHolder) -> Self {
         let token = match &settings.sasl {
             Some(Sasl::Token(token)) => Some(token.clone()),
             _ => None,
         };
-        Self { token, uses_tls: settings.tls.is_some(), state: Arc::default() }
+        let (batches, uses_tls) = (Arc::new(batches), settings.tls.is_some());
+        Self { batches, token, uses_tls, state: Arc::default() }
     }
 
     /// A request that can't get a connection only times out, even if the password is wrong. This

@@ -6,6 +6,7 @@
 //!
 //! Most calls of the library block, even dropping a client.
 
+mod batches;
 mod context;
 pub(crate) mod error;
 pub(crate) mod ffi;
@@ -60,9 +61,12 @@ const PRODUCER: &[(&str, &str)] = &[
     ("linger.ms", "0"),
     // A record may only fit into its topic because its sender compressed it. Its copy must fit too.
     ("compression.type", "zstd"),
-    // Before compression. The client may fail to decompress more, and so to read its dead letters.
+    // Before compression. A host with 256 MiB can still unpack such a dead letter.
     ("message.max.bytes", "32000000"),
 ];
+
+/// The producer's queue, in KiB: at least the largest message, and at most librdkafka's default.
+const PRODUCER_QUEUE_KIB: (usize, usize) = (32 << 10, 1 << 20);
 
 /// Kafka's tools reset a group to the end that includes open transactions. With `read_committed`,
 /// that offset would be past the end, and look like a truncation.
@@ -79,8 +83,7 @@ const CONSUMER: &[(&str, &str)] = &[
     // A partition that is resumed waits for the fetch in progress.
     ("fetch.wait.max.ms", "200"),
     ("fetch.queue.backoff.ms", "10"),
-    // The client decompresses a whole answer, and gzip can expand it a thousand times. A larger
-    // batch still arrives, alone.
+    // A response isn't counted until it is unpacked. A larger batch still arrives, alone.
     ("fetch.max.bytes", "1048576"),
     // A full window discards what was fetched ahead for it, and later fetches that again.
     ("max.partition.fetch.bytes", "262144"),
@@ -135,10 +138,16 @@ impl Client {
         self.run(|client| {
             let timeout = client.timeouts.publish.as_millis().to_string();
             let batch = BATCH_BYTES.to_string();
-            client.get_or_create(
-                &client.producer,
-                &[PRODUCER, &[("message.timeout.ms", &timeout), ("batch.size", &batch)]].concat(),
-            )
+            // In an outage, the queue keeps a message even if its call was aborted.
+            let (min_kib, max_kib) = PRODUCER_QUEUE_KIB;
+            let queue =
+                (client.message_memory.capacity() >> 10).clamp(min_kib, max_kib).to_string();
+            let limits = [
+                ("message.timeout.ms", &*timeout),
+                ("batch.size", &batch),
+                ("queue.buffering.max.kbytes", &queue),
+            ];
+            client.get_or_create(&client.producer, &[PRODUCER, &limits].concat())
         })
         .await
     }
@@ -198,7 +207,9 @@ impl Client {
                 ("heartbeat.interval.ms", &heartbeat),
             ]),
         }
-        Ok(self.create(&settings)?.0)
+        let (consumer, _): (Consumer, _) = self.create(&settings)?;
+        batches::register(consumer.context());
+        Ok(consumer)
     }
 
     /// A consumer that reads partitions from these offsets, without joining the group. Blocks.
@@ -230,7 +241,7 @@ impl Client {
             config.set(*key, *value);
         }
 
-        let context = Context::new(&self.settings);
+        let context = Context::new(&self.settings, self.message_memory.add_holder());
         Ok((config.create_with_context(context.clone()).map_err(from_kafka)?, context))
     }
 

@@ -213,6 +213,8 @@ impl Cursor {
                     Some(Code::BrokerTransportFailure | Code::AllBrokersDown | Code::Resolve) => {
                         Ok(false)
                     }
+                    // A batch waits for memory.
+                    Some(Code::CriticalSystemResource) => Ok(false),
                     _ => {
                         Err(self.failure.insert(self.consumer.context().with_cause(error)).clone())
                     }

@@ -50,7 +50,7 @@ impl State {
         (self.memory.limit() / 2).clamp(MIN_BYTES, MAX_BYTES)
     }
 
-    /// At the limit, only restores still read. One huge record that is deferred doesn't count,
+    /// At the limit, only one restore still reads. One huge record that is deferred doesn't count,
     /// because it must not hold up all other keys.
     fn is_at_limit(&self, held_bytes: usize) -> bool {
         let limit = 2 * self.shared_bytes();
@@ -68,6 +68,17 @@ impl State {
         share.max(shared_bytes.saturating_sub(held_bytes) / FREE_MEMORY_DIVISOR)
     }
 
+    /// The partition that is read even at the limit. A restore can't deliver anything until it has all
+    /// its records, so restores would otherwise wait for each other forever.
+    fn leading_restore(&self) -> Option<i32> {
+        let windows = self.partitions.iter().map(|(number, it)| (*number, &it.window));
+        let (restoring, restored): (Vec<_>, Vec<_>) =
+            windows.partition(|(_, window)| window.left_to_restore() > 0);
+        let (number, _) = restoring.into_iter().max_by_key(|(_, window)| window.bytes())?;
+        let restored_bytes = restored.iter().map(|(_, window)| window.bytes()).sum();
+        (!self.is_at_limit(restored_bytes)).then_some(number)
+    }
+
     /// Returns the partitions that must not be fetched, now that one has grown.
     pub(super) fn pause_full_windows(
         &mut self,
@@ -78,11 +89,15 @@ impl State {
         self.memory.set(held_bytes);
         let max_backlog = self.recently_taken.max_backlog();
         let (max_bytes, mut full) = (self.max_window_bytes(held_bytes), Vec::new());
-        let affected = if max_bytes == 0 { 0..=i32::MAX } else { grown..=grown };
+        let is_at_limit = max_bytes == 0;
+        let affected = if is_at_limit { 0..=i32::MAX } else { grown..=grown };
+        let leading_restore = if is_at_limit { self.leading_restore() } else { None };
+
         for (&number, partition) in self.partitions.range_mut(affected) {
             let is_fetched = number == grown || partition.fetch_paused_at.is_none();
             let has_enough = partition.window.backlog() >= max_backlog;
-            if is_fetched && (has_enough || partition.window.is_full(max_bytes)) {
+            let must_pause = is_at_limit || has_enough || partition.window.is_full(max_bytes);
+            if is_fetched && must_pause && Some(number) != leading_restore {
                 partition.fetch_paused_at = Some(now);
                 full.push(number);
             }
@@ -95,12 +110,17 @@ impl State {
         let held_bytes = self.held_bytes();
         self.memory.set(held_bytes);
         let max_bytes = self.max_window_bytes(held_bytes);
+        if max_bytes == 0 {
+            let leading_restore = self.leading_restore();
+            let resume = |number| {
+                self.partitions.get_mut(&number)?.fetch_paused_at.take()?;
+                Some(number)
+            };
+            return Vec::from_iter(leading_restore.and_then(resume));
+        }
+
         let max_backlog = self.recently_taken.max_backlog();
-        let max_partitions = match held_bytes {
-            _ if max_bytes == 0 => 0,
-            held if held >= self.shared_bytes() => 1,
-            _ => usize::MAX,
-        };
+        let max_partitions = if held_bytes >= self.shared_bytes() { 1 } else { usize::MAX };
 
         let mut waiting = Vec::from_iter(self.partitions.iter_mut().filter(|(_, it)| {
             let needs_records =
@@ -165,6 +185,43 @@ mod tests {
         let mut states = Vec::from_iter((0..8).map(|_| State::new(memory.add_holder())));
         states.iter_mut().for_each(|state| _ = read_until_paused(state, 500_000));
         assert!(states.iter().map(State::held_bytes).sum::<usize>() < memory.capacity());
+    }
+
+    #[test]
+    fn at_the_limit_one_restore_goes_on_and_the_others_wait() {
+        let now = Now { mono: Mono::default(), wall: Timestamp(0) };
+        let (body, ordering_key) = (vec![0; 1 << 20].into(), Some("hot".to_owned()));
+        let message = Arc::new(Message { body, ordering_key, ..Message::default() });
+        let record = |offset| Record { offset, message: message.clone(), undecodable: None };
+
+        // A larger host had a head and 39 followers in each partition.
+        let mut previous = Window::new(Checkpoint::at(0), 0);
+        (0..40).for_each(|offset| previous.insert(record(offset), now));
+        previous.take(40, now.mono, now.mono);
+        let mut state = State::new(MessageMemory::new(512 << 20).add_holder());
+        for number in 0..12 {
+            let window = Window::new(previous.checkpoint(now), 0);
+            state.partitions.insert(number, OwnedPartition::new(window));
+        }
+
+        let mut restored = 0;
+        while restored < 12 {
+            state.resume_windows(now.mono.plus(Duration::from_secs(1)));
+            let fetched = state.partitions.iter().filter(|(_, it)| it.fetch_paused_at.is_none());
+            let fetched = Vec::from_iter(fetched.map(|(number, _)| *number));
+            assert!(!fetched.is_empty(), "all restores wait");
+
+            for number in fetched {
+                let window = &mut state.partitions.get_mut(&number).unwrap().window;
+                window.insert(record(window.position()), now);
+                if window.left_to_restore() == 0 {
+                    state.partitions.remove(&number); // as if its records were handled
+                    restored += 1;
+                }
+                state.pause_full_windows(number, state.held_bytes(), now.mono);
+                assert!(state.held_bytes() < 90 << 20);
+            }
+        }
     }
 
     #[test]

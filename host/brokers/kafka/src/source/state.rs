@@ -25,7 +25,7 @@ use crate::wire::Record;
 /// How long `status` shows a loss.
 const LOSS_SHOWN_FOR: Duration = Duration::from_hours(1);
 /// The client tries such a batch again twice a second.
-const UNREADABLE_BATCH_SHOWN_FOR: Duration = Duration::from_secs(10);
+const WAITING_BATCH_SHOWN_FOR: Duration = Duration::from_secs(10);
 /// `status` shows a restore that has this many offsets left.
 const LONG_RESTORE: u64 = 100_000;
 
@@ -70,8 +70,8 @@ pub(super) struct State {
     /// The topic's id at the last request.
     pub(super) topic_id: Option<TopicId>,
     pub(super) without_leader: Vec<i32>,
-    /// When a batch last failed to decompress, and why.
-    pub(super) unreadable_batch: Option<(Mono, String)>,
+    /// When the client last couldn't unpack a batch, and why.
+    pub(super) waiting_batch: Option<(Mono, String)>,
     pub(super) lost_records: u64,
     /// When records were last lost, and which.
     pub(super) last_loss: Option<(Mono, String)>,
@@ -263,7 +263,7 @@ impl State {
         let problems = [
             without_leader.map(|it| format!("partition {it} has no leader, so its records wait")),
             waiting,
-            recent(&self.unreadable_batch, UNREADABLE_BATCH_SHOWN_FOR),
+            recent(&self.waiting_batch, WAITING_BATCH_SHOWN_FOR),
             recent(&self.last_loss, LOSS_SHOWN_FOR),
         ];
         problems.into_iter().flatten().reduce(|first, second| format!("{first}; also, {second}"))

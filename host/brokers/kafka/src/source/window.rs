@@ -365,7 +365,7 @@ impl Window {
         self.heads.values().map(|it| it.record.size()).max().unwrap_or(0)
     }
 
-    /// Whether reading must stop. A restore needs all its records, so it goes on.
+    /// Whether reading must stop. A restore needs all its records, so it is never full.
     pub(super) fn is_full(&self, max_bytes: usize) -> bool {
         // One huge record that is deferred must not hold up all other keys.
         let has_too_many_bytes =

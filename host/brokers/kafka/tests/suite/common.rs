@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use pumphouse_broker_common::{Broker, Brokers, ConnectContext, Connection, OpenError, OpenSource};
 use pumphouse_config::Subscription;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{ReceiveError, Sink, Source};
 use pumphouse_contract::{Clock, Delivery};
 use pumphouse_kafka::KafkaBroker;
@@ -38,6 +39,7 @@ pub(crate) struct Setup {
     pub(crate) session: &'static str,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) section: String,
+    pub(crate) memory: MessageMemory,
 }
 
 impl Setup {
@@ -52,6 +54,7 @@ impl Setup {
             session: Kafka::SESSION_TIMEOUT,
             clock: Arc::new(SystemClock::new()),
             section: String::new(),
+            memory: MessageMemory::default(),
         }
     }
 
@@ -90,7 +93,8 @@ impl Setup {
     }
 
     pub(crate) async fn try_connect(&self) -> Result<Host, OpenError> {
-        let Self { topic, addresses, provision, protocol, start, session, clock, section } = self;
+        let Self { topic, addresses, provision, protocol, start, session, clock, section, .. } =
+            self;
         let text = format!(
             "[kafka]\nbootstrap_servers = {addresses:?}\nprovision = '{provision}'\n\
              group_protocol = '{protocol}'\n{session}\n{section}\n\
@@ -108,7 +112,7 @@ impl Setup {
         let context = ConnectContext {
             clock: clock.clone(),
             state_directory: "".into(),
-            message_memory: Default::default(),
+            message_memory: self.memory.clone(),
         };
         let connection =
             KafkaBroker.connect(&subscription.source.endpoint.connection, &context).await?;

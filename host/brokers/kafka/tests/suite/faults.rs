@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::ports::{Action, PublishError, ReceiveError, SettleFailure};
 use pumphouse_contract::{Count, Outgoing};
 use pumphouse_test_brokers::{Kafka, KafkaRecord, TcpProxy};
@@ -88,6 +89,41 @@ async fn a_topic_that_is_replaced_unnoticed_loses_none_of_its_new_records() {
     }
 }
 
+/// A producer that accepts huge records.
+async fn compressing_sender(compression: &str) -> FutureProducer {
+    ClientConfig::new()
+        .set("bootstrap.servers", server().await.address())
+        .set("compression.type", compression)
+        .set("message.max.bytes", "200000000")
+        .set("partitioner", "murmur2")
+        .create()
+        .unwrap()
+}
+
+#[tokio::test]
+async fn a_small_host_reads_a_backlog_that_expands_until_a_batch_is_too_large_for_it() {
+    for compression in ["gzip", "snappy", "lz4", "zstd"] {
+        let memory = MessageMemory::new(32 << 20);
+        let setup = Setup { memory, ..Setup::with_partitions(1).await };
+        let sender = compressing_sender(compression).await;
+        for mib in [1, 1, 3, 1, 1, 1, 1, 1, 5] {
+            let zeros = vec![0; mib << 20];
+            let record = FutureRecord::<str, _>::to(&setup.topic).payload(&zeros);
+            sender.send(record, Duration::ZERO).await.map_err(|(error, _)| error).unwrap();
+        }
+
+        let source = setup.source().await;
+        for mib in [1, 1, 3, 1, 1, 1, 1, 1] {
+            let delivery = next(&*source).await;
+            assert_eq!(delivery.message.body.len(), mib << 20, "{compression}");
+            ack(&*source, &delivery).await;
+        }
+        assert_idle(&*source).await;
+        let problem = eventually_some("a problem", async || source.problem()).await;
+        assert_says(&problem, "of message at 8");
+    }
+}
+
 #[tokio::test]
 async fn a_batch_that_is_too_large_to_decompress_stops_only_its_partition() {
     let setup = Setup::with_partitions(2).await;
@@ -95,13 +131,7 @@ async fn a_batch_that_is_too_large_to_decompress_stops_only_its_partition() {
     let bomb = Outgoing { body: vec![0; 101_000_000].into(), ..keyed("", KEYS[0]) };
     assert!(matches!(sink.publish(bomb.clone()).await, Err(PublishError::Refused(..))));
 
-    let sender: FutureProducer = ClientConfig::new()
-        .set("bootstrap.servers", server().await.address())
-        .set("compression.type", "zstd")
-        .set("message.max.bytes", "200000000")
-        .set("partitioner", "murmur2")
-        .create()
-        .unwrap();
+    let sender = compressing_sender("zstd").await;
     let record = FutureRecord::to(&setup.topic).key(KEYS[0]).payload(&bomb.body[..]);
     sender.send(record, Duration::ZERO).await.map_err(|(error, _)| error).unwrap();
     setup.send(&[(KEYS[0], "waits")]).await;

@@ -65,6 +65,17 @@ async fn json_that_would_print_as_a_gigabyte_is_never_printed() {
 }
 
 #[tokio::test]
+async fn rows_that_are_small_only_on_the_disk_arrive_in_small_batches_and_uncounted() {
+    let fixture = Fixture::new(Order::Unordered).await;
+    fixture.insert(5, "now(), to_jsonb(repeat('x', 3 << 20)), NULL").await;
+
+    for messages in [3, 2] {
+        let batch = fixture.receive().await;
+        assert_eq!(Vec::from_iter(batch.iter().map(|it| count(it).0)), vec![0; messages]);
+    }
+}
+
+#[tokio::test]
 async fn large_rows_arrive_in_small_batches() {
     let fixture = Fixture::new(Order::Unordered).await;
     fixture.execute("ALTER TABLE pgmq.q_orders ALTER message SET STORAGE EXTERNAL").await;

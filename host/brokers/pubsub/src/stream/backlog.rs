@@ -5,9 +5,12 @@
 //! them in that order.
 
 use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
+use prost::Message as _;
 use pumphouse_contract::Mono;
+use pumphouse_contract::message_memory::MessageHolder;
 
 use super::lane::{Gap, InFlight, Lane, PendingRelease, Position, PushedMessage};
 
@@ -20,6 +23,9 @@ pub(crate) const MAX_BUFFER_TIME: Duration = Duration::from_secs(3600);
 
 /// How many idle keys to remember because some of their messages were released.
 const MAX_IDLE_LANES: usize = 10_000;
+
+/// A stream gets at most one of this many parts of the memory for messages.
+const MIN_STREAM_PARTS: usize = 8;
 
 /// Messages to release: ack ids in the order of publication, grouped by delay.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -87,6 +93,9 @@ pub(crate) enum LeaseState {
 #[derive(Debug)]
 pub(crate) struct Backlog {
     capacity: usize,
+    memory: Arc<MessageHolder>,
+    /// The bytes that the service may push. They always fit, because an overflow costs a delivery.
+    promised_bytes: usize,
     is_ordered: bool,
     is_closed: bool,
     len: usize,
@@ -98,9 +107,11 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
-    pub(crate) fn new(capacity: usize, is_ordered: bool) -> Self {
+    pub(crate) fn new(capacity: usize, is_ordered: bool, memory: MessageHolder) -> Self {
         Self {
             capacity,
+            memory: Arc::new(memory),
+            promised_bytes: 0,
             is_ordered,
             is_closed: false,
             len: 0,
@@ -115,6 +126,22 @@ impl Backlog {
         self.len
     }
 
+    /// Returns the limit in bytes for a new stream. It is fixed while the stream is open, so it is an
+    /// equal part of the memory for messages, and leaves room for further streams.
+    pub(crate) fn promise_bytes(&mut self) -> usize {
+        let memory = self.memory.memory();
+        self.promised_bytes = memory.equal_part().min(memory.capacity() / MIN_STREAM_PARTS);
+        self.promised_bytes
+    }
+
+    /// Whether a message that is already counted doesn't fit. Only a server that ignores the stream's
+    /// limits causes that, as the emulator does.
+    fn overflows(&self, pushed: &PushedMessage) -> bool {
+        let others = self.memory.held().saturating_sub(pushed.received.encoded_len());
+        let max_bytes = self.memory.limit().max(self.promised_bytes);
+        self.len >= self.capacity || (self.len > 0 && others > max_bytes)
+    }
+
     fn lane_id(&self, pushed: &PushedMessage) -> LaneId {
         match pushed.key() {
             key if self.is_ordered && !key.is_empty() => LaneId::Key(key.to_owned()),
@@ -125,7 +152,8 @@ impl Backlog {
     /// The messages must be in the order in which they arrived.
     pub(crate) fn push(&mut self, messages: Vec<PushedMessage>, now: Mono) -> PushResult {
         let mut result = PushResult::default();
-        for pushed in messages {
+        for mut pushed in messages {
+            pushed.counted = Some(self.memory.count(pushed.received.encoded_len()));
             let lane_id = self.lane_id(&pushed);
             let mut lane = self.lanes.remove(&lane_id).unwrap_or_default();
             self.admit(&mut lane, pushed, now, &mut result);
@@ -149,7 +177,7 @@ impl Backlog {
         };
         // The key is being released, and the message's position depends on the result. It must not
         // overtake a message that didn't fit.
-        if self.len >= self.capacity || !pending.overflowed.is_empty() {
+        if self.overflows(&pushed) || !pending.overflowed.is_empty() {
             pending.overflowed.push(pushed.id().to_owned());
             result.overflow += 1;
             result.releases.add(OVERFLOW_DELAY, pushed.received.ack_id);
@@ -176,7 +204,7 @@ impl Backlog {
                 }
             }
             Position::Release(delay) => result.releases.add(delay, pushed.received.ack_id),
-            Position::Front | Position::Back if self.len >= self.capacity => {
+            Position::Front | Position::Back if self.overflows(&pushed) => {
                 if self.is_ordered && !is_in_flight {
                     let expected_at = now.plus(OVERFLOW_DELAY);
                     lane.open_gap(pushed.id().to_owned(), [], expected_at);

@@ -6,6 +6,7 @@ use pumphouse_contract::Mono;
 
 use super::backlog::{Backlog, Extensions, LeaseState, MAX_BUFFER_TIME, ReleaseOutcome, Releases};
 use super::lane::PushedMessage;
+use pumphouse_contract::message_memory::MessageMemory;
 
 const S: fn(u64) -> Duration = Duration::from_secs;
 const LEASE: u64 = 40;
@@ -29,7 +30,22 @@ fn message(key: &str, ack_id: &str, now: u64) -> PushedMessage {
         received_at: at(now),
         lease_start: at(now),
         lease_end: at(now + LEASE),
+        counted: None,
     }
+}
+
+#[test]
+fn large_messages_overflow_at_the_limit_of_the_memory() {
+    let memory = MessageMemory::with_capacity(5_000);
+    let mut backlog = Backlog::new(10, false, memory.add_holder());
+    let mut messages = Vec::from(["a1", "b1", "c1", "d1", "e1"].map(|id| message("", id, 0)));
+    for pushed in &mut messages {
+        pushed.received.message.as_mut().unwrap().data = vec![0; 1_000].into();
+    }
+
+    assert_eq!(backlog.push(messages, at(0)).overflow, 2);
+    assert_eq!(backlog.take(10, at(0)).len(), 3);
+    assert_eq!(memory.used(), 0);
 }
 
 fn push(backlog: &mut Backlog, key: &str, ack_ids: &[&str], now: u64) -> Releases {
@@ -50,12 +66,12 @@ fn all_extended(ack_ids: Vec<String>) -> Extensions {
 }
 
 fn ordered() -> Backlog {
-    Backlog::new(10, true)
+    Backlog::new(10, true, Default::default())
 }
 
 #[test]
 fn unordered_messages_are_delivered_together_in_arrival_order() {
-    let mut backlog = Backlog::new(10, false);
+    let mut backlog = Backlog::new(10, false, Default::default());
     push(&mut backlog, "k", &["a1", "b1", "c1"], 0);
     assert_eq!(take(&mut backlog, 0), ["a1", "b1", "c1"]);
 }
@@ -225,7 +241,7 @@ fn a_short_lease_is_not_extended_constantly() {
 
 #[test]
 fn overflow_is_released_and_keeps_its_order() {
-    let mut backlog = Backlog::new(2, true);
+    let mut backlog = Backlog::new(2, true, Default::default());
     assert_eq!(push(&mut backlog, "k", &["a1", "b1", "c1", "d1"], 0), releases(10, &["c1", "d1"]));
     assert_eq!(take(&mut backlog, 0), ["a1"]);
     backlog.acknowledge("a1", at(0));
@@ -358,7 +374,13 @@ struct Simulation {
 impl Simulation {
     fn new(capacity: usize) -> Self {
         let service = Service { messages: vec![(0, Availability::AvailableAt(0)); 8] };
-        Self { backlog: Backlog::new(capacity, true), service, capacity, now: 0, in_flight: None }
+        Self {
+            backlog: Backlog::new(capacity, true, Default::default()),
+            service,
+            capacity,
+            now: 0,
+            in_flight: None,
+        }
     }
 
     fn push(&mut self, max: usize) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use pumphouse_contract::Mono;
+use pumphouse_contract::message_memory::CountedBytes;
 
 /// How long to wait for released messages after their delay.
 const GAP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -16,13 +17,15 @@ const MAX_GAP_MESSAGES: usize = 10_000;
 const MIN_REORDER_DELAY: Duration = Duration::from_secs(1);
 
 /// A message that the service has pushed.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug)]
 pub(crate) struct PushedMessage {
     pub(crate) received: ReceivedMessage,
     pub(crate) received_at: Mono,
     /// When its lease began or was last extended.
     pub(crate) lease_start: Mono,
     pub(crate) lease_end: Mono,
+    /// `None` until the backlog has looked at it.
+    pub(crate) counted: Option<CountedBytes>,
 }
 
 impl PushedMessage {

@@ -29,6 +29,7 @@ impl Stream {
             received_at: now,
             lease_start: now,
             lease_end,
+            counted: None,
         });
         let pushed = pushed.collect();
         let _guard = self.release_lock.lock().await;

@@ -133,7 +133,11 @@ impl Stream {
             lease,
             min_remaining: spec.lease.saturating_add(settler.pubsub.timeouts.settle),
             state: Mutex::new(StreamState {
-                backlog: Backlog::new(spec.max_buffered, spec.ordered),
+                backlog: Backlog::new(
+                    spec.max_buffered,
+                    spec.ordered,
+                    settler.pubsub.message_memory.add_holder(),
+                ),
                 connection: Connection::Opening,
                 stop: CancellationToken::new(),
             }),

@@ -34,9 +34,6 @@ const BACKOFF: Backoff = Backoff {
     jitter: Jitter::Equal,
 };
 
-/// A stream's limit is fixed while it is open, so it gets only a part of the memory for messages.
-const STREAM_MEMORY_DIVISOR: usize = 8;
-
 impl Stream {
     /// Keeps the stream open until the source is closed, except during pauses. Releases all
     /// buffered messages each time.
@@ -153,7 +150,7 @@ impl Stream {
     }
 
     fn initial_request(&self) -> StreamingPullRequest {
-        let max_bytes = self.settler.pubsub.message_memory.capacity() / STREAM_MEMORY_DIVISOR;
+        let max_bytes = self.state.lock().backlog.promise_bytes();
         StreamingPullRequest {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),

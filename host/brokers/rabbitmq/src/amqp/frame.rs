@@ -27,8 +27,13 @@ pub(super) const MODIFIED: u64 = 0x27;
 
 /// The largest frame that we accept.
 pub(super) const MAX_FRAME_BYTES: u32 = 128 << 10;
-/// How many transfers RabbitMQ may send. Link credit is the real limit, and each flow renews this.
-pub(super) const WINDOW: u32 = 1 << 30;
+/// The size of the frames into which RabbitMQ splits a message.
+pub(super) const INCOMING_FRAME_BYTES: u32 = 16 << 10;
+/// How many of them RabbitMQ may send until we renew the window: 8 MiB. A renewal comes after half
+/// of them, so the window doesn't delay small messages.
+pub(super) const INCOMING_WINDOW: u32 = 512;
+/// How many transfers we may send. RabbitMQ's window is the real limit.
+pub(super) const OUTGOING_WINDOW: u32 = 1 << 30;
 
 const HEADER_BYTES: usize = 8;
 /// An internal error of RabbitMQ comes with a stack trace.

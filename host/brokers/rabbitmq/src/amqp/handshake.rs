@@ -10,7 +10,7 @@ use pumphouse_broker_common::ErrorKind;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Field::{Binary, Map, Null, Symbol, Text, Uint};
-use super::frame::{self, MAX_FRAME_BYTES, OPEN, SASL_INIT};
+use super::frame::{self, INCOMING_FRAME_BYTES, MAX_FRAME_BYTES, OPEN, SASL_INIT};
 use super::{Error, Field, Value};
 
 const SASL_HEADER: [u8; 8] = *b"AMQP\x03\x01\x00\x00";
@@ -121,7 +121,7 @@ impl Transport {
         let idle_millis = (self.max_silence / 4).as_millis().clamp(1_000, 60_000) as u32;
         let hostname = format!("vhost:{virtual_host}");
         let properties = Map(&[(Symbol("product"), Text("Pumphouse"))]);
-        let mut open = vec![Text("pumphouse"), Text(&hostname), Uint(MAX_FRAME_BYTES), Null];
+        let mut open = vec![Text("pumphouse"), Text(&hostname), Uint(INCOMING_FRAME_BYTES), Null];
         open.extend([Uint(idle_millis), Null, Null, Null, Null, properties]);
 
         self.exchange_header(AMQP_HEADER).await?;

@@ -4,15 +4,21 @@
 //! for (C-18). Credit that a receive leaves unused stays for the next one, because a quorum queue
 //! writes each change to its disks. A *drain* takes it back: RabbitMQ sends what it has, and then
 //! confirms that nothing more is in flight.
+//!
+//! Credit doesn't limit the messages' size. The session's *window* does: while the inbox is full,
+//! we don't renew it, and RabbitMQ keeps the further messages that it has assigned to us.
 
 use std::collections::VecDeque;
 use std::mem;
 
 use bytes::Bytes;
+use pumphouse_contract::message_memory::MAX_RECEIVE_BYTES;
 
 use super::Field;
 use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Uint};
-use super::frame::{ACCEPTED, DISPOSITION, FLOW, MODIFIED, Output, REJECTED, WINDOW};
+use super::frame::{
+    ACCEPTED, DISPOSITION, FLOW, INCOMING_WINDOW, MODIFIED, OUTGOING_WINDOW, Output, REJECTED,
+};
 
 pub(super) const HANDLE: u32 = 1;
 /// RabbitMQ passes more credit to a queue in steps, and delays its answer meanwhile.
@@ -47,6 +53,8 @@ pub(super) struct Receiver {
     pub(super) inbox: VecDeque<Transfer>,
     /// The id and the first parts of a message that spans several frames.
     partial: Option<(u32, Vec<u8>)>,
+    /// The frames that have arrived since the window was renewed.
+    used_window: u32,
     delivery_count: u32,
     pub(super) credit: usize,
     /// How many messages the waiting receives can take.
@@ -68,6 +76,27 @@ impl Receiver {
         self.drains_sent + 1
     }
 
+    /// Whether RabbitMQ must wait until some of the inbox is taken.
+    pub(super) fn is_full(&self) -> bool {
+        let from_queue = || self.inbox.iter().filter(|transfer| !transfer.is_local);
+        self.used_window >= INCOMING_WINDOW / 2
+            && from_queue().map(|it| it.payload.len()).sum::<usize>() >= MAX_RECEIVE_BYTES
+    }
+
+    /// Renews the window if half of it is used, and the inbox has room.
+    pub(super) fn renew_window(&mut self, output: &mut Output) {
+        if self.used_window >= INCOMING_WINDOW / 2 && !self.is_full() {
+            self.used_window = 0;
+            output.write(FLOW, &self.session_fields(output));
+        }
+    }
+
+    /// The first fields of each flow.
+    fn session_fields(&self, output: &Output) -> [Field<'static>; 4] {
+        let window = INCOMING_WINDOW.saturating_sub(self.used_window);
+        [output.next_incoming_id, window, output.next_outgoing_id, OUTGOING_WINDOW].map(Uint)
+    }
+
     /// Sends a flow if the receives need more credit or a drain.
     pub(super) fn send_flow(&mut self, output: &mut Output) {
         let demand = self.demand + self.drain_demand.unwrap_or(0);
@@ -77,8 +106,7 @@ impl Receiver {
             return;
         }
 
-        let (next_in, next_out) = (Uint(output.next_incoming_id), Uint(output.next_outgoing_id));
-        let session = [next_in, Uint(WINDOW), next_out, Uint(WINDOW)];
+        let session = self.session_fields(output);
         let link = [Uint(HANDLE), Uint(self.delivery_count), Uint(credit as u32), Null];
         // RabbitMQ always answers a drain. Other flows must ask for an echo.
         let flags = [Bool(is_drain), Bool(!is_drain)];
@@ -100,6 +128,7 @@ impl Receiver {
 
     /// Only a message's first frame must have its id.
     pub(super) fn on_transfer(&mut self, id: u32, has_more: bool, part: &[u8]) {
+        self.used_window += 1;
         let (id, payload) = self.partial.get_or_insert((id, Vec::new()));
         payload.extend_from_slice(part);
         if !has_more {

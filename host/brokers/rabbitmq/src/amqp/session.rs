@@ -19,7 +19,8 @@ use tokio_util::task::TaskTracker;
 
 use super::Field::{Bool, Described, List, Map, Null, Symbol, Text, Ubyte, Uint};
 use super::frame::{
-    self, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, FLOW, Output, TRANSFER, WINDOW,
+    self, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, FLOW, INCOMING_WINDOW, OUTGOING_WINDOW,
+    Output, TRANSFER,
 };
 use super::handshake::{io_error, performative, read_frame, read_more};
 use super::receiver::{self, Receiver};
@@ -94,7 +95,7 @@ impl Session {
     ) -> Result<Self, Error> {
         let mut state = State::default();
         state.sender.max_frame_bytes = transport.max_frame_bytes;
-        state.output.write(BEGIN, &[Null, Uint(0), Uint(WINDOW), Uint(WINDOW)]);
+        state.output.write(BEGIN, &[Null, Uint(0), Uint(INCOMING_WINDOW), Uint(OUTGOING_WINDOW)]);
         state.unattached_links = write_attaches(&mut state.output, links);
         state.is_pair = matches!(links, Links::Pair(_));
 
@@ -180,12 +181,17 @@ impl Session {
         .await
     }
 
-    /// Takes back the unused credit. Returns the messages that no receive is waiting for.
-    pub(crate) async fn take_surplus(&self) -> Result<Vec<Transfer>, Error> {
+    /// Takes back the unused credit. Returns the messages that no receive is waiting for, and whether
+    /// those are all. If they aren't, the others didn't fit into the inbox: call it again.
+    pub(crate) async fn take_surplus(&self) -> Result<(Vec<Transfer>, bool), Error> {
         let drain = self.shared.update(|state| state.receiver.request_drain(0))?;
         self.wait(|State { receiver, .. }| {
             let needed = receiver.demand.min(receiver.inbox.len());
-            (receiver.drains_done >= drain).then(|| receiver.inbox.split_off(needed).into())
+            let is_complete = receiver.drains_done >= drain;
+            let frees_room =
+                receiver.is_full() && receiver.inbox.range(needed..).any(|it| !it.is_local);
+            (is_complete || frees_room)
+                .then(|| (receiver.inbox.split_off(needed).into(), is_complete))
         })
         .await
     }
@@ -308,6 +314,7 @@ impl Shared {
         }
 
         let result = change(state);
+        state.receiver.renew_window(&mut state.output);
         state.receiver.send_flow(&mut state.output);
         state.sender.send(&mut state.output);
         state.waiting_since =
@@ -407,10 +414,9 @@ impl State {
         // During an alarm, the node is healthy but takes no messages.
         let awaits_confirmation = !self.sender.unconfirmed.is_empty() && self.output.may_transfer();
         let awaits_response = self.is_pair && self.receiver.credit > 0;
-        self.unattached_links > 0
-            || self.receiver.is_flow_in_flight
-            || awaits_confirmation
-            || awaits_response
+        // The answer to a flow comes after the messages that wait for room in the inbox.
+        let awaits_flow = self.receiver.is_flow_in_flight && !self.receiver.is_full();
+        self.unattached_links > 0 || awaits_flow || awaits_confirmation || awaits_response
     }
 
     /// Applies one of RabbitMQ's frames. An error ends the session.

@@ -51,6 +51,38 @@ async fn a_pause_ends_the_wait_and_returns_buffered_messages_without_counting() 
 }
 
 #[tokio::test]
+async fn large_messages_wait_at_the_server_while_the_host_has_enough() {
+    const MESSAGES: usize = 30;
+    let server = server().await;
+    for keys in ["", CLASSIC] {
+        let host = Setup::new(&server, keys).connect().await;
+        let source = host.source().await;
+        host.send(&[&*"x".repeat(2 << 20); MESSAGES]).await;
+
+        // All have credit now, but at most 8 MiB and one more window arrive.
+        let first = source.receive(request(MESSAGES, LONG_WAIT, LEASE)).await.unwrap();
+        eventually("a full inbox", || source.buffered() >= 4).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert!(first.len() <= 8 && source.buffered() <= 8, "{}", source.buffered());
+        for delivery in &first {
+            ack(&*source, delivery).await;
+        }
+
+        let mut deliveries = Vec::new();
+        for _ in 0..10 {
+            deliveries.push(next(&*source).await);
+        }
+        // A pause also returns those that the server has kept for this host.
+        source.set_paused(true);
+        let other = host.source().await;
+        assert!(deliveries.iter().all(|delivery| count(delivery) == Count(0)));
+        while first.len() + deliveries.len() < MESSAGES {
+            deliveries.push(next(&*other).await);
+        }
+    }
+}
+
+#[tokio::test]
 async fn many_concurrent_messages_arrive_once() {
     const MESSAGES: usize = 1_000;
     let server = server().await;

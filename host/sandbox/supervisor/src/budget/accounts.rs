@@ -2,7 +2,7 @@
 //! processes. All sizes are bytes.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::abort::AbortSignal;
 
@@ -20,8 +20,8 @@ const MAX_FILES_PERCENT: u64 = 50;
 
 /// What a worker needs without any instance.
 const WORKER_BYTES: u64 = 4 << 20;
-/// Aborted work that hasn't ended after this time keeps its memory, as far as the budget knows.
-const MAX_ABORT_TIME: Duration = Duration::from_secs(2);
+/// A process gets this much time to end aborted work, and to free a dropped instance.
+const MAX_FREEING_TIME: Duration = Duration::from_secs(2);
 
 pub(super) type ReservationId = u64;
 
@@ -79,6 +79,8 @@ pub(super) struct Accounts {
     tenants_usage: u64,
     files: u64,
     entries: HashMap<ReservationId, Entry>,
+    /// When reservations have ended while memory was short, and their sizes.
+    recently_ended: Vec<(Instant, u64)>,
     /// Each version has at most one request here. Its other calls queue behind that one.
     pub(super) waiting: BTreeMap<ReservationId, Request>,
 }
@@ -186,7 +188,7 @@ impl Accounts {
     }
 
     fn aborted_entries(&self) -> impl Iterator<Item = &Entry> {
-        let is_ending = |signal: &AbortSignal| signal.was_aborted_within(MAX_ABORT_TIME);
+        let is_ending = |signal: &AbortSignal| signal.was_aborted_within(MAX_FREEING_TIME);
         self.entries.values().filter(move |entry| entry.abort.as_ref().is_some_and(is_ending))
     }
 
@@ -209,12 +211,13 @@ impl Accounts {
     }
 
     /// How much the measured memory may grow before a process must be killed. `None` if that must
-    /// happen now. A guest can fill its new pages before its request arrives, so aborted work gets a
-    /// moment to end, unless the memory is far above the limit.
+    /// happen now. A busy worker frees its aborted calls and dropped instances late, so it gets a
+    /// moment for that, unless the memory is far above the limit.
     pub(super) fn headroom(&self) -> Option<u64> {
         let (measured, limit) = (self.measured + self.files, self.percent(KILL_PERCENT));
         limit.checked_sub(measured).or_else(|| {
-            let ending: u64 = self.aborted_entries().map(|entry| entry.bytes).sum();
+            let aborted = self.aborted_entries().map(|entry| entry.bytes);
+            let ending: u64 = aborted.chain(self.recently_ended.iter().map(|it| it.1)).sum();
             let max_excess = ending.min(self.percent(FULL_PERCENT - START_PERCENT));
             (measured <= limit + max_excess).then_some(0)
         })
@@ -295,7 +298,17 @@ impl Accounts {
         self.entries.insert(id, entry);
     }
 
-    pub(super) fn remove(&mut self, id: ReservationId) -> Option<Entry> {
+    /// Ends a reservation.
+    pub(super) fn end(&mut self, id: ReservationId) {
+        let was_short = !self.fits_easily(0);
+        if let Some(entry) = self.remove(id)
+            && was_short
+        {
+            self.recently_ended.push((Instant::now(), entry.bytes));
+        }
+    }
+
+    fn remove(&mut self, id: ReservationId) -> Option<Entry> {
         let entry = self.entries.remove(&id)?;
         self.update_account(entry.tenant, |account| {
             account.entries -= 1;
@@ -314,6 +327,7 @@ impl Accounts {
 
     /// Takes the memory of the host's process, and of each tenant's workers and compilers.
     pub(super) fn set_measured(&mut self, host: u64, processes: &HashMap<usize, u64>) {
+        self.recently_ended.retain(|(time, _)| time.elapsed() < MAX_FREEING_TIME);
         let for_tenants: u64 = self.tenants.values().map(|account| account.in_host).sum();
         self.host = host.saturating_sub(for_tenants);
         self.measured = host + processes.values().sum::<u64>();

@@ -145,3 +145,11 @@ fn a_worker_is_killed_only_if_the_aborted_calls_can_not_free_enough() {
     accounts.set_measured(0, &[(0, 960 * MIB)].into());
     assert_eq!(accounts.headroom(), None);
 }
+
+#[test]
+fn a_worker_gets_a_moment_to_free_an_instance_that_the_host_has_dropped() {
+    let mut accounts = accounts(&[&[400, 350, 60]]);
+    accounts.end(2);
+    accounts.set_measured(0, &[(0, 890 * MIB)].into());
+    assert_eq!(accounts.headroom(), Some(0));
+}

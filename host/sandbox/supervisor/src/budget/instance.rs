@@ -1,15 +1,14 @@
 //! Reserves the memory of instances. All sizes are bytes.
 //!
 //! Reserving `limits.memory` for each would allow only a few calls, although most need a small part
-//! of it. So an instance reserves what recent calls have needed, and asks if it needs more.
+//! of it. So an instance reserves what recent calls have needed, and asks if it needs more. The
+//! repeat of an aborted call reserves at least what that call has asked for.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::store::IdHash;
 
 use super::accounts::Request;
 use super::buffer::CallBuffer;
@@ -27,8 +26,6 @@ const GROWTH_DIVISOR: u64 = 16;
 const CHANGED_DIVISOR: u64 = 8;
 /// How long a version counts as short of memory after one of its calls has waited.
 const WAIT_REMEMBERED_FOR: Duration = Duration::from_secs(1);
-/// Other hosts may handle aborted messages, so a version forgets them if there are more.
-const MAX_ABORTED_MESSAGES: usize = 10_000;
 
 /// What one call needs.
 #[derive(Clone, Copy)]
@@ -51,8 +48,6 @@ pub(crate) struct VersionBudget {
     /// The first call that waits for memory holds this. The others queue for it.
     line: tokio::sync::Mutex<()>,
     waited_at: Mutex<Option<Instant>>,
-    /// The hashed ids of the messages whose last calls were aborted.
-    aborted: Mutex<HashSet<i64>>,
 }
 
 impl VersionBudget {
@@ -66,27 +61,26 @@ impl VersionBudget {
             instances: AtomicUsize::new(0),
             line: Default::default(),
             waited_at: Mutex::default(),
-            aborted: Mutex::default(),
         })
     }
 
     /// Returns the memory of a new instance if plenty is free.
-    pub(crate) fn try_reserve(self: &Arc<Self>) -> Option<InstanceReservation> {
-        let need = self.need(u64::MAX);
+    pub(crate) fn try_reserve(self: &Arc<Self>, min_size: u64) -> Option<InstanceReservation> {
+        let need = self.need(min_size, u64::MAX);
         Some(self.add_instance(self.tenant.try_reserve(self.bytes_for(need))?, need))
     }
 
     /// Waits for the memory of a new instance. Cancel-safe.
-    pub(crate) async fn reserve(self: &Arc<Self>) -> InstanceReservation {
+    pub(crate) async fn reserve(self: &Arc<Self>, min_size: u64) -> InstanceReservation {
         let _first = self.line.lock().await;
-        let (tenant, mut need, mut attempts) = (self.tenant.id, self.need(u64::MAX), 0);
+        let (tenant, mut need, mut attempts) = (self.tenant.id, self.need(min_size, u64::MAX), 0);
 
         let reservation = self.tenant.wait_and_reserve(|accounts| {
             attempts += 1;
             if attempts > 1 {
                 *self.waited_at.lock() = Some(Instant::now());
             }
-            need = self.need(accounts.max_start(tenant));
+            need = self.need(min_size, accounts.max_start(tenant));
             Request { tenant, bytes: self.bytes_for(need), instances: self.instances.load(Relaxed) }
         });
         let reservation = reservation.await;
@@ -103,17 +97,11 @@ impl VersionBudget {
         has_waited
     }
 
-    /// The signal for a call that starts now.
-    pub(crate) fn new_abort_signal(&self, message_id: &str) -> AbortSignal {
-        let mut aborted = self.aborted.lock();
-        let is_repeat = !aborted.is_empty() && aborted.remove(&IdHash::of(message_id).0);
-        if is_repeat { AbortSignal::for_repeated_call() } else { AbortSignal::for_call() }
-    }
-
-    /// What recent calls needed, but no more memory than `max_bytes`.
-    fn need(&self, max_bytes: u64) -> Need {
+    /// What recent calls needed, with an instance of at least `min_size`. But no more memory than
+    /// `max_bytes`.
+    fn need(&self, min_size: u64, max_bytes: u64) -> Need {
         let recent = *self.recent.lock();
-        let instance = recent.instance.min(self.limit);
+        let instance = recent.instance.max(min_size).min(self.limit);
         let instance = instance.min(max_bytes.saturating_add(self.shared_bytes));
         let left = max_bytes - instance.saturating_sub(self.shared_bytes);
         Need { instance, outbox: recent.outbox.min(left) }
@@ -189,16 +177,11 @@ impl InstanceReservation {
         add_to_average(&mut recent.outbox, outbox.needed());
     }
 
-    /// Prepares the repeat of an aborted call. The instance's growth is in the average already.
-    pub(crate) fn record_abort(&self, message_id: &str, outbox: &CallBuffer) {
+    /// Makes the next calls reserve an aborted call's outbox. The instance's growth is in the average
+    /// already.
+    pub(crate) fn record_abort(&self, outbox: &CallBuffer) {
         let mut recent = self.version.recent.lock();
         recent.outbox = recent.outbox.max(outbox.needed());
-
-        let mut aborted = self.version.aborted.lock();
-        if aborted.len() >= MAX_ABORTED_MESSAGES {
-            aborted.clear();
-        }
-        aborted.insert(IdHash::of(message_id).0);
     }
 
     /// Keeps the memory for the next call. Returns false if the instance should be dropped instead,
@@ -245,7 +228,7 @@ mod tests {
     }
 
     fn run_call(version: &Arc<VersionBudget>, used: u64, published: u64) {
-        let mut memory = version.try_reserve().unwrap();
+        let mut memory = version.try_reserve(0).unwrap();
         let outbox = memory.begin_call(&AbortSignal::for_call());
         outbox.add(published as usize);
         memory.record_call(used, &outbox);
@@ -254,7 +237,7 @@ mod tests {
     #[test]
     fn a_call_reserves_what_recent_calls_needed_and_not_its_limit() {
         let version = version(1, 512);
-        let next_call = || version.try_reserve().map(|_memory| reserved(&version));
+        let next_call = || version.try_reserve(0).map(|_memory| reserved(&version));
         assert_eq!(next_call(), Some(1));
 
         (0..100).for_each(|_| run_call(&version, 20 * MIB, 10 * MIB));
@@ -266,7 +249,7 @@ mod tests {
     #[tokio::test]
     async fn a_reused_instance_reserves_what_it_has_grown_but_no_more_than_it_was_granted() {
         let version = version(16, 64);
-        let mut instance = version.reserve().await;
+        let mut instance = version.reserve(0).await;
         let outbox = instance.begin_call(&AbortSignal::for_call());
         instance.grow_to(48 * MIB).await;
 
@@ -277,10 +260,17 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_repeated_call_reserves_its_own_size_and_the_next_call_does_not() {
+        let version = version(1, 512);
+        let next_call = |size| version.try_reserve(size).map(|_memory| reserved(&version));
+        assert_eq!([next_call(101 * MIB), next_call(0)], [Some(100), Some(1)]);
+    }
+
     /// Returns how often the call was aborted.
     async fn grow_in_steps(version: Arc<VersionBudget>) -> u32 {
         for aborts in 0.. {
-            let (mut memory, abort) = (version.reserve().await, AbortSignal::for_call());
+            let (mut memory, abort) = (version.reserve(0).await, AbortSignal::for_call());
             let outbox = memory.begin_call(&abort);
             let call = async {
                 while memory.allowance < 64 * MIB {

@@ -172,7 +172,7 @@ impl Drop for Reservation {
         let shared = &self.budget.shared;
         let mut accounts = shared.accounts.lock();
         let was_tight = !accounts.waiting.is_empty() || !accounts.fits_easily(0);
-        accounts.remove(self.id);
+        accounts.end(self.id);
         drop(accounts);
 
         if was_tight {

@@ -46,7 +46,6 @@ impl VersionContext {
         {
             messages.count_in(memory);
         }
-        let invocation = call.invocation;
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
         if let Some(identity) = &self.remote.identity
@@ -61,7 +60,8 @@ impl VersionContext {
         if finished.report.was_aborted
             && let Some((memory, outbox)) = slot.memory.as_ref().zip(outbox.as_ref())
         {
-            memory.record_abort(&invocation.message.id, outbox);
+            memory.record_abort(outbox);
+            finished.report.usage.memory_peak = memory.allowance;
         }
         if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
             // Such a call says nothing about the needs of the next one. And its instance may have
@@ -83,7 +83,7 @@ impl VersionContext {
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.
     async fn start_instance(&self) -> Result<Outcome, Fault> {
         let loaded = self.component.get().await?;
-        let (slot, _) = self.instances.acquire().await;
+        let (slot, _) = self.instances.acquire(0).await;
         let invocation = &no_message();
         let log = Arc::new(CallLog::new(self.log.clone(), invocation));
         let (purpose, abort) = (Purpose::CheckStart, AbortSignal::for_deployment());
@@ -139,18 +139,26 @@ pub(super) struct Call {
     /// Leaves out waits for memory and connections. They say nothing about the processors, so they
     /// must not throttle the tenant.
     created: Instant,
+    /// If it repeats an aborted call: the size in bytes that that call has asked for.
+    aborted_at_size: Option<u64>,
     is_finished: bool,
     /// Whether it finished without waiting long or running out of time.
     is_timely: bool,
 }
 
 impl Call {
-    pub(super) fn new(version: Arc<VersionContext>) -> Self {
+    /// Counts the call immediately, because the pump uses the count to decide how much to receive.
+    pub(super) fn new(version: Arc<VersionContext>, aborted_at_size: Option<u64>) -> Self {
         let handler = &version.component.handler;
         handler.owner.tenant.concurrency.start_call();
         // From the first call on, calls take priority over compiling.
         handler.resources.compiler.lower_priority();
-        Self { version, created: Instant::now(), is_finished: false, is_timely: false }
+        let created = Instant::now();
+        Self { version, created, aborted_at_size, is_finished: false, is_timely: false }
+    }
+
+    pub(super) fn into_ready(self) -> BoxFuture<'static, Result<Box<dyn ports::Call>, Fault>> {
+        Box::pin(async { Ok(Box::new(self.reserve().await?) as Box<dyn ports::Call>) })
     }
 
     /// Waits for everything that the call needs. The order matters: calls don't hold the handler's
@@ -159,7 +167,7 @@ impl Call {
     ///
     /// # Errors
     /// The component can't be loaded, or the grants allow no call.
-    pub(super) async fn reserve(mut self) -> Result<ReadyCall, Fault> {
+    async fn reserve(mut self) -> Result<ReadyCall, Fault> {
         let VersionContext { component, instances, spec, remote, .. } = &*self.version;
         if let Some(problem) = &spec.grants.blocked_by {
             return Err(Fault::new(FaultKind::Host, problem.as_str()));
@@ -174,7 +182,8 @@ impl Call {
             _connections = Some(Box::pin(tcp.admit()).await);
             self.created += began.elapsed();
         }
-        let (mut slot, waited_for_memory) = instances.acquire().await;
+        let min_size = self.aborted_at_size.unwrap_or(0);
+        let (mut slot, waited_for_memory) = instances.acquire(min_size).await;
         self.created += waited_for_memory;
 
         // While the call waited, the component may have been evicted, or its tenant reset.
@@ -188,7 +197,7 @@ impl Call {
             // The compiler may need the slot's memory.
             drop(slot);
             loaded = Some(component.get().await?);
-            (slot, _) = instances.acquire().await;
+            (slot, _) = instances.acquire(min_size).await;
         };
         component.code.warm_up(remote).await?;
         Ok(ReadyCall { slot, component, call: self, _handler_permit, _connections })
@@ -207,9 +216,11 @@ impl Call {
             InstancePolicy::Fresh => Purpose::HandleOnce,
             InstancePolicy::Reused => Purpose::HandleAndKeep,
         };
+        let is_repeat = self.aborted_at_size.is_some();
         // Not in `reserve`, where a shutdown would release the message and cost it a delivery.
         if purpose == Purpose::HandleAndKeep {
-            if invocation.may_start_late {
+            // A repeated call keeps its slot, which has the memory that it needs.
+            if invocation.may_start_late && !is_repeat {
                 slot = instances.prefer_reuse(slot, &remote.computing).await;
             } else {
                 remote.computing.add_starting();
@@ -217,7 +228,8 @@ impl Call {
         }
 
         let log = Arc::new(CallLog::new(log.clone(), invocation));
-        let abort = instances.budget.new_abort_signal(&invocation.message.id);
+        let abort =
+            if is_repeat { AbortSignal::for_repeated_call() } else { AbortSignal::for_call() };
         let call = GuestCall { purpose, version: remote, invocation, log: log.clone(), abort };
         let started = Instant::now();
         let FinishedCall { mut report, is_late } =

@@ -141,10 +141,11 @@ impl Version for LoadedVersion {
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
-        // Count the call now, not at the first poll: the pump uses the count to decide how much to
-        // receive.
-        let call = Call::new(self.context.clone());
-        Box::pin(async { Ok(Box::new(call.reserve().await?) as Box<dyn ports::Call>) })
+        Call::new(self.context.clone(), None).into_ready()
+    }
+
+    fn ready_to_repeat(&self, memory: u64) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
+        Call::new(self.context.clone(), Some(memory)).into_ready()
     }
 }
 

@@ -6,11 +6,13 @@ use futures_util::future::join_all;
 use libtest_mimic::Trial;
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_sandbox::{Limits, SandboxSettings, TenantLimits};
+use pumphouse_sandbox::{HandlerSpec, Limits, SandboxSettings, TenantLimits};
 use tokio::io::{copy, sink};
 use tokio::time::{sleep, timeout};
 
-use super::common::{component, deadline_ms, deploy, eventually, no_deadline};
+use super::common::{
+    component, deadline_ms, deploy, eventually, handler_with, no_deadline, read_wat,
+};
 use super::compiler::{endless_loop, passive_segments, recursion, uses_its_memory};
 use super::host::{Handler, Host, MAX_DELAY, is_gone, listen, local_rule, settings};
 use super::trial;
@@ -31,6 +33,7 @@ pub(super) fn trials() -> Vec<Trial> {
         short_deadlines_do_not_give_a_larger_share,
         an_honest_worker_survives_many_deployments,
         idle_workers_and_then_the_largest_end_if_memory_runs_short,
+        a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it,
         socket_buffers_count_as_memory,
         a_closed_connection_counts_until_its_data_is_sent,
         a_frozen_worker_is_replaced,
@@ -154,6 +157,33 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     let idle_end = eventually("its end", || idle.status().workers.processes.is_empty());
     timeout(MAX_DELAY, idle_end).await.unwrap();
     assert_eq!(idle.status().workers.failures, []);
+}
+
+/// It stays below its own limit, and below the one at which the host would kill it anyway. The
+/// neighbour asks for 62 MiB, but doesn't touch them.
+async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
+    let host = Host::with(SandboxSettings {
+        machine_memory: Some(300 << 20),
+        max_memory: 256 << 20,
+        ..settings(&[])
+    });
+    let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 1000))))
+        (start $grow)) (core instance (instantiate $grows))";
+    let file = component(&handler_with(&(grows.to_owned() + &read_wat("handlers/ack.wat"))));
+    let limits = Limits { memory: 256 << 20, ..no_deadline() };
+    let neighbour =
+        host.load_spec(HandlerSpec { limits, ..HandlerSpec::new("neighbour/ack", &*file) }).await;
+    let attacker = host.attacker(limits, &[]).await;
+
+    let (report, ()) = tokio::join!(attacker.call("keep 180"), async {
+        eventually("a large worker", || attacker.status().workers.memory > 180 << 20).await;
+        sleep(Duration::from_millis(200)).await;
+        assert_eq!(attacker.status().workers.failures, []);
+        neighbour.expect_ack().await;
+    });
+    assert!(report.was_aborted, "{report:?}");
+    assert_eq!(attacker.status().workers.failures.len(), 1);
+    assert_eq!(neighbour.status().workers.failures, []);
 }
 
 async fn socket_buffers_count_as_memory() {

@@ -172,7 +172,15 @@ impl Member<'_> {
             }
             // Any sender can cause this. The client stays at that batch, so only its partition waits.
             Some(Code::BadCompression | Code::BadMessage) if cause.contains("Decompression") => {
-                self.report_unreadable_batch(&cause);
+                self.report_waiting_batch(format!(
+                    "a partition waits at a batch that is damaged, or too large for this host ({cause}); give the host more memory, or reset the group's offset to skip the batch"
+                ));
+                false
+            }
+            Some(Code::CriticalSystemResource) if cause.contains("Decompression") => {
+                self.report_waiting_batch(
+                    "a partition waits at a large batch, because other messages fill the host's memory; give the host more memory".to_owned(),
+                );
                 false
             }
             // The client would skip these records, which would look like a gap between offsets.
@@ -187,11 +195,8 @@ impl Member<'_> {
         Ok(())
     }
 
-    fn report_unreadable_batch(&self, cause: &str) {
-        let problem = format!(
-            "a partition waits at a batch that is damaged, or too large to decompress ({cause}); to skip it, reset the group's offset"
-        );
-        self.shared.state.lock().unreadable_batch = Some((self.client.clock.mono(), problem));
+    fn report_waiting_batch(&self, problem: String) {
+        self.shared.state.lock().waiting_batch = Some((self.client.clock.mono(), problem));
     }
 }
 

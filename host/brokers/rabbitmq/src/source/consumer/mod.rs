@@ -185,10 +185,12 @@ impl Consumer {
         };
         let needs_fallback =
             !are_known || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
-        let has_room = self.shared.spec.purpose != Purpose::DeadLetters
-            || self.unsettled.lock().len() < MAX_DEAD_LETTER_FALLBACKS;
+        let has_room = || {
+            self.shared.spec.purpose != Purpose::DeadLetters
+                || self.unsettled.lock().len() < MAX_DEAD_LETTER_FALLBACKS
+        };
         let hold = |method, count, due| {
-            let fallback = (needs_fallback && has_room).then(|| republish(count));
+            let fallback = (needs_fallback && has_room()).then(|| republish(count));
             Held { id, method, fallback, deliveries, due }
         };
 

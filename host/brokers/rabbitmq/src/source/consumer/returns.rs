@@ -10,7 +10,7 @@ use pumphouse_contract::{Lease, Timestamp};
 use tokio::sync::OwnedMutexGuard;
 
 use super::{Consumer, Shared};
-use crate::amqp::{DeliveryState, Error};
+use crate::amqp::{DeliveryState, Error, Transfer};
 use crate::limit::Limit;
 use crate::repair::Repair;
 use crate::source::held::{Held, ReleaseMethod};
@@ -73,8 +73,17 @@ impl Consumer {
 
     /// Requeues the buffered messages that no receive is waiting for, so other hosts can get them.
     async fn return_surplus(&self) -> Result<(), Error> {
+        loop {
+            let (surplus, is_complete) = self.session.take_surplus().await?;
+            self.requeue_unseen(surplus).await?;
+            if is_complete {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn requeue_unseen(&self, surplus: Vec<Transfer>) -> Result<(), Error> {
         let Shared { spec, monitor, client, .. } = &*self.shared;
-        let surplus = self.session.take_surplus().await?;
         if !surplus.is_empty() {
             monitor.refresh_limit(client, spec, &self.stopping).await;
         }

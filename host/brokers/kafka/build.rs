@@ -1,0 +1,84 @@
+//! Patches librdkafka, so that `src/client/batches` unpacks each batch that our consumers fetch.
+//!
+//! librdkafka unpacks a whole response before we see it, and no setting limits that (ADR 113). This
+//! script changes the one file that does it, and compiles it again. The linker then has that file's
+//! functions already, and ignores the original in librdkafka's archive.
+
+use std::error::Error;
+use std::path::PathBuf;
+use std::{env, fs};
+
+const FILE: &str = "rdkafka_msgset_reader.c";
+
+/// Each original text must occur exactly once. The functions are in `src/client/batches/hooks.rs`.
+const PATCHES: [(&str, &str); 4] = [
+    (
+        "#include \"rdvarint.h\"",
+        "#include \"rdvarint.h\"
+         #include <stdbool.h>
+         bool pumphouse_is_our_consumer(const void *context);
+         rd_kafka_resp_err_t pumphouse_unpack_batch(
+             const void *context, int codec, int32_t records,
+             const void *packed, size_t packed_length, void **data, size_t *length);
+         void pumphouse_free_batch(void *data);
+         #define CONTEXT rd_kafka_opaque(msetr->msetr_rkb->rkb_rk)",
+    ),
+    // An uncompressed batch takes the same path, because its records need memory too.
+    (
+        "if (hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) {",
+        "if ((hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) ||
+             (payload_size > 0 && pumphouse_is_our_consumer(CONTEXT))) {",
+    ),
+    // After `QUEUE_FULL`, the client fetches the batch again soon, and reports no error. Counting
+    // it as a control batch keeps the client from asking for larger responses.
+    (
+        "switch (codec) {",
+        "void (*free_batch)(void *) = rd_free;
+         if (pumphouse_is_our_consumer(CONTEXT)) {
+             free_batch = pumphouse_free_batch;
+             err = pumphouse_unpack_batch(
+                 CONTEXT, codec, msetr->msetr_v2_hdr ? msetr->msetr_v2_hdr->RecordCount : 0,
+                 compressed, compressed_size, &iov.iov_base, &iov.iov_len);
+             if (err == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
+                 msetr->msetr_ctrl_cnt++;
+                 return err;
+             }
+             if (err)
+                 goto err;
+         } else switch (codec) {",
+    ),
+    (
+        "rd_kafka_buf_new_shadow(iov.iov_base, iov.iov_len, rd_free)",
+        "rd_kafka_buf_new_shadow(iov.iov_base, iov.iov_len, free_batch)",
+    ),
+];
+
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo::rerun-if-changed=build.rs");
+    let librdkafka = PathBuf::from(env::var("DEP_RDKAFKA_ROOT")?);
+    let sources = librdkafka.join("src");
+
+    let mut source = fs::read_to_string(sources.join(FILE))?;
+    for (original, replacement) in PATCHES {
+        if source.matches(original).count() != 1 {
+            return Err(format!("{FILE} has changed; update the patch for {original:?}").into());
+        }
+        source = source.replace(original, replacement);
+    }
+    let patched = PathBuf::from(env::var("OUT_DIR")?).join(FILE);
+    fs::write(&patched, source)?;
+
+    // The file must see the same headers of OpenSSL and zlib as the rest of the library.
+    let configuration = fs::read_to_string(librdkafka.join("Makefile.config"))?;
+    let includes = configuration.split_whitespace().filter_map(|flag| flag.strip_prefix("-I"));
+
+    cc::Build::new()
+        .file(patched)
+        .include(sources)
+        .includes(includes)
+        .opt_level(2)
+        .warnings(false)
+        .link_lib_modifier("+whole-archive")
+        .try_compile("rdkafka_patch")?;
+    Ok(())
+}
