@@ -225,19 +225,37 @@ impl Accounts {
 
     /// Says why the tenant can't have more memory, and what helps.
     pub(super) fn explain_shortage(&self, tenant: usize) -> String {
-        let [usage, share, host, capacity] =
-            [self.usage(tenant), self.share(tenant), self.host + self.files, self.capacity]
-                .map(|bytes| bytes >> 20);
-        if host > capacity / 2 {
-            return format!(
-                "the host's own process uses {host} of {capacity}MiB; \
-                 give it more memory, or fewer subscriptions"
-            );
+        let own = self.entries.values().filter(|entry| entry.tenant == tenant);
+        let largest = own.map(|entry| entry.bytes).max().unwrap_or(0);
+        let requests = self.waiting.values().filter(|request| request.tenant == tenant);
+        let need = self.usage(tenant) + requests.map(|it| it.bytes).max().unwrap_or(0);
+
+        let host = self.host + self.files;
+        let for_tenants = self.percent(FULL_PERCENT).saturating_sub(host);
+        let mib = |bytes: u64| bytes >> 20;
+        let (capacity, share) = (mib(self.capacity), mib(self.share(tenant)));
+
+        if host > self.capacity / 2 {
+            format!(
+                "the host's own process uses {} of {capacity}MiB; \
+                 give it more memory, or fewer subscriptions",
+                mib(host)
+            )
+        } else if largest > for_tenants {
+            format!(
+                "one call needs {}MiB, but all tenants together can have only {} of the host's \
+                 {capacity}MiB; give the host more memory, or lower `limits.memory` so that such a \
+                 call fails",
+                mib(largest),
+                mib(for_tenants)
+            )
+        } else {
+            format!(
+                "it needs {}MiB, its share is {share} of the host's {capacity}MiB, and too little is \
+                 free; give the host more memory, or lower the tenant's concurrency",
+                mib(need)
+            )
         }
-        format!(
-            "it uses {usage}MiB, its share is {share} of the host's {capacity}MiB, and too little is \
-             free; give the host more memory, or lower the tenant's concurrency"
-        )
     }
 
     /// An equal part for each tenant that has work, running or waiting. The given tenant always counts.

@@ -100,6 +100,12 @@ fn a_large_host_process_is_named_and_still_runs_some_calls() {
 }
 
 #[test]
+fn a_call_that_can_never_fit_is_named() {
+    let cause = accounts(&[&[2, 900]]).explain_shortage(0);
+    assert!(cause.starts_with("one call needs 900MiB, but all tenants together can have only 800"));
+}
+
+#[test]
 fn the_smaller_tenant_and_the_smaller_version_go_first() {
     let mut accounts = accounts(&[&[400], &[260]]);
     accounts.waiting.insert(100, request(1, 100, 3));
