@@ -160,23 +160,27 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
 }
 
 /// It stays below its own limit, and below the one at which the host would kill it anyway. The
-/// neighbour asks for 62 MiB, but doesn't touch them.
+/// neighbour asks for 200 MiB, but doesn't touch them. This process may have up to 190 MiB.
 async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
     let host = Host::with(SandboxSettings {
-        machine_memory: Some(300 << 20),
-        max_memory: 256 << 20,
+        machine_memory: Some(1_000 << 20),
+        max_memory: 640 << 20,
         ..settings(&[])
     });
-    let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 1000))))
+    let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 3200))))
         (start $grow)) (core instance (instantiate $grows))";
-    let file = component(&handler_with(&(grows.to_owned() + &read_wat("handlers/ack.wat"))));
-    let limits = Limits { memory: 256 << 20, ..no_deadline() };
-    let neighbour =
-        host.load_spec(HandlerSpec { limits, ..HandlerSpec::new("neighbour/ack", &*file) }).await;
-    let attacker = host.attacker(limits, &[]).await;
+    let load = async |name: &str, more: &str| {
+        let file = component(&handler_with(&(more.to_owned() + &read_wat("handlers/ack.wat"))));
+        let limits = Limits { memory: 640 << 20, ..no_deadline() };
+        host.load_spec(HandlerSpec { limits, ..HandlerSpec::new(name, &*file) }).await
+    };
+    let neighbour = load("neighbour/ack", grows).await;
+    let attacker = load("attacker/ack", "").await;
+    attacker.expect_ack().await;
+    let attacker = attacker.escape().await;
 
-    let (report, ()) = tokio::join!(attacker.call("keep 180"), async {
-        eventually("a large worker", || attacker.status().workers.memory > 180 << 20).await;
+    let (report, ()) = tokio::join!(attacker.call("keep 600"), async {
+        eventually("a large worker", || attacker.status().workers.memory > 600 << 20).await;
         sleep(Duration::from_millis(200)).await;
         assert_eq!(attacker.status().workers.failures, []);
         neighbour.expect_ack().await;
