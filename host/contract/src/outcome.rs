@@ -250,7 +250,7 @@ pub struct CallReport {
     /// [`crate::hold`].
     pub hold: Option<Duration>,
     /// Whether the host ended the call early, because its tenant lacked memory or connections. The
-    /// fault is then `starved`, `usage.memory_peak` is what the call has asked for, and the same call
+    /// fault is then `starved`, `usage.memory_peak` is what the call had reserved, and the same call
     /// may succeed later.
     pub was_aborted: bool,
 }

@@ -25,8 +25,9 @@ pub(super) enum InitialDepth {
 pub(super) enum Gap {
     /// The index had no room for some entries.
     DiskFull,
-    /// The pass had no memory to keep track of them all.
-    TooMany,
+    /// The pass had no memory to keep track of them all. If it has removed some, the next pass gets
+    /// further.
+    TooMany { has_removed_some: bool },
     /// A discard has kept dead letters that appeared only after it had removed others.
     KeptNewlyVisible,
     /// A discard has kept dead letters that the index didn't list at the start.
@@ -45,8 +46,11 @@ impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::DiskFull => "the disk of host.state is too full to list them all",
-            Self::TooMany => {
-                "they are too many for this host's memory; repeat a redrive or discard to continue it, or give the host more memory"
+            Self::TooMany { has_removed_some: true } => {
+                "they are too many for this host's memory; repeat the command for the rest"
+            }
+            Self::TooMany { has_removed_some: false } => {
+                "they are too many for this host's memory; give the host more, or select some by their ids"
             }
             Self::KeptNewlyVisible => {
                 "some were hidden behind the discarded ones, and were kept; --save discards those too"

@@ -25,16 +25,17 @@ impl PassMemory {
         Self { bodies: bodies.unwrap_or_default(), bookkeeping: context.bookkeeping.add_holder() }
     }
 
-    /// Counts the pass's bookkeeping, and returns whether it may grow.
-    pub(super) fn has_room_after(&self, bookkeeping: usize) -> bool {
-        self.bookkeeping.set(bookkeeping);
-        bookkeeping < self.bookkeeping.limit()
+    /// Replaces the count of what the pass remembers.
+    pub(super) fn set_bookkeeping(&self, bytes: usize) {
+        self.bookkeeping.set(bytes);
     }
 
-    /// The same, while the pass loads the index.
-    pub(super) fn has_room_for_index_after(&self, bookkeeping: usize) -> bool {
-        self.bookkeeping.set(bookkeeping);
-        bookkeeping < self.bookkeeping.limit() / 100 * INDEX_PERCENT
+    pub(super) fn has_room_to_receive(&self) -> bool {
+        self.bookkeeping.held() < self.bookkeeping.limit()
+    }
+
+    pub(super) fn has_room_for_index(&self) -> bool {
+        self.bookkeeping.held() < self.bookkeeping.limit() / 100 * INDEX_PERCENT
     }
 
     /// Reserves memory for the first messages of these sizes, and returns how many fit. The first

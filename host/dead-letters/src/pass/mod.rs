@@ -144,6 +144,7 @@ struct Pass<'a> {
     /// Whether the pass has left out entries or dead letters, because they don't fit into memory. It
     /// then can't tell which are missing, nor which comes first in its group.
     is_partial: bool,
+    has_removed_some: bool,
 }
 
 impl<'a> Pass<'a> {
@@ -173,6 +174,7 @@ impl<'a> Pass<'a> {
             memory: PassMemory::new(context, destination),
             is_turn_over: false,
             is_partial: false,
+            has_removed_some: false,
         }
     }
 
@@ -181,10 +183,13 @@ impl<'a> Pass<'a> {
         if self.checklist.is_index_only() {
             let mut entries = self.checklist.remaining();
             if self.is_partial {
-                self.add_gap(Gap::TooMany);
                 entries.retain(|entry| !self.checklist.needs_order(entry));
             }
-            return self.process(None, &entries).await;
+            self.process(None, &entries).await?;
+            if self.is_partial {
+                self.add_gap(Gap::TooMany { has_removed_some: self.has_removed_some });
+            }
+            return Ok(());
         }
 
         let depth = self.read_initial_depth().await;
@@ -226,10 +231,8 @@ impl<'a> Pass<'a> {
                 return Ok(());
             }
 
-            if !self
-                .memory
-                .has_room_after(self.checklist.bytes() + self.job.progress.result_bytes())
-            {
+            self.memory.set_bookkeeping(self.checklist.bytes() + self.job.progress.result_bytes());
+            if !self.memory.has_room_to_receive() {
                 self.is_partial = true;
                 break;
             }
@@ -261,7 +264,7 @@ impl<'a> Pass<'a> {
 
         if self.is_partial {
             if self.checklist.has_pending() || self.job.may_select_more() {
-                self.add_gap(Gap::TooMany);
+                self.add_gap(Gap::TooMany { has_removed_some: self.has_removed_some });
             }
             return Ok(());
         }
@@ -293,7 +296,8 @@ impl<'a> Pass<'a> {
     async fn load_index(&mut self) -> JobResult {
         let (context, name) = (self.context, &self.destination.name);
         let add = |entry: Entry| {
-            self.is_partial |= !self.memory.has_room_for_index_after(self.checklist.bytes());
+            self.memory.set_bookkeeping(self.checklist.bytes());
+            self.is_partial |= !self.memory.has_room_for_index();
             if !self.is_partial && self.checklist.add_indexed(entry) {
                 self.job.progress.add_selected(1);
             }

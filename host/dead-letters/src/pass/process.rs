@@ -188,6 +188,7 @@ impl Pass<'_> {
                 leftovers.push(entry.id);
             } else {
                 self.checklist.add_removed(&entry);
+                self.has_removed_some = true;
                 self.finish(&entry, resolution);
                 removed.push(entry.id);
             }

@@ -88,7 +88,7 @@ async fn a_redrive_of_more_dead_letters_than_fit_in_memory_says_so_and_continues
         handled.push(status.results.len());
 
         let Some(error) = status.errors.first() else { break };
-        assert!(error.contains("too many for this host's memory"), "{error}");
+        assert!(error.contains("too many for this host's memory; repeat"), "{error}");
     }
     assert!(handled.len() > 1 && handled.iter().sum::<usize>() == 60, "{handled:?}");
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
-use pumphouse_contract::message_memory::MessageHolder;
+use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::with_causes;
 use pumphouse_reader::Secret;
 use rdkafka::client::{NativeClient, OAuthToken};
@@ -16,6 +16,7 @@ use rdkafka::types::RDKafkaRespErr;
 use rdkafka::util::millis_to_epoch;
 use rdkafka::{ClientContext, TopicPartitionList};
 
+use super::batches::Unpacker;
 use super::error::{Code, Error, from_code, from_kafka};
 use super::ffi;
 use crate::settings::{ClientSettings, Sasl};
@@ -36,8 +37,8 @@ pub(crate) enum Rebalance {
 /// Each client has one. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Context {
-    /// Counts the batches that a consumer has unpacked.
-    pub(super) batches: Arc<MessageHolder>,
+    /// Only a consumer uses it.
+    pub(crate) unpacker: Arc<Unpacker>,
     token: Option<Secret>,
     uses_tls: bool,
     state: Arc<Mutex<State>>,
@@ -58,13 +59,13 @@ impl State {
 }
 
 impl Context {
-    pub(super) fn new(settings: &ClientSettings, batches: MessageHolder) -> Self {
+    pub(super) fn new(settings: &ClientSettings, memory: MessageMemory) -> Self {
         let token = match &settings.sasl {
             Some(Sasl::Token(token)) => Some(token.clone()),
             _ => None,
         };
-        let (batches, uses_tls) = (Arc::new(batches), settings.tls.is_some());
-        Self { batches, token, uses_tls, state: Arc::default() }
+        let (unpacker, uses_tls) = (Unpacker::new(memory), settings.tls.is_some());
+        Self { unpacker, token, uses_tls, state: Arc::default() }
     }
 
     /// A request that can't get a connection only times out, even if the password is wrong. This

@@ -38,6 +38,24 @@ impl Truncation {
     }
 }
 
+/// If this error of a consumer is about a batch that wasn't unpacked, says why, and what helps. The
+/// client stays at that batch, so only its partition waits.
+pub(crate) fn explain_waiting_batch(Error { status, text, .. }: &Error) -> Option<String> {
+    if !text.contains("Decompression") {
+        return None;
+    }
+    let why = match (*status)? {
+        Code::MessageSizeTooLarge => {
+            "is too large for this host; give the host more memory, or reset the group's offset to skip it"
+        }
+        Code::CriticalSystemResource => {
+            "doesn't fit next to the host's other messages; give the host more memory"
+        }
+        _ => "is damaged; reset the group's offset to skip it",
+    };
+    Some(format!("a partition waits at a batch that {why} ({text})"))
+}
+
 pub(crate) fn from_code(code: impl Into<Code>) -> Error {
     let code = code.into();
     // The text is `NAME (Broker: DESCRIPTION)`, or has `Local` if the client made the error.

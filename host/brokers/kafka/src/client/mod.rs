@@ -61,7 +61,7 @@ const PRODUCER: &[(&str, &str)] = &[
     ("linger.ms", "0"),
     // A record may only fit into its topic because its sender compressed it. Its copy must fit too.
     ("compression.type", "zstd"),
-    // Before compression. A host with 256 MiB can still unpack such a dead letter.
+    // Before compression. A host with 512 MiB can still unpack such a dead letter.
     ("message.max.bytes", "32000000"),
 ];
 
@@ -241,7 +241,7 @@ impl Client {
             config.set(*key, *value);
         }
 
-        let context = Context::new(&self.settings, self.message_memory.add_holder());
+        let context = Context::new(&self.settings, self.message_memory.clone());
         Ok((config.create_with_context(context.clone()).map_err(from_kafka)?, context))
     }
 

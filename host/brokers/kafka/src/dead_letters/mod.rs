@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::ErrorKind;
+use pumphouse_contract::message_memory::MAX_RECEIVE_BYTES;
 use pumphouse_contract::ports::{
     Action, BoxFuture, Capabilities, Ordering, ReceiveError, ReceiveRequest, SettleError,
     Settlement, Source,
@@ -26,7 +27,7 @@ use rdkafka::error::KafkaError;
 use tokio::time::sleep;
 
 use self::removed::Removed;
-use crate::client::error::{Code, Error, from_kafka};
+use crate::client::error::{Code, Error, explain_waiting_batch, from_kafka};
 use crate::client::{self, Client, Consumer, DropInBackground};
 use crate::metadata::Commit;
 use crate::settings::dead_letter_group;
@@ -168,7 +169,8 @@ impl Cursor {
         let (start, mut records) = (Instant::now(), Vec::new());
         let mut last_progress = start;
 
-        while records.len() < max {
+        let bytes = |records: &[(i32, Record)]| records.iter().map(|it| it.1.size()).sum::<usize>();
+        while records.len() < max && bytes(&records) < MAX_RECEIVE_BYTES {
             let is_at_end = self.partitions.values().all(|partition| partition.is_at_end);
             let is_done = !records.is_empty() || (is_at_end && start.elapsed() >= wait);
             if self.poll(if is_done { Duration::ZERO } else { POLL_TIME }, &mut records)? {
@@ -213,10 +215,10 @@ impl Cursor {
                     Some(Code::BrokerTransportFailure | Code::AllBrokersDown | Code::Resolve) => {
                         Ok(false)
                     }
-                    // A batch waits for memory.
-                    Some(Code::CriticalSystemResource) => Ok(false),
                     _ => {
-                        Err(self.failure.insert(self.consumer.context().with_cause(error)).clone())
+                        let mut error = self.consumer.context().with_cause(error);
+                        error.text = explain_waiting_batch(&error).unwrap_or(error.text);
+                        Err(self.failure.insert(error).clone())
                     }
                 };
             }

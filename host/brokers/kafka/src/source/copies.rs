@@ -15,6 +15,8 @@ use crate::wire::Record;
 
 const TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_TIME: Duration = Duration::from_millis(100);
+/// After these errors, the record never arrives.
+const UNREADABLE: [Code; 2] = [Code::BadCompression, Code::MessageSizeTooLarge];
 
 /// Returns the partitions that have the expected record. Blocks.
 pub(super) fn find(
@@ -35,7 +37,7 @@ pub(super) fn find(
             Some(Ok(record)) => (record.partition(), Some(Fingerprint::of(&Record::read(&record)))),
             Some(Err(KafkaError::PartitionEOF(number))) => (number, None),
             _ if last_progress.elapsed() < TIMEOUT => continue,
-            _ if consumer.context().has_cause(Code::BadCompression) => break, // it never arrives
+            _ if UNREADABLE.iter().any(|code| consumer.context().has_cause(*code)) => break,
             _ => return Err(consumer.context().with_cause(Error::timed_out(TIMEOUT))),
         };
         if expected.remove(&number).is_some_and(|it| Some(it) == found) {

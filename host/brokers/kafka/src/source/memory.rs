@@ -72,11 +72,18 @@ impl State {
     /// its records, so restores would otherwise wait for each other forever.
     fn leading_restore(&self) -> Option<i32> {
         let windows = self.partitions.iter().map(|(number, it)| (*number, &it.window));
-        let (restoring, restored): (Vec<_>, Vec<_>) =
+        let (mut restoring, others): (Vec<_>, Vec<_>) =
             windows.partition(|(_, window)| window.left_to_restore() > 0);
-        let (number, _) = restoring.into_iter().max_by_key(|(_, window)| window.bytes())?;
-        let restored_bytes = restored.iter().map(|(_, window)| window.bytes()).sum();
-        (!self.is_at_limit(restored_bytes)).then_some(number)
+        if self.is_at_limit(others.iter().map(|(_, window)| window.bytes()).sum()) {
+            return None;
+        }
+
+        restoring.retain(|(number, _)| !self.without_leader.contains(number));
+        restoring.into_iter().max_by_key(|(_, window)| window.bytes()).map(|(number, _)| number)
+    }
+
+    pub(super) fn is_restoring(&self) -> bool {
+        self.partitions.values().any(|it| it.window.left_to_restore() > 0)
     }
 
     /// Returns the partitions that must not be fetched, now that one has grown.

@@ -103,7 +103,7 @@ async fn compressing_sender(compression: &str) -> FutureProducer {
 #[tokio::test]
 async fn a_small_host_reads_a_backlog_that_expands_until_a_batch_is_too_large_for_it() {
     for compression in ["gzip", "snappy", "lz4", "zstd"] {
-        let memory = MessageMemory::new(32 << 20);
+        let memory = MessageMemory::new(64 << 20);
         let setup = Setup { memory, ..Setup::with_partitions(1).await };
         let sender = compressing_sender(compression).await;
         for mib in [1, 1, 3, 1, 1, 1, 1, 1, 5] {
@@ -120,6 +120,7 @@ async fn a_small_host_reads_a_backlog_that_expands_until_a_batch_is_too_large_fo
         }
         assert_idle(&*source).await;
         let problem = eventually_some("a problem", async || source.problem()).await;
+        assert_says(&problem, "too large for this host");
         assert_says(&problem, "of message at 8");
     }
 }

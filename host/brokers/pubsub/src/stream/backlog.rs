@@ -24,8 +24,8 @@ pub(crate) const MAX_BUFFER_TIME: Duration = Duration::from_secs(3600);
 /// How many idle keys to remember because some of their messages were released.
 const MAX_IDLE_LANES: usize = 10_000;
 
-/// A stream gets at most one of this many parts of the memory for messages.
-const MIN_STREAM_PARTS: usize = 8;
+/// A stream gets at most an eighth of the memory for messages.
+const STREAM_MEMORY_DIVISOR: usize = 8;
 
 /// Messages to release: ack ids in the order of publication, grouped by delay.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -95,7 +95,7 @@ pub(crate) struct Backlog {
     capacity: usize,
     memory: Arc<MessageHolder>,
     /// The bytes that the service may push. They always fit, because an overflow costs a delivery.
-    promised_bytes: usize,
+    stream_limit: usize,
     is_ordered: bool,
     is_closed: bool,
     len: usize,
@@ -111,7 +111,7 @@ impl Backlog {
         Self {
             capacity,
             memory: Arc::new(memory),
-            promised_bytes: 0,
+            stream_limit: 0,
             is_ordered,
             is_closed: false,
             len: 0,
@@ -126,19 +126,19 @@ impl Backlog {
         self.len
     }
 
-    /// Returns the limit in bytes for a new stream. It is fixed while the stream is open, so it is an
+    /// Chooses and returns the limit in bytes for a new stream. It is fixed while the stream is open, so it is an
     /// equal part of the memory for messages, and leaves room for further streams.
-    pub(crate) fn promise_bytes(&mut self) -> usize {
+    pub(crate) fn choose_stream_limit(&mut self) -> usize {
         let memory = self.memory.memory();
-        self.promised_bytes = memory.equal_part().min(memory.capacity() / MIN_STREAM_PARTS);
-        self.promised_bytes
+        self.stream_limit = memory.equal_part().min(memory.capacity() / STREAM_MEMORY_DIVISOR);
+        self.stream_limit
     }
 
     /// Whether a message that is already counted doesn't fit. Only a server that ignores the stream's
     /// limits causes that, as the emulator does.
     fn overflows(&self, pushed: &PushedMessage) -> bool {
         let others = self.memory.held().saturating_sub(pushed.received.encoded_len());
-        let max_bytes = self.memory.limit().max(self.promised_bytes);
+        let max_bytes = self.memory.limit().max(self.stream_limit);
         self.len >= self.capacity || (self.len > 0 && others > max_bytes)
     }
 

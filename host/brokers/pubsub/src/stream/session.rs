@@ -150,7 +150,7 @@ impl Stream {
     }
 
     fn initial_request(&self) -> StreamingPullRequest {
-        let max_bytes = self.state.lock().backlog.promise_bytes();
+        let max_bytes = self.state.lock().backlog.choose_stream_limit();
         StreamingPullRequest {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),

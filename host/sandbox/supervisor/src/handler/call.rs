@@ -139,7 +139,7 @@ pub(super) struct Call {
     /// Leaves out waits for memory and connections. They say nothing about the processors, so they
     /// must not throttle the tenant.
     created: Instant,
-    /// If it repeats an aborted call: the size in bytes that that call has asked for.
+    /// If it repeats an aborted call: the bytes that the aborted call had reserved.
     aborted_at_size: Option<u64>,
     is_finished: bool,
     /// Whether it finished without waiting long or running out of time.

@@ -49,17 +49,18 @@ unsafe extern "C" fn pumphouse_unpack_batch(
     // SAFETY: the caller promises it.
     let packed = unsafe { slice::from_raw_parts(packed, packed_length) };
     let context = CONSUMERS.read().get(&context.addr()).and_then(Weak::upgrade);
-    let holder = context.map(|context| context.batches.clone()).unwrap_or_default();
+    let Some(context) = context else { return RDKafkaRespErr::RD_KAFKA_RESP_ERR__QUEUE_FULL };
 
-    match Batch::unpack(holder, codec, records.try_into().unwrap_or(0), packed) {
+    match context.unpacker.unpack(codec, records.try_into().unwrap_or(0), packed) {
         Ok(mut batch) => {
             (*data, *length) = (batch.data.as_mut_ptr(), batch.data.len());
             BATCHES.lock().insert(data.addr(), batch);
             RDKafkaRespErr::RD_KAFKA_RESP_ERR_NO_ERROR
         }
-        Err(Refusal::QueueFull) => RDKafkaRespErr::RD_KAFKA_RESP_ERR__QUEUE_FULL,
+        Err(Refusal::Later) => RDKafkaRespErr::RD_KAFKA_RESP_ERR__QUEUE_FULL,
         Err(Refusal::NoMemory) => RDKafkaRespErr::RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE,
-        Err(Refusal::Unreadable) => RDKafkaRespErr::RD_KAFKA_RESP_ERR__BAD_COMPRESSION,
+        Err(Refusal::TooLarge) => RDKafkaRespErr::RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE,
+        Err(Refusal::Damaged) => RDKafkaRespErr::RD_KAFKA_RESP_ERR__BAD_COMPRESSION,
     }
 }
 

@@ -1,182 +1,254 @@
-//! Unpacks the batches that a consumer fetches, within the host's memory for messages.
+//! Unpacks the batches that a consumer fetches, if the host has memory for them (ADR 113).
 //!
-//! A sender chooses how far a batch expands: a few kilobytes can become a gigabyte. So a batch is
-//! counted while it grows, and until the client has freed its last record. The client fetches a
-//! refused batch again, so a refusal loses nothing. All sizes are bytes.
+//! A sender chooses how far a batch expands: a few kilobytes can become a gigabyte. A batch lives
+//! until the consumer has polled its records, which is usually a moment later. But a window may keep
+//! a copy of a record for hours, so the largest record must also fit next to the other messages.
+//!
+//! The client fetches a refused batch again, so a refusal loses nothing. All sizes are bytes.
 
+mod decompress;
 mod hooks;
 
-use std::io::{self, Read};
+use std::collections::HashMap;
+use std::hash::BuildHasher as _;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::{Duration, Instant};
 
-use pumphouse_contract::message_memory::MessageHolder;
+use parking_lot::Mutex;
+use pumphouse_contract::message_memory::MessageMemory;
 
+use self::decompress::decompress;
 pub(super) use self::hooks::register;
 
 /// What librdkafka allocates for each record: the size of its `rd_kafka_op_t`.
 const RECORD_OVERHEAD: usize = 1024;
+/// A batch or a record up to this size never waits for other consumers. It is a little more than
+/// Kafka's default limit.
+const ORDINARY_BYTES: usize = 1_100_000;
 /// No batch may decompress to more, however much memory the host has.
 const MAX_DATA_BYTES: usize = 100_000_000;
 /// A consumer unpacks no further batch while this much waits for its poll.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
-/// On a small host, it stops sooner, at this part of its limit.
-const QUEUED_DIVISOR: usize = 4;
-/// A batch is counted again after each step of this size.
-const STEP_BYTES: usize = 256 << 10;
+/// On a small host, it stops sooner, at this part of the memory for messages.
+const QUEUED_DIVISOR: usize = 16;
+/// A batch that has waited for memory this long is reported.
+const MAX_SILENT_WAIT: Duration = Duration::from_secs(2);
+/// A partition waits at only one batch, so most of these are outdated when there are so many.
+const MAX_REFUSED_BATCHES: usize = 10_000;
 
-/// Java's clients start snappy's blocks with these bytes, and then two versions of four bytes each.
-const JAVA_SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
-const JAVA_SNAPPY_VERSIONS_BYTES: usize = 8;
+/// The size of all consumers' batches. They may take as much again as the host's messages.
+static ALL_BATCHES: AtomicUsize = AtomicUsize::new(0);
+/// Large batches are decompressed one at a time, because their size is known only afterwards.
+static LARGE_BATCH: Mutex<()> = Mutex::new(());
 
 /// Why a batch isn't unpacked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Refusal {
-    /// The consumer must first poll its earlier batches.
-    QueueFull,
-    /// It doesn't fit now, because other messages fill the host's memory.
+    /// It will probably fit in a moment.
+    Later,
+    /// It has waited for a while, because other messages fill the host's memory.
     NoMemory,
-    /// It is damaged, or too large for this host.
-    Unreadable,
+    /// It never fits on this host.
+    TooLarge,
+    Damaged,
 }
 
-/// The records of one batch, in Kafka's format. It counts for its consumer until it is dropped.
+#[derive(Debug, Clone, Copy)]
+struct Size {
+    /// With the overhead of its records.
+    total: usize,
+    largest_record: usize,
+}
+
+/// What a consumer remembers about a refused batch, so that it needn't decompress it again.
+#[derive(Debug, Clone, Copy)]
+struct Refused {
+    size: Result<Size, Refusal>,
+    since: Instant,
+}
+
+/// Unpacks the batches of one consumer.
+#[derive(Debug)]
+pub(crate) struct Unpacker {
+    memory: MessageMemory,
+    /// The size of its batches that librdkafka still has.
+    queued: AtomicUsize,
+    /// By the hash of the packed bytes.
+    refused: Mutex<HashMap<u64, Refused>>,
+    is_restoring: AtomicBool,
+}
+
+/// The records of one batch, in Kafka's format. It counts until it is dropped.
 #[derive(Debug)]
 struct Batch {
     data: Vec<u8>,
-    counted: usize,
-    holder: Arc<MessageHolder>,
+    size: usize,
+    unpacker: Arc<Unpacker>,
 }
 
-impl Batch {
+impl Unpacker {
+    pub(super) fn new(memory: MessageMemory) -> Arc<Self> {
+        let (queued, refused, is_restoring) = Default::default();
+        Arc::new(Self { memory, queued, refused, is_restoring })
+    }
+
+    /// Lets large records through while a window is being restored. It frees no memory until it has
+    /// them all, so two restores would wait for each other forever.
+    pub(crate) fn set_restoring(&self, is_restoring: bool) {
+        self.is_restoring.store(is_restoring, Relaxed);
+    }
+
     /// `codec` is Kafka's number for the compression.
     fn unpack(
-        holder: Arc<MessageHolder>,
+        self: &Arc<Self>,
         codec: i32,
         records: usize,
         packed: &[u8],
-    ) -> Result<Self, Refusal> {
-        let mut batch = Self { data: Vec::new(), counted: 0, holder };
-        batch.count(records.saturating_mul(RECORD_OVERHEAD))?;
+    ) -> Result<Batch, Refusal> {
+        let capacity = self.memory.capacity();
+        if self.queued.load(Relaxed) > MAX_QUEUED_BYTES.min(capacity / QUEUED_DIVISOR) {
+            return Err(Refusal::Later);
+        }
+        self.check_earlier_refusal(packed)?;
+
         // Its address identifies the batch, so even an empty one needs an allocation.
-        batch.data.reserve(packed.len().max(1));
+        let (mut data, mut lock) = (Vec::with_capacity(packed.len().max(1)), None);
+        let mut result = decompress(codec, packed, &mut data, ORDINARY_BYTES);
+        if result == Err(Refusal::TooLarge) {
+            lock = Some(LARGE_BATCH.lock());
+            // A buffer that grows would leave each of its earlier sizes to the allocator.
+            let max = MAX_DATA_BYTES.min(capacity / 2);
+            data = Vec::with_capacity(max + 1);
+            result = decompress(codec, packed, &mut data, max);
+        }
 
-        match codec {
-            0 => batch.read(packed),
-            1 => batch.read(flate2::bufread::MultiGzDecoder::new(packed)),
-            2 => batch.read_snappy(packed),
-            3 => batch.read(lz4_flex::frame::FrameDecoder::new(packed)),
-            4 => batch.read(zstd::Decoder::with_buffer(packed).map_err(|_| Refusal::Unreadable)?),
-            _ => Err(Refusal::Unreadable),
-        }?;
-        Ok(batch)
+        let size = result.map(|()| Size {
+            total: data.len().saturating_add(records.saturating_mul(RECORD_OVERHEAD)),
+            largest_record: largest_record(&data),
+        });
+        let total = self.check(size).inspect_err(|_| self.remember_refusal(packed, size))?;
+        if lock.is_some() {
+            data.shrink_to_fit();
+        }
+
+        ALL_BATCHES.fetch_add(total, Relaxed);
+        self.queued.fetch_add(total, Relaxed);
+        Ok(Batch { data, size: total, unpacker: self.clone() })
     }
 
-    fn read(&mut self, mut decoder: impl Read) -> Result<(), Refusal> {
-        loop {
-            let step = decoder.by_ref().take(STEP_BYTES as u64).read_to_end(&mut self.data);
-            match step.map_err(|_: io::Error| Refusal::Unreadable)? {
-                0 => return Ok(()),
-                bytes => self.count(bytes)?,
+    /// Returns the batch's total size if it fits now.
+    fn check(&self, size: Result<Size, Refusal>) -> Result<usize, Refusal> {
+        let Size { total, largest_record } = size?;
+        let capacity = self.memory.capacity();
+        if total > capacity.max(ORDINARY_BYTES) {
+            return Err(Refusal::TooLarge);
+        }
+
+        let batches = ALL_BATCHES.load(Relaxed);
+        let batch_fits = total <= ORDINARY_BYTES || batches + total <= capacity;
+
+        // A record counts twice during its call: for its window, and for its pump.
+        let free = capacity.saturating_sub(self.memory.used() + batches);
+        let max_record = (free / 2).max(self.memory.equal_part()).max(ORDINARY_BYTES);
+        let record_fits = largest_record <= max_record || self.is_restoring.load(Relaxed);
+
+        if batch_fits && record_fits { Ok(total) } else { Err(Refusal::Later) }
+    }
+
+    fn remember_refusal(&self, packed: &[u8], size: Result<Size, Refusal>) {
+        let mut refused = self.refused.lock();
+        if refused.len() >= MAX_REFUSED_BATCHES {
+            refused.clear();
+        }
+        let hash = refused.hasher().hash_one(packed);
+        refused.insert(hash, Refused { size, since: Instant::now() });
+    }
+
+    /// Fails if this batch was refused before, and still doesn't fit.
+    fn check_earlier_refusal(&self, packed: &[u8]) -> Result<(), Refusal> {
+        let mut refused = self.refused.lock();
+        if refused.is_empty() {
+            return Ok(());
+        }
+        let hash = refused.hasher().hash_one(packed);
+        let Some(Refused { size, since }) = refused.get(&hash).copied() else { return Ok(()) };
+
+        match self.check(size) {
+            Err(Refusal::Later) if since.elapsed() > MAX_SILENT_WAIT => Err(Refusal::NoMemory),
+            Err(refusal) => Err(refusal),
+            Ok(_) => {
+                refused.remove(&hash);
+                Ok(())
             }
-        }
-    }
-
-    /// librdkafka writes one block. Java's clients write several, each after its length.
-    fn read_snappy(&mut self, packed: &[u8]) -> Result<(), Refusal> {
-        let Some(framed) = packed.strip_prefix(JAVA_SNAPPY_MAGIC) else {
-            return self.read_snappy_block(packed);
-        };
-        let mut rest = framed.get(JAVA_SNAPPY_VERSIONS_BYTES..).ok_or(Refusal::Unreadable)?;
-        while !rest.is_empty() {
-            let (length, blocks) = rest.split_first_chunk().ok_or(Refusal::Unreadable)?;
-            let length = u32::from_be_bytes(*length) as usize;
-            let (block, others) = blocks.split_at_checked(length).ok_or(Refusal::Unreadable)?;
-            self.read_snappy_block(block)?;
-            rest = others;
-        }
-        Ok(())
-    }
-
-    fn read_snappy_block(&mut self, block: &[u8]) -> Result<(), Refusal> {
-        let length = snap::raw::decompress_len(block).map_err(|_| Refusal::Unreadable)?;
-        self.count(length)?;
-
-        let start = self.data.len();
-        self.data.resize(start + length, 0);
-        let output = self.data.get_mut(start..).unwrap_or_default();
-        snap::raw::Decoder::new().decompress(block, output).map_err(|_| Refusal::Unreadable)?;
-        Ok(())
-    }
-
-    /// Counts more of the batch, if that fits.
-    ///
-    /// A batch can't be split, so it may exceed its consumer's limit. It then lives only until the
-    /// next poll, so the host's messages may briefly take twice their usual memory.
-    fn count(&mut self, bytes: usize) -> Result<(), Refusal> {
-        let (memory, limit) = (self.holder.memory(), self.holder.limit());
-        let size = self.counted.saturating_add(bytes);
-        let earlier_batches = self.holder.held() - self.counted;
-
-        if size > memory.capacity() || self.data.len() > MAX_DATA_BYTES {
-            Err(Refusal::Unreadable)
-        } else if earlier_batches > MAX_QUEUED_BYTES.min(limit / QUEUED_DIVISOR) {
-            Err(Refusal::QueueFull)
-        } else if size > limit && memory.used() + bytes > 2 * memory.capacity() {
-            Err(Refusal::NoMemory)
-        } else {
-            self.holder.add(bytes);
-            self.counted = size;
-            Ok(())
         }
     }
 }
 
 impl Drop for Batch {
     fn drop(&mut self) {
-        self.holder.remove(self.counted);
+        ALL_BATCHES.fetch_sub(self.size, Relaxed);
+        self.unpacker.queued.fetch_sub(self.size, Relaxed);
     }
+}
+
+/// Each record starts with its length. Anything else counts as one record.
+fn largest_record(mut data: &[u8]) -> usize {
+    let mut largest = 0;
+    while let Some((length, rest)) = split_length(data)
+        && length > 0
+        && let Some(next) = rest.get(length..)
+    {
+        (largest, data) = (largest.max(length), next);
+    }
+    largest.max(data.len())
+}
+
+/// Reads Kafka's `varint`: seven bits in each byte, the lowest first. The lowest bit is the sign.
+fn split_length(data: &[u8]) -> Option<(usize, &[u8])> {
+    let last = data.iter().take(5).position(|byte| *byte < 0x80)?;
+    let (bytes, rest) = data.split_at_checked(last + 1)?;
+    let number = bytes.iter().rev().fold(0, |number, byte| number << 7 | usize::from(byte & 0x7f));
+    Some((number / 2, rest))
 }
 
 #[cfg(test)]
 mod tests {
-    use pumphouse_contract::message_memory::MessageMemory;
-
     use super::*;
 
     const MIB: usize = 1 << 20;
 
-    fn unpack_zeros(holder: &Arc<MessageHolder>, bytes: usize) -> Result<Batch, Refusal> {
-        Batch::unpack(holder.clone(), 4, 1, &zstd::encode_all(&*vec![0; bytes], 1).unwrap())
+    /// A batch of records with these sizes in MiB.
+    fn unpack(unpacker: &Arc<Unpacker>, sizes: &[u8]) -> Result<Batch, Refusal> {
+        let record = |mib: &u8| [vec![0x80, 0x80, 0x80, *mib], vec![0; usize::from(*mib) * MIB]];
+        let data = Vec::from_iter(sizes.iter().flat_map(record)).concat();
+        unpacker.unpack(4, sizes.len(), &zstd::encode_all(&*data, 1).unwrap())
     }
 
+    /// One test, because all consumers of a process share a limit.
     #[test]
-    fn all_consumers_together_unpack_at_most_twice_the_memory_for_messages() {
-        let memory = MessageMemory::new(64 << 20);
-        let holders = [(); 4].map(|()| Arc::new(memory.add_holder()));
-        assert_eq!(unpack_zeros(&holders[0], 9 * MIB).unwrap_err(), Refusal::Unreadable);
+    fn a_batch_waits_for_other_batches_and_a_large_record_for_other_messages() {
+        let memory = MessageMemory::with_capacity(16 * MIB);
+        let [first, second, third] = [(); 3].map(|()| Unpacker::new(memory.clone()));
+        let holders = [(); 16].map(|()| memory.add_holder());
+        assert_eq!(unpack(&first, &[1; 9]).unwrap_err(), Refusal::TooLarge);
+        assert_eq!(first.unpack(0, 17_000, b"tiny").unwrap_err(), Refusal::TooLarge);
 
-        let batches = [0, 1].map(|index| unpack_zeros(&holders[index], 7 * MIB).unwrap());
-        assert_eq!(unpack_zeros(&holders[0], 10).unwrap_err(), Refusal::QueueFull);
-        assert_eq!(unpack_zeros(&holders[2], 7 * MIB).unwrap_err(), Refusal::NoMemory);
-        assert_eq!(unpack_zeros(&holders[3], 10).unwrap().data, [0; 10]);
-
+        let batches = [&first, &second].map(|it| unpack(it, &[1; 7]).unwrap());
+        assert_eq!(unpack(&first, &[]).unwrap_err(), Refusal::Later);
+        assert_eq!(unpack(&third, &[1; 7]).unwrap_err(), Refusal::Later);
+        unpack(&third, &[1]).unwrap();
         drop(batches);
-        assert_eq!(memory.used(), 0);
-    }
 
-    #[test]
-    fn tiny_records_count_with_what_the_client_allocates_for_them() {
-        let holder = Arc::new(MessageMemory::new(64 << 20).add_holder());
-        assert_eq!(Batch::unpack(holder, 0, 9_000, b"a").unwrap_err(), Refusal::Unreadable);
-    }
+        holders[0].set(20 * MIB);
+        unpack(&third, &[1; 7]).unwrap();
+        assert_eq!(unpack(&third, &[1, 5, 1]).unwrap_err(), Refusal::Later);
+        third.refused.lock().values_mut().for_each(|it| it.since -= 2 * MAX_SILENT_WAIT);
+        assert_eq!(unpack(&third, &[1, 5, 1]).unwrap_err(), Refusal::NoMemory);
 
-    #[test]
-    fn a_damaged_batch_is_unreadable() {
-        let java_snappy = [JAVA_SNAPPY_MAGIC, &[0; 8], &[0, 0, 0, 9, 1]].concat();
-        let damaged = [1, 2, 3, 4, 5].map(|codec| (codec, &b"damaged"[..]));
-        for (codec, packed) in damaged.into_iter().chain([(2, &*java_snappy)]) {
-            let result = Batch::unpack(Arc::default(), codec, 1, packed);
-            assert_eq!(result.unwrap_err(), Refusal::Unreadable, "{codec}");
-        }
+        second.set_restoring(true);
+        unpack(&second, &[1, 5, 1]).unwrap();
+        holders[0].set(5 * MIB);
+        assert_eq!(unpack(&third, &[1, 5, 1]).unwrap().data.len(), 7 * MIB + 12);
     }
 }

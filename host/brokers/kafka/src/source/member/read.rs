@@ -10,7 +10,7 @@ use rdkafka::message::BorrowedMessage;
 use rdkafka::{Message as _, Offset};
 
 use super::Member;
-use crate::client::error::{Code, Error, Truncation, from_kafka};
+use crate::client::error::{Code, Error, Truncation, explain_waiting_batch, from_kafka};
 use crate::client::{self, Consumer, partition_list};
 use crate::source::checkpoint::Checkpoint;
 use crate::source::load::LoadedPartition;
@@ -36,6 +36,8 @@ impl Member<'_> {
     }
 
     fn read_from(&mut self, from: &Consumer) -> Result<bool, Error> {
+        from.context().unpacker.set_restoring(self.shared.state.lock().is_restoring());
+
         let (now, mut events) = (Now::for_restoring(&*self.client.clock), 0);
         while events < MAX_POLL_BATCH {
             match client::poll(from, Duration::ZERO) {
@@ -159,7 +161,14 @@ impl Member<'_> {
     }
 
     fn handle_error(&mut self, from: &Consumer, error: Error) -> Result<(), Error> {
-        let cause = from.context().with_cause(error.clone()).text;
+        let with_cause = from.context().with_cause(error.clone());
+        // Any sender can cause this, so the member stays.
+        if let Some(problem) = explain_waiting_batch(&with_cause) {
+            self.shared.state.lock().waiting_batch = Some((self.client.clock.mono(), problem));
+            return Ok(());
+        }
+
+        let cause = with_cause.text;
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
@@ -169,19 +178,6 @@ impl Member<'_> {
                     self.rewind_after(from, truncation);
                 }
                 true
-            }
-            // Any sender can cause this. The client stays at that batch, so only its partition waits.
-            Some(Code::BadCompression | Code::BadMessage) if cause.contains("Decompression") => {
-                self.report_waiting_batch(format!(
-                    "a partition waits at a batch that is damaged, or too large for this host ({cause}); give the host more memory, or reset the group's offset to skip the batch"
-                ));
-                false
-            }
-            Some(Code::CriticalSystemResource) if cause.contains("Decompression") => {
-                self.report_waiting_batch(
-                    "a partition waits at a large batch, because other messages fill the host's memory; give the host more memory".to_owned(),
-                );
-                false
             }
             // The client would skip these records, which would look like a gap between offsets.
             Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
@@ -193,10 +189,6 @@ impl Member<'_> {
             self.start_leaving(error);
         }
         Ok(())
-    }
-
-    fn report_waiting_batch(&self, problem: String) {
-        self.shared.state.lock().waiting_batch = Some((self.client.clock.mono(), problem));
     }
 }
 
