@@ -36,4 +36,7 @@ mod sink;
 mod source;
 mod wire;
 
+// Cargo tells `build.rs` where librdkafka is only if it is a direct dependency.
+use rdkafka_sys as _;
+
 pub use crate::broker::KafkaBroker;
