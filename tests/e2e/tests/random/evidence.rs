@@ -26,6 +26,8 @@ pub(crate) struct Evidence {
     pub(crate) worker_failures: Vec<Line>,
     /// The log lines about calls that ended in a fault.
     failed_calls: Vec<Line>,
+    /// The log lines about calls that the host has aborted, and then repeats within their delivery.
+    aborted_calls: Vec<Line>,
     pub(crate) journal: Journal,
 }
 
@@ -97,6 +99,7 @@ impl Run<'_> {
             wrong_accounts: Vec::new(),
             worker_failures: Vec::new(),
             failed_calls: Vec::new(),
+            aborted_calls: Vec::new(),
             journal: std::mem::take(&mut self.journal.lock()),
         };
 
@@ -146,6 +149,15 @@ impl Evidence {
         })
     }
 
+    /// Whether `next` repeats a call that the host has aborted. The handler logs its answer before it
+    /// gives it, so that call seems to have one.
+    pub(crate) fn is_repeat_after_abort(&self, call: &Call, next: &Call) -> bool {
+        let between = Period { from: call.time(), to: next.time() };
+        let mut aborts = self.aborted_calls.iter().filter(|line| between.contains(line.at()));
+        (call.host, call.count) == (next.host, next.count)
+            && aborts.any(|line| line.field("handler") == call.current_name)
+    }
+
     fn history_mut(&mut self, number: usize, handler: &str) -> &mut History {
         let history = self.histories.get_mut(&(self.messages[number].original, handler.to_owned()));
         history.unwrap_or_else(|| panic!("message {number} isn't for {handler}"))
@@ -171,6 +183,10 @@ impl Evidence {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
             self.worker_failures.extend(log.with_message("worker failed"));
             self.failed_calls.extend(log.with_message("handler failed"));
+            let repeats = log.with_message("call will be repeated").into_iter();
+            self.aborted_calls.extend(
+                repeats.filter(|line| line.field("reason").starts_with("the host aborted")),
+            );
 
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };

@@ -12,6 +12,9 @@ const ROUNDING_SECONDS: i64 = 1;
 pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
     for [deferred, next] in history.calls.array_windows() {
         let Some(Failure::Delay { seconds }) = deferred.failure else { continue };
+        if checker.evidence.is_repeat_after_abort(deferred, next) {
+            continue;
+        }
         let wait = Period { from: deferred.time(), to: next.time() };
 
         // After a missed deadline, the usual backoff applies. A failed shutdown is like a crash.
