@@ -21,7 +21,7 @@ const MAX_FILES_PERCENT: u64 = 50;
 /// What a worker needs without any instance.
 const WORKER_BYTES: u64 = 4 << 20;
 /// A process gets this much time to end aborted work, and to free a dropped instance.
-const MAX_FREEING_TIME: Duration = Duration::from_secs(2);
+pub(super) const MAX_FREEING_TIME: Duration = Duration::from_secs(2);
 
 pub(super) type ReservationId = u64;
 
@@ -275,7 +275,7 @@ impl Accounts {
         running.chain(self.waiting.values().map(|request| request.tenant)).collect()
     }
 
-    fn is_within_share(&self, tenant: usize, more: u64) -> bool {
+    pub(super) fn is_within_share(&self, tenant: usize, more: u64) -> bool {
         self.usage(tenant) + more <= self.share(tenant)
     }
 

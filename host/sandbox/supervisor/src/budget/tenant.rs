@@ -8,13 +8,14 @@ use parking_lot::Mutex;
 use pumphouse_contract::isolation::Shortage;
 use tokio::time::timeout;
 
-use super::accounts::{Accounts, Entry, Request, ReservationId};
+use super::accounts::{Accounts, Entry, MAX_FREEING_TIME, Request, ReservationId};
 use super::shared::Budget;
 use crate::abort::AbortSignal;
 
 /// The time between two log lines about a tenant's waits.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// A call's deadline runs during this wait, and the aborts may be those of another tenant's growth.
+/// For a tenant within its share. A call's deadline runs during this wait, and the aborts may be those
+/// of another tenant's growth.
 const MAX_WAIT_FOR_ABORTS: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
@@ -147,7 +148,8 @@ impl Reservation {
         self.budget.shared.make_room(Some(self.budget.id));
     }
 
-    /// Waits briefly until the work that was aborted for this memory has ended. Cancel-safe.
+    /// Waits briefly until the work that was aborted for this memory has ended. A tenant above its share
+    /// waits longer, because its worker is killed if it uses the memory too early. Cancel-safe.
     pub(super) async fn wait_until_usable(&self) {
         let shared = &self.budget.shared;
         let wait = async {
@@ -159,7 +161,9 @@ impl Reservation {
                 changed.await;
             }
         };
-        let _ = timeout(MAX_WAIT_FOR_ABORTS, wait).await;
+        let is_within_share = shared.accounts.lock().is_within_share(self.budget.id, 0);
+        let max_wait = if is_within_share { MAX_WAIT_FOR_ABORTS } else { MAX_FREEING_TIME };
+        let _ = timeout(max_wait, wait).await;
     }
 
     pub(super) fn update(&self, change: impl FnOnce(&mut Entry)) {
