@@ -51,7 +51,11 @@ pub(crate) fn explain_waiting_batch(Error { status, text, .. }: &Error) -> Optio
         Code::CriticalSystemResource => {
             "doesn't fit next to the host's other messages; give the host more memory"
         }
-        _ => "is damaged; reset the group's offset to skip it",
+        Code::BadCompression | Code::BadMessage => {
+            "is damaged; reset the group's offset to skip it"
+        }
+        // An error of an outage may quote an earlier one as its last cause.
+        _ => return None,
     };
     Some(format!("a partition waits at a batch that {why} ({text})"))
 }

@@ -126,8 +126,8 @@ impl Backlog {
         self.len
     }
 
-    /// Chooses and returns the limit in bytes for a new stream. It is fixed while the stream is open, so it is an
-    /// equal part of the memory for messages, and leaves room for further streams.
+    /// Chooses and returns the limit in bytes for a new stream. It is fixed while the stream is open,
+    /// so it is an equal part of the memory for messages, and leaves room for further streams.
     pub(crate) fn choose_stream_limit(&mut self) -> usize {
         let memory = self.memory.memory();
         self.stream_limit = memory.equal_part().min(memory.capacity() / STREAM_MEMORY_DIVISOR);
