@@ -44,6 +44,9 @@ fn the_bindings_of_the_test_handlers_are_current() {
 
     let paths = ["../wit/internal/google.wit", "testing/random/wit/world.wit"];
     check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
+
+    let paths = ["../wit", "testing/settings/wit/world.wit"];
+    check("testing/settings/src/bindings.rs", &generate(&paths, "settings", Opts::default()));
 }
 
 #[test]

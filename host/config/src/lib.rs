@@ -31,6 +31,7 @@ mod sections;
 pub use analysis::changes::{Changes, Delta};
 pub use analysis::destinations::RejectionDestination;
 pub use analysis::effective::EffectiveSubscription;
+pub use analysis::grants::GrantChange;
 pub use load::{CheckDatabaseUrl, Loaded, check, load, parse};
 pub use pumphouse_broker_common::{Brokers, ConnectionConfig, Endpoint, SinkConfig, SourceConfig};
 pub use pumphouse_reader::units::{format_duration, format_size, parse_duration, parse_size};

@@ -25,56 +25,50 @@
 //!
 //! # The code
 //!
-//! Start with `builder.rs` and `host.rs`. A layer imports only from itself and from those below it.
+//! Start with `host/builder.rs`. `handlers/activator.rs` has the one way to change a handler. A
+//! module imports only from the modules below it in this table.
 //!
-//! | layer | modules |
+//! | module | what it does |
 //! |---|---|
-//! | starts and stops everything | `builder`, `host`, `config_watcher` |
-//! | acts on a running host | `api`, `tasks`, `reload`, `starter` (creates the pumps), `report` |
-//! | collects what they share | `services` |
-//! | follows the subscriptions and their handlers | `versions`, `rotation`, `timeline` |
-//! | knows what runs now | `subscriptions` |
-//! | opens what a subscription needs | `connections`, `handlers`, `values`, `membership` |
-//! | knows nothing about the rest | `state_folder`, `watch`, `log_flush`, `error` |
+//! | `host` | Starts, reloads and stops everything. |
+//! | `api` | Answers the admin API. |
+//! | `tasks` | Repeats work in the background. |
+//! | `services` | Collects what the API and the tasks share. |
+//! | `timeline` | Records the last hour. |
+//! | `subscriptions` | Starts the pumps, and knows which of them run or are paused. |
+//! | `handlers` | Gives each handler its code, its settings and its secrets. |
+//! | `tenant_data` | Keeps a copy of what tenants have put into the store. |
+//! | `connections` | Opens brokers and databases. |
+//! | `state_folder`, `watch`, `error` | Know nothing about the rest. |
 
 mod api;
-mod builder;
-mod config_watcher;
 mod connections;
 mod error;
 mod handlers;
 mod host;
-mod log_flush;
-mod membership;
-mod reload;
-mod report;
-mod rotation;
 mod services;
-mod starter;
 mod state_folder;
 mod subscriptions;
 mod tasks;
+mod tenant_data;
 mod timeline;
-mod values;
-mod versions;
 pub mod watch;
 
-pub use builder::{Builder, refuse_newer_state};
-pub use config_watcher::ConfigWatcher;
 pub use connections::Connections;
 pub use connections::databases::url_reader;
 pub use connections::inspect::{Inspection, rehearse};
 pub use connections::notes::{Note, NoteKind};
 pub use error::{Error, Result};
-pub use handlers::components::{ComponentWatcher, Fallback};
-pub use handlers::{grants, to_spec};
+pub use handlers::grants::{self, to_spec};
 pub use host::Host;
+pub use host::builder::{Builder, refuse_newer_state};
+pub use host::reload::log_warnings;
 pub use pumphouse_admin::Readiness;
 pub use pumphouse_broker_common::Brokers;
 pub use pumphouse_embedded::EmbeddedBroker;
 pub use pumphouse_pump::Stopped;
 pub use pumphouse_sandbox::{WorkerProgram, run_worker};
 pub use pumphouse_store::Store;
-pub use reload::log_warnings;
 pub use state_folder::private::make_private;
 pub use state_folder::token;
+pub use watch::config::ConfigWatcher;

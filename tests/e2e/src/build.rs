@@ -113,6 +113,7 @@ pub fn guests() -> PathBuf {
             "version_two",
             "greeter",
             "secrets",
+            "settings",
             "http",
             "sql",
             "hostile",

@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use crate::access::tenant_view;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::Problem;
-use crate::ports::AdminPorts;
+use crate::ports::{AdminPorts, Author};
 
 /// The name of the operator's token. It can't be a tenant's, because it has no slash.
 const OPERATOR: &str = "operator";
@@ -51,6 +51,11 @@ impl Caller {
             role: token.role,
             ports: Arc::new(tenant_view::ports(tenant, ports)),
         }
+    }
+
+    /// How the history and the audit log name this caller.
+    pub(crate) fn author(&self) -> Author {
+        Author { token: self.name.clone(), description: self.description.clone() }
     }
 
     pub(crate) fn is_operator(&self) -> bool {

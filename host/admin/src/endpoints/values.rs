@@ -1,16 +1,21 @@
 //! Lets a tenant list, set and unset the settings and secrets of a handler.
 
-use axum::extract::Path;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use pumphouse_store::tokens::Role;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
 use crate::access::caller::Caller;
 use crate::http::body::JsonBody;
 use crate::http::response::{ApiError, ApiResult, json_response};
+use crate::http::stages::StageTracker;
 use crate::json::Problem;
-use crate::ports::{ValueError, ValueInfo, ValueKey, ValueKind};
+use crate::ports::{ValueChange, ValueError, ValueInfo, ValueKind};
 
 impl From<ValueError> for ApiError {
     fn from(error: ValueError) -> Self {
@@ -19,6 +24,7 @@ impl From<ValueError> for ApiError {
             ValueError::Conflict(_) => StatusCode::CONFLICT,
             ValueError::NotFound(_) => StatusCode::NOT_FOUND,
             ValueError::Store(_) => StatusCode::SERVICE_UNAVAILABLE,
+            ValueError::Deployment(error) => return error.into(),
         };
         Self(status, error.to_string())
     }
@@ -39,6 +45,15 @@ pub struct ValueRequest {
     pub value: String,
 }
 
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SettingQuery {
+    /// Changes the setting even if the handler's version then doesn't start. Its messages wait.
+    #[serde(default)]
+    force: bool,
+}
+
 /// The tenant and the handler.
 type HandlerPath = Path<(String, String)>;
 /// The tenant, the handler and the name of a value.
@@ -52,21 +67,38 @@ pub(crate) async fn list_settings(caller: Caller, path: HandlerPath) -> ApiResul
 }
 
 /// Sets a setting, which reaches all hosts within seconds
-#[utoipa::path(put, path = "/v1/handlers/{tenant}/{handler}/settings/{name}",
+///
+/// The host first checks that the handler's version still starts.
+#[utoipa::path(put, path = "/v1/handlers/{tenant}/{handler}/settings/{name}", params(SettingQuery),
     request_body = ValueRequest, responses((status = NO_CONTENT, description = "Set"), Problem))]
 pub(crate) async fn set_setting(
     caller: Caller,
     path: ValuePath,
+    Extension(connection): Extension<Arc<StageTracker>>,
+    query: Result<Query<SettingQuery>, QueryRejection>,
     body: JsonBody,
 ) -> ApiResult<StatusCode> {
-    set(&caller, ValueKind::Setting, path, body).await
+    let mut change = read_change(&caller, ValueKind::Setting, path, Some(body)).await?;
+    change.force = query?.force;
+    connection.begin_deployment();
+    apply(&caller, change).await
 }
 
 /// Removes a setting
-#[utoipa::path(delete, path = "/v1/handlers/{tenant}/{handler}/settings/{name}",
+///
+/// The host first checks that the handler's version still starts.
+#[utoipa::path(delete, path = "/v1/handlers/{tenant}/{handler}/settings/{name}", params(SettingQuery),
     responses((status = NO_CONTENT, description = "Removed"), Problem))]
-pub(crate) async fn unset_setting(caller: Caller, path: ValuePath) -> ApiResult<StatusCode> {
-    unset(&caller, ValueKind::Setting, path).await
+pub(crate) async fn unset_setting(
+    caller: Caller,
+    path: ValuePath,
+    Extension(connection): Extension<Arc<StageTracker>>,
+    query: Result<Query<SettingQuery>, QueryRejection>,
+) -> ApiResult<StatusCode> {
+    let mut change = read_change(&caller, ValueKind::Setting, path, None).await?;
+    change.force = query?.force;
+    connection.begin_deployment();
+    apply(&caller, change).await
 }
 
 /// Lists the secrets that a tenant has set for a handler, without their values
@@ -84,14 +116,14 @@ pub(crate) async fn set_secret(
     path: ValuePath,
     body: JsonBody,
 ) -> ApiResult<StatusCode> {
-    set(&caller, ValueKind::Secret, path, body).await
+    apply(&caller, read_change(&caller, ValueKind::Secret, path, Some(body)).await?).await
 }
 
 /// Removes a secret
 #[utoipa::path(delete, path = "/v1/handlers/{tenant}/{handler}/secrets/{name}",
     responses((status = NO_CONTENT, description = "Removed"), Problem))]
 pub(crate) async fn unset_secret(caller: Caller, path: ValuePath) -> ApiResult<StatusCode> {
-    unset(&caller, ValueKind::Secret, path).await
+    apply(&caller, read_change(&caller, ValueKind::Secret, path, None).await?).await
 }
 
 async fn list(caller: &Caller, kind: ValueKind, Path(path): HandlerPath) -> ApiResult {
@@ -100,20 +132,23 @@ async fn list(caller: &Caller, kind: ValueKind, Path(path): HandlerPath) -> ApiR
     Ok(json_response(StatusCode::OK, ValueList { values }))
 }
 
-async fn set(
+/// Without a body, the request unsets the value.
+async fn read_change(
     caller: &Caller,
     kind: ValueKind,
     Path((tenant, handler, name)): ValuePath,
-    body: JsonBody,
-) -> ApiResult<StatusCode> {
-    let (ports, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
-    let ValueRequest { value } = body.read().await.map_err(hide_value)?;
+    body: Option<JsonBody>,
+) -> ApiResult<ValueChange> {
+    let (_, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
+    let value = match body {
+        Some(body) => Some(body.read::<ValueRequest>().await.map_err(hide_value)?.value),
+        None => None,
+    };
+    Ok(ValueChange { handler, kind, name, value, force: false, author: caller.author() })
+}
 
-    let key = ValueKey { handler: &handler, kind, name: &name };
-    ports.values.set(key, value, caller.name.clone()).await?;
-
-    let kind = kind.label();
-    tracing::info!(target: "pumphouse::audit", caller = caller.description, handler, kind, name, "value set");
+async fn apply(caller: &Caller, change: ValueChange) -> ApiResult<StatusCode> {
+    caller.ports(Role::Deploy)?.values.change(change).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -123,17 +158,4 @@ fn hide_value(ApiError(status, _): ApiError) -> ApiError {
         status,
         r#"expected JSON such as {"value": "text"}, with a value of at most 8 KiB"#.into(),
     )
-}
-
-async fn unset(
-    caller: &Caller,
-    kind: ValueKind,
-    Path((tenant, handler, name)): ValuePath,
-) -> ApiResult<StatusCode> {
-    let (ports, handler) = caller.handler(Role::Deploy, &(tenant, handler))?;
-    ports.values.unset(ValueKey { handler: &handler, kind, name: &name }).await?;
-
-    let kind = kind.label();
-    tracing::info!(target: "pumphouse::audit", caller = caller.description, handler, kind, name, "value unset");
-    Ok(StatusCode::NO_CONTENT)
 }

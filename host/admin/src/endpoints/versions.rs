@@ -19,7 +19,7 @@ use crate::http::body::JsonBody;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::http::stages::StageTracker;
 use crate::json::Problem;
-use crate::ports::{Author, DeploymentError, Upload};
+use crate::ports::{DeploymentError, RollbackResult, Upload};
 
 const DEFAULT_MIN_SECONDS: u64 = 300;
 const DEFAULT_MIN_MESSAGES: u64 = 100;
@@ -81,7 +81,7 @@ pub struct RollbackRequest {
     pub force: bool,
 }
 
-/// Show a handler's recent deployments and rollbacks
+/// Show a handler's recent deployments, rollbacks and changes of settings
 #[utoipa::path(get, path = "/v1/handlers/{tenant}/{handler}/versions",
     responses((status = OK, description = "The history", body = History), Problem))]
 pub(crate) async fn get_history(caller: Caller, Path(path): Path<(String, String)>) -> ApiResult {
@@ -109,17 +109,18 @@ pub(crate) async fn deploy(
     let upload = Upload::new(query.digest, query.commit, body);
 
     connection.begin_deployment();
-    let author = author_of(&caller);
+    let author = caller.author();
     let entry = ports.deployments.deploy(&handler, upload, canary, query.force, author).await?;
     Ok(json_response(StatusCode::OK, entry))
 }
 
 /// Return to an earlier version
 ///
-/// The host checks it first, like a new one.
+/// The version gets the settings that it last had. Secrets, grants and limits stay as they are. If
+/// it doesn't start, for example during an outage, it becomes active with a warning.
 #[utoipa::path(post, path = "/v1/handlers/{tenant}/{handler}/rollback",
     request_body = RollbackRequest,
-    responses((status = OK, description = "The version is active", body = HistoryEntry), Problem))]
+    responses((status = OK, description = "The version is active", body = RollbackResult), Problem))]
 pub(crate) async fn roll_back(
     caller: Caller,
     Path(path): Path<(String, String)>,
@@ -130,11 +131,11 @@ pub(crate) async fn roll_back(
     let RollbackRequest { version, expected_number, force } = body.read().await?;
 
     connection.begin_deployment();
-    let author = author_of(&caller);
+    let author = caller.author();
     let version = version.as_deref();
-    let entry =
+    let result =
         ports.deployments.roll_back(&handler, version, expected_number, force, author).await?;
-    Ok(json_response(StatusCode::OK, entry))
+    Ok(json_response(StatusCode::OK, result))
 }
 
 /// Show which hosts run a handler's active version
@@ -151,10 +152,6 @@ pub(crate) async fn get_rollout(caller: Caller, Path(path): Path<(String, String
     Ok(json_response(StatusCode::OK, Rollout::new(&handler, desired, &reports)))
 }
 
-fn author_of(caller: &Caller) -> Author {
-    Author { token: caller.name.clone(), description: caller.description.clone() }
-}
-
 impl From<DeploymentError> for ApiError {
     fn from(error: DeploymentError) -> Self {
         use DeploymentError as Error;
@@ -168,8 +165,10 @@ impl From<DeploymentError> for ApiError {
             | Error::Change(_) => StatusCode::CONFLICT,
             Error::TooManyInProgress(_) | Error::TooFrequent(_) => StatusCode::TOO_MANY_REQUESTS,
             Error::Upload(error) => error.status(),
-            Error::Refused(_) => StatusCode::UNPROCESSABLE_ENTITY,
-            Error::Unavailable(_) | Error::Unconfirmed(_) => StatusCode::SERVICE_UNAVAILABLE,
+            Error::Refused(_) | Error::SettingRefused(_) => StatusCode::UNPROCESSABLE_ENTITY,
+            Error::SettingUnchecked | Error::Unavailable(_) | Error::Unconfirmed(_) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
         };
         Self(status, error.to_string())
     }

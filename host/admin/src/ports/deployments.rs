@@ -1,8 +1,12 @@
 //! What the endpoints about versions need from a running host.
 
+use std::collections::BTreeMap;
+
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::ports::{BoxFuture, StoreError};
 use pumphouse_store::versions::{ChangeError, History, HistoryEntry};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::upload::{Upload, UploadError};
 
@@ -27,8 +31,8 @@ pub trait Deployments: Send + Sync {
         author: Author,
     ) -> DeploymentResult<'a, HistoryEntry>;
 
-    /// Does the same with a version from the history. The default is the previous one. With
-    /// `expected_number`, fails unless the latest change has that number.
+    /// Activates a version from the history, with the settings that it last had. The default is the
+    /// previous one. With `expected_number`, fails unless the latest entry has that number.
     fn roll_back<'a>(
         &'a self,
         handler: &'a str,
@@ -36,11 +40,24 @@ pub trait Deployments: Send + Sync {
         expected_number: Option<u64>,
         force: bool,
         author: Author,
-    ) -> DeploymentResult<'a, HistoryEntry>;
+    ) -> DeploymentResult<'a, RollbackResult>;
+}
+
+/// What a rollback has done.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RollbackResult {
+    /// Its entry in the history.
+    #[serde(flatten)]
+    pub entry: HistoryEntry,
+    /// The new value of each setting in `restored_settings`. Null if the setting was unset.
+    pub settings: BTreeMap<String, Option<String>>,
+    /// Why the version may not work as it did: it doesn't start now, or has lost secrets or grants
+    /// since it last ran, or has lower limits.
+    pub warnings: Vec<String>,
 }
 
 /// Who asks for a change.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Author {
     /// The name of the token, for the history.
     pub token: String,
@@ -48,7 +65,7 @@ pub struct Author {
     pub description: String,
 }
 
-/// Why a deployment or a rollback failed.
+/// Why a handler's code or settings weren't changed.
 #[derive(Debug, thiserror::Error)]
 pub enum DeploymentError {
     /// The handler's configuration names a file.
@@ -78,6 +95,17 @@ pub enum DeploymentError {
     /// The component can't run. The text continues "the component".
     #[error("the version was refused, and nothing has changed: the component {0}")]
     Refused(String),
+    /// The version in use starts, but wouldn't with the new settings. The text continues "the
+    /// component".
+    #[error(
+        "nothing has changed; add --force to change the setting anyway, but then the component {0}"
+    )]
+    SettingRefused(String),
+    /// This host runs another version than the active one, so its check would prove nothing.
+    #[error(
+        "nothing has changed, because this host can't check the setting until it runs the active version; try again later, or add --force"
+    )]
+    SettingUnchecked,
     /// The host is to blame. The text continues "the component".
     #[error("nothing has changed; try again later: the component {0}")]
     Unavailable(String),

@@ -17,12 +17,14 @@ use pumphouse_store::logs::Logs;
 use pumphouse_store::tokens::{SignInCodes, Tokens};
 use tokio::sync::watch;
 
-pub use self::deployments::{Author, DeploymentError, DeploymentResult, Deployments};
+pub use self::deployments::{
+    Author, DeploymentError, DeploymentResult, Deployments, RollbackResult,
+};
 pub use self::removal::{RemovalError, RemovalResult, TenantLifecycle, TenantSuspended};
 pub use self::test_messages::{Published, TestMessageError, TestMessages};
 pub use self::timeline::{DeploymentMark, TimelineChart, TimelinePort, TimelineSeries};
 pub use self::upload::{Upload, UploadError};
-pub use self::values::{ValueError, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort};
+pub use self::values::{ValueChange, ValueError, ValueInfo, ValueKind, ValueResult, ValuesPort};
 use crate::hosts::Hosts;
 use crate::json::Readiness;
 

@@ -5,16 +5,16 @@ use pumphouse_contract::ports::{BoxFuture, StoreError};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::deployments::{Author, DeploymentError};
+
 /// The settings and secrets that tenants have set. Nothing here returns a secret's value.
 pub trait ValuesPort: Send + Sync {
     /// A handler's values of one kind, sorted by name.
     fn list<'a>(&'a self, handler: &'a str, kind: ValueKind) -> ValueResult<'a, Vec<ValueInfo>>;
 
-    /// Adds or replaces a value. `author` is the name of the token.
-    fn set<'a>(&'a self, key: ValueKey<'a>, value: String, author: String) -> ValueResult<'a, ()>;
-
-    /// Removes a value.
-    fn unset<'a>(&'a self, key: ValueKey<'a>) -> ValueResult<'a, ()>;
+    /// Adds, replaces or removes a value. A secret always changes. A setting doesn't if the
+    /// handler's version would then no longer start.
+    fn change(&self, change: ValueChange) -> ValueResult<'_, ()>;
 }
 
 /// The result of a request to [`ValuesPort`].
@@ -35,6 +35,9 @@ pub enum ValueError {
     /// The store failed. The change may still have been applied.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A setting failed the checks of a deployment.
+    #[error(transparent)]
+    Deployment(#[from] DeploymentError),
 }
 
 /// Whether a value is a setting or a secret.
@@ -58,15 +61,20 @@ impl ValueKind {
     }
 }
 
-/// Names one value.
-#[derive(Debug, Clone, Copy)]
-pub struct ValueKey<'a> {
+/// A request to set or unset one value.
+pub struct ValueChange {
     /// `tenant/name`.
-    pub handler: &'a str,
+    pub handler: String,
     /// Whether it is a setting or a secret.
     pub kind: ValueKind,
     /// Its name.
-    pub name: &'a str,
+    pub name: String,
+    /// `None` unsets it.
+    pub value: Option<String>,
+    /// Changes a setting without checking that the handler's version starts with it.
+    pub force: bool,
+    /// Who asks for it.
+    pub author: Author,
 }
 
 /// A setting, or the description of a secret.

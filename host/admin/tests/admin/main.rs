@@ -15,9 +15,9 @@ use std::time::Duration;
 
 use pumphouse_admin::{
     AdminPorts, Author, DeploymentResult, Deployments, HostReport, Hosts, Metrics, Published,
-    Readiness, RemovalResult, Reports, TenantLifecycle, TestMessageError, TestMessages,
-    TimelineChart, TimelinePort, Upload, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort,
-    serve,
+    Readiness, RemovalResult, Reports, RollbackResult, TenantLifecycle, TestMessageError,
+    TestMessages, TimelineChart, TimelinePort, Upload, ValueChange, ValueInfo, ValueKind,
+    ValueResult, ValuesPort, serve,
 };
 use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::canary::CanaryPlan;
@@ -262,11 +262,7 @@ impl ValuesPort for FakeHost {
         Box::pin(pending())
     }
 
-    fn set<'a>(&'a self, _: ValueKey<'a>, _: String, _: String) -> ValueResult<'a, ()> {
-        Box::pin(pending())
-    }
-
-    fn unset<'a>(&'a self, _: ValueKey<'a>) -> ValueResult<'a, ()> {
+    fn change(&self, _: ValueChange) -> ValueResult<'_, ()> {
         Box::pin(pending())
     }
 }
@@ -340,7 +336,7 @@ impl Deployments for FakeHost {
         _: Option<u64>,
         _: bool,
         _: Author,
-    ) -> DeploymentResult<'a, HistoryEntry> {
+    ) -> DeploymentResult<'a, RollbackResult> {
         Box::pin(pending())
     }
 }

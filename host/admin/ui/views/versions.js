@@ -230,9 +230,14 @@ function Canary({ desired: { active, canary }, entries, counts, onEnd }) {
   <//>`;
 }
 
+function describeRestored(setting, value) {
+  if (value === null) return `The setting ${setting} is unset, as it was then.`;
+  return `The setting ${setting} is back to "${value}".`;
+}
+
 /** The host refuses the request if the history has changed since the dialog opened. */
 function RollbackDialog({ name, digest, history, onClose }) {
-  const [{ isBusy, isDone, error }, setState] = useState({});
+  const [{ isBusy, result, error }, setState] = useState({});
   // The button must not change its meaning while the dialog is open.
   const [{ desired, entries }] = useState(history);
 
@@ -249,8 +254,7 @@ function RollbackDialog({ name, digest, history, onClose }) {
     try {
       const body = { version: digest, expected_number: desired.number, force };
       const options = { body, timeoutMs: ROLLBACK_TIMEOUT_MS };
-      await request("POST", `${handlerPath(name)}/rollback`, options);
-      setState({ isDone: true });
+      setState({ result: await request("POST", `${handlerPath(name)}/rollback`, options) });
     } catch (error) {
       setState({ error });
     }
@@ -259,11 +263,20 @@ function RollbackDialog({ name, digest, history, onClose }) {
 
   const version = html`<${Version} digest=${digest} />`;
   const title = `${name}: ${label}`;
-  if (isDone) {
+  if (result) {
     return html`<${Dialog} title=${title} onClose=${onClose}>
       <p class="lead" role="status">
         <${Icon} level="ok" /><span>Version ${version} is active.</span>
       </p>
+      ${Object.entries(result.settings).map(
+        ([setting, value]) =>
+          html`<p>
+            <${Text} value=${describeRestored(setting, value)} max=${340} />
+          </p>`,
+      )}
+      ${result.warnings.map(
+        (text) => html`<${Notice} level="warning"><${Text} value=${text} max=${600} /><//>`,
+      )}
       <p class="muted">The list of versions shows how many hosts run it.</p>
       <div class="dialog-actions"><${Button} onClick=${onClose}>Close<//></div>
     <//>`;
@@ -277,7 +290,8 @@ function RollbackDialog({ name, digest, history, onClose }) {
           : html`Version ${version} replaces <${Version} digest=${desired.active} /> on all hosts.`
       }
       ${desired.canary && " The canary ends."}
-      ${" Running calls finish first. Settings and secrets stay the same."}
+      ${!abortsCanary && " If it ran before, it gets the settings that it had then."}
+      ${" Running calls finish first. Secrets stay the same."}
     </p>
     ${latest.commit && html`<p><${Commit} commit=${latest.commit} /></p>`}
     ${warning && html`<${Notice} level="warning"><${Text} value=${warning} max=${340} /><//>`}

@@ -21,6 +21,9 @@ pub(crate) enum SettingAction {
         /// Its value
         #[arg(allow_hyphen_values = true)]
         value: String,
+        /// Change it even if the handler then can't start
+        #[arg(long)]
+        force: bool,
     },
     /// Show the settings and their values
     List {
@@ -32,6 +35,9 @@ pub(crate) enum SettingAction {
     Unset {
         /// The setting's name
         name: String,
+        /// Change it even if the handler then can't start
+        #[arg(long)]
+        force: bool,
     },
 }
 

@@ -79,6 +79,7 @@ async fn start(arguments: &Run, config: Config, traces: &Traces) -> Result<Host>
         .sts(brokers::sts())
         .google_iam(brokers::google_iam())
         .tracer(traces.tracer())
+        .config_file(arguments.config.path())
         .paused(arguments.paused);
 
     if let Some(databases) = store::databases(store_url.as_ref()) {

@@ -20,9 +20,11 @@ use crate::remote::handler_name;
 pub(crate) fn settings(Settings { action, handler }: &Settings) -> Result<Exit> {
     let settings = Values::connect(handler, ValueKind::Setting)?;
     match action {
-        SettingAction::Set { name, value } => settings.set(name, value.clone())?,
+        SettingAction::Set { name, value, force } => {
+            settings.checked(*force).set(name, value.clone())?
+        }
         SettingAction::List { json } => settings.list(*json)?,
-        SettingAction::Unset { name } => settings.unset(name)?,
+        SettingAction::Unset { name, force } => settings.checked(*force).unset(name)?,
     }
     Ok(Exit::Done)
 }
@@ -62,12 +64,20 @@ struct Values {
     client: Client,
     handler: String,
     kind: ValueKind,
+    /// Follows the path of a change.
+    query: &'static str,
 }
 
 impl Values {
     fn connect(options: &HandlerOptions, kind: ValueKind) -> Result<Self> {
         let (client, handler) = handler_name::connect(options)?;
-        Ok(Self { client, handler, kind })
+        Ok(Self { client, handler, kind, query: "" })
+    }
+
+    /// For a change of a setting. Without `force`, the host first starts an instance with it.
+    fn checked(self, force: bool) -> Self {
+        let query = if force { "?force=true" } else { "" };
+        Self { client: self.client.with_deployment_timeout(), query, ..self }
     }
 
     fn set(&self, name: &str, value: String) -> Result<()> {
@@ -104,7 +114,7 @@ impl Values {
 
     fn path_of(&self, name: &str) -> Result<String> {
         check_name(self.kind.label(), name)?;
-        Ok(format!("{}/{name}", self.path()))
+        Ok(format!("{}/{name}{}", self.path(), self.query))
     }
 }
 

@@ -34,6 +34,7 @@ pub(crate) struct Client {
     base: String,
     token: Option<String>,
     is_configured: bool,
+    timeout: Duration,
 }
 
 impl Client {
@@ -55,7 +56,12 @@ impl Client {
             .max_redirects(0)
             .build()
             .into();
-        Self { agent, base: url, token, is_configured }
+        Self { agent, base: url, token, is_configured, timeout: TIMEOUT }
+    }
+
+    /// For requests that make the host start an instance of a handler, which can take minutes.
+    pub(crate) fn with_deployment_timeout(self) -> Self {
+        Self { timeout: DEPLOYMENT_TIMEOUT, ..self }
     }
 
     /// `SCHEME://HOST:PORT`.
@@ -134,7 +140,7 @@ impl Client {
 
     fn request(&self, method: Method, path: &str, body: impl AsSendBody) -> Result<Response<Body>> {
         let request = self.begin(method, path, "application/json").body(body)?;
-        self.agent.run(request).map_err(|error| self.explain(error))
+        self.run(request)
     }
 
     fn request_with_json(
@@ -148,7 +154,12 @@ impl Client {
         if body.len() > MAX_UNANNOUNCED_BYTES {
             request = request.header("expect", "100-continue");
         }
-        self.agent.run(request.body(body)?).map_err(|error| self.explain(error))
+        self.run(request.body(body)?)
+    }
+
+    fn run(&self, request: Request<impl AsSendBody>) -> Result<Response<Body>> {
+        let request = self.agent.configure_request(request).timeout_global(Some(self.timeout));
+        self.agent.run(request.build()).map_err(|error| self.explain(error))
     }
 
     fn begin(&self, method: Method, path: &str, content_type: &str) -> Builder {

@@ -44,7 +44,7 @@ impl Config {
                 None => "reused if the component includes an interpreter",
             },
             limits: list_limits(handler),
-            grants: list_grants(handler),
+            grants: handler.list_grants(),
         })
     }
 }
@@ -61,32 +61,4 @@ fn list_limits(handler: &HandlerConfig) -> Vec<Limit> {
         ("deadline", format_duration(limits.deadline)),
         ("concurrency", limits.concurrency.map_or_else(none, |max| max.to_string())),
     ]
-}
-
-/// Shows only names, because even a plain-text setting may be secret.
-fn list_grants(handler: &HandlerConfig) -> Vec<String> {
-    let grants = &handler.grants;
-    let mut names = Vec::new();
-    if grants.logging {
-        names.push("logging".to_owned());
-    }
-    names.extend(grants.config.keys().map(|name| format!("settings.{name}")));
-    names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
-    names.extend(grants.http.iter().map(|grant| format!("http {grant}")));
-    names.extend(grants.tcp.iter().map(|grant| format!("tcp {grant}")));
-    names.extend(grants.publish.iter().map(|(name, to)| format!("publish.{name} ({to})")));
-    if let Some(database) = &grants.database {
-        names.push(format!("database (max_connections {})", database.max_connections));
-        if database.allow_store_server {
-            names.push("database.allow_store_server".to_owned());
-        }
-    }
-    if handler.has_manual_transactions() {
-        names.push("database.transactions (manual)".to_owned());
-    }
-    names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
-    if let Some(account) = &grants.google_service_account {
-        names.push(format!("google_service_account {account}"));
-    }
-    names
 }

@@ -6,6 +6,7 @@ mod concurrency;
 pub(crate) mod destinations;
 pub(crate) mod effective;
 pub(crate) mod findings;
+pub(crate) mod grants;
 mod limits;
 pub(crate) mod rules;
 pub(crate) mod shared_store;

@@ -22,9 +22,10 @@ use tokio_util::sync::CancellationToken;
 
 use self::deployer::Deployer;
 use self::test_messages::TestPublisher;
+use self::values::ValuesApi;
 use crate::error::{Error, Result};
-use crate::log_flush::FlushedLogs;
 use crate::services::Services;
+use crate::services::log_flush::FlushedLogs;
 use crate::state_folder::token::AdminToken;
 use crate::tasks::removal::TenantRemoval;
 use crate::timeline::TimelineApi;
@@ -64,6 +65,7 @@ impl Listeners {
     pub(crate) async fn serve(
         self,
         services: Services,
+        removal: Arc<TenantRemoval>,
         dead_letters: Arc<DeadLetterService>,
         readiness: ReadinessCheck,
         stop: CancellationToken,
@@ -76,8 +78,9 @@ impl Listeners {
         let serving_metrics = self.metrics.map(|listener| {
             serve_metrics(listener, metrics.clone(), readiness.clone(), stop.cancelled())
         });
-        let serving_admin =
-            self.admin.map(|admin| admin.serve(&services, dead_letters, metrics, readiness, &stop));
+        let serving_admin = self
+            .admin
+            .map(|admin| admin.serve(&services, removal, dead_letters, metrics, readiness, &stop));
         tokio::join!(OptionFuture::from(serving_metrics), OptionFuture::from(serving_admin));
     }
 }
@@ -93,30 +96,31 @@ impl AdminListener {
     async fn serve(
         self,
         services: &Services,
+        removal: Arc<TenantRemoval>,
         dead_letters: Arc<DeadLetterService>,
         metrics: Metrics,
         readiness: ReadinessCheck,
         stop: &CancellationToken,
     ) {
-        let registry = &services.registry;
+        let (registry, deployer) = (&services.registry, Arc::new(Deployer::new(services.clone())));
         let ports = AdminPorts {
             dead_letters,
             readiness,
             token: self.token.subscribe(),
             tokens: services.store.tokens.clone(),
-            tenant_lifecycle: Arc::new(TenantRemoval::new(services)),
+            tenant_lifecycle: removal,
             sign_in_codes: services.store.cluster.as_ref().map(|cluster| cluster.sign_in_codes()),
             subscriptions: registry.clone(),
             timeline: Arc::new(TimelineApi {
                 timeline: services.timeline.clone(),
                 registry: registry.clone(),
             }),
-            deliveries: services.tail.clone(),
+            deliveries: services.pumps.tail.clone(),
             handlers: Arc::new(services.sandbox.clone()),
-            deployments: Arc::new(Deployer::new(services.clone())),
+            deployments: deployer.clone(),
             tenants: Arc::new(services.sandbox.clone()),
             limits: registry.clone(),
-            values: Arc::new(services.clone()),
+            values: Arc::new(ValuesApi::new(services.clone(), deployer)),
             logs: Arc::new(FlushedLogs {
                 stored: services.store.logs.clone(),
                 flush: services.log_flush.clone(),
@@ -135,7 +139,8 @@ impl AdminListener {
 }
 
 fn metrics_encoder(services: Services) -> Metrics {
-    let Services { metrics, registry, sandbox, membership, store, .. } = services;
+    let metrics = services.pumps.metrics.clone();
+    let Services { registry, sandbox, membership, store, .. } = services;
     let scraping = Mutex::new(());
     Arc::new(move || {
         // Usage that is applied after a newer snapshot would look like a reset, and be counted

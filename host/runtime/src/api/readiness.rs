@@ -6,9 +6,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use pumphouse_admin::{Readiness, ReadinessCheck};
 use pumphouse_contract::ports::KeyStore;
-use pumphouse_sandbox::LoadedHandler;
 use tokio::time::Instant;
 
+use crate::handlers::ManagedHandler;
 use crate::services::Services;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -43,7 +43,7 @@ pub(crate) fn watch(services: Services) -> ReadinessCheck {
 /// An outage of a shared store would make all hosts unready together, although they go on.
 fn has_store_failed(services: &Services) -> bool {
     match services.store.cluster {
-        Some(_) => services.pauses_unknown_because().is_some(),
+        Some(_) => services.pumps.pauses_unknown_because().is_some(),
         None => services.store.keys.has_failed(),
     }
 }
@@ -59,16 +59,16 @@ struct FirstLoads {
 impl FirstLoads {
     fn is_waiting(&self, services: &Services) -> bool {
         let (active, mut pending) = (services.registry.active(), self.pending.lock());
-        pending.retain(|name| active.handlers.get(name).is_some_and(|it| is_loading(it, services)));
+        pending.retain(|name| active.handlers.get(name).is_some_and(|it| is_loading(it)));
         !pending.is_empty() && Instant::now() < self.deadline
     }
 }
 
-fn is_loading(handler: &LoadedHandler, services: &Services) -> bool {
-    let status = handler.status();
+fn is_loading(handler: &ManagedHandler) -> bool {
+    let status = handler.loaded.status();
     status.digest.is_empty()
         && (status.compiling.is_some() || status.problem.is_none())
-        && !services.followers.is_undeployed(handler.name())
+        && !handler.is_undeployed()
 }
 
 /// A check writes to the disk, so it runs only at the start and while the store fails.

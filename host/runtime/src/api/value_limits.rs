@@ -3,9 +3,10 @@
 use pumphouse_admin::{ValueError, ValueKind};
 use pumphouse_config::HandlerConfig;
 use pumphouse_sandbox::MIN_SECRET_BYTES;
+use pumphouse_store::versions::Settings;
 
 use crate::handlers::grants;
-use crate::values::HandlerValues;
+use crate::tenant_data::DecryptedSecrets;
 
 const MAX_NAME_BYTES: usize = 64;
 const MAX_VALUE_BYTES: usize = 8 * 1024;
@@ -56,10 +57,21 @@ pub(super) fn check_value(kind: ValueKind, value: &str) -> Result<(), ValueError
     Err(ValueError::Invalid(problem))
 }
 
-pub(super) fn check_total(values: &HandlerValues) -> Result<(), ValueError> {
-    let secrets = || values.secrets.values().map(|secret| secret.expose());
-    let count = values.settings.len() + values.secrets.len() + values.unreadable.len();
-    let all = values.settings.values().map(String::as_str).chain(secrets());
+/// Checks the values that a handler would have after `name` is set as this kind.
+pub(super) fn check_all(
+    name: &str,
+    kind: ValueKind,
+    settings: &Settings,
+    decrypted: &DecryptedSecrets,
+) -> Result<(), ValueError> {
+    if settings.contains_key(name) && decrypted.names().any(|secret| secret == name) {
+        let other = if kind == ValueKind::Secret { ValueKind::Setting } else { ValueKind::Secret };
+        return Err(ValueError::Conflict(format!("{name} is a {}; unset it first", other.label())));
+    }
+
+    let secrets = || decrypted.values.values().map(|secret| secret.expose());
+    let count = settings.len() + decrypted.names().count();
+    let all = settings.values().map(|setting| setting.value.as_str()).chain(secrets());
 
     let limit = if count > MAX_VALUES {
         format!("{MAX_VALUES} settings and secrets")

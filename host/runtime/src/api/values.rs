@@ -1,91 +1,172 @@
-//! Lists, sets and unsets values for the admin API.
+//! Lists, sets and unsets a tenant's settings and secrets for the admin API.
 
-use pumphouse_admin::{ValueError, ValueInfo, ValueKey, ValueKind, ValueResult, ValuesPort};
+use std::collections::HashMap;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
+use pumphouse_admin::{
+    DeploymentError, ValueChange, ValueError, ValueInfo, ValueKind, ValueResult, ValuesPort,
+};
+use pumphouse_store::versions::{ChangeError, History, Setting};
+
+use super::deployer::Deployer;
 use super::value_limits;
 use crate::handlers::grants;
 use crate::services::Services;
-use crate::values::{Document, Entry, HandlerValues, SecretId, TenantValues};
+use crate::services::changes::log_value_change;
+use crate::tenant_data::{Document, Entry, SecretId};
 
-/// Changes a document. This host then needn't wait for its next poll.
-async fn edit(
-    values: &TenantValues,
-    handler: &str,
-    change: impl Fn(&mut Document) -> Result<(), ValueError>,
-) -> Result<(), ValueError> {
-    // Restores a lost document first. A new one would lack the other values.
-    values.refresh().await?;
-    values.edit(handler, change).await?;
-    let _ = values.refresh().await;
-    Ok(())
+/// An attempt fails only if another host changes the same handler.
+const MAX_ATTEMPTS: usize = 10;
+
+type Result<T> = std::result::Result<T, ValueError>;
+
+pub(super) struct ValuesApi {
+    services: Services,
+    deployer: Arc<Deployer>,
+    /// By handler. Locked while a setting changes, because concurrent changes would each start an
+    /// instance, and then all but one would have to start again.
+    setting_locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-impl ValuesPort for Services {
+impl ValuesApi {
+    pub(super) fn new(services: Services, deployer: Arc<Deployer>) -> Self {
+        Self { services, deployer, setting_locks: Mutex::default() }
+    }
+
+    async fn read_history(&self, handler: &str) -> Result<History> {
+        Ok(self.services.store.versions.history(handler).await?.value)
+    }
+
+    async fn list_settings(&self, handler: &str) -> Result<Vec<ValueInfo>> {
+        let describe = |(name, Setting { value, updated_at, updated_by })| ValueInfo {
+            name,
+            value: Some(value),
+            updated_at,
+            updated_by,
+            problem: None,
+        };
+        Ok(self.read_history(handler).await?.settings.into_iter().map(describe).collect())
+    }
+
+    async fn list_secrets(&self, handler: &str) -> Result<Vec<ValueInfo>> {
+        let secrets = &self.services.tenant_data.secrets;
+        let (document, _) = secrets.read(handler).await?;
+        let unreadable = secrets.decrypt(handler, &document).unreadable;
+
+        let describe = |(name, Entry { updated_at, updated_by, .. })| {
+            let problem = unreadable.contains(&name).then(|| "this host can't decrypt it".into());
+            ValueInfo { name, value: None, updated_at, updated_by, problem }
+        };
+        Ok(document.into_iter().map(describe).collect())
+    }
+
+    async fn change_setting(&self, change: &ValueChange) -> Result<()> {
+        let lock = self.setting_locks.lock().entry(change.handler.clone()).or_default().clone();
+        let _one_at_a_time = lock.lock().await;
+
+        for _ in 1..MAX_ATTEMPTS {
+            match self.try_change_setting(change).await {
+                Err(ValueError::Deployment(DeploymentError::Change(ChangeError::Conflict))) => {}
+                result => return result,
+            }
+        }
+        self.try_change_setting(change).await
+    }
+
+    async fn try_change_setting(&self, change: &ValueChange) -> Result<()> {
+        let ValueChange { handler, kind, name, value, .. } = change;
+        // Restores lost settings first. A new history would lack the other ones.
+        self.services.tenant_data.refresh().await?;
+        let history = self.read_history(handler).await?;
+
+        if let Some(value) = value.clone() {
+            let (updated_at, updated_by) = (self.services.clock.wall(), String::new());
+            let mut settings = history.settings.clone();
+            settings.insert(name.clone(), Setting { value, updated_at, updated_by });
+            let secrets = self.services.tenant_data.of(handler).secrets;
+            value_limits::check_all(name, *kind, &settings, &secrets)?;
+        } else if !history.settings.contains_key(name) {
+            return Err(not_found(change));
+        }
+        Ok(self.deployer.change_setting(change, history).await?)
+    }
+
+    /// No check can refuse it, because the old value may have leaked.
+    async fn change_secret(&self, change: &ValueChange) -> Result<()> {
+        let ValueChange { handler, kind, name, value, author, .. } = change;
+        let data = &self.services.tenant_data;
+        // Restores a lost document first. A new one would lack the other secrets.
+        data.refresh_access().await?;
+
+        if let Some(value) = value {
+            let (active, id) = (self.services.registry.active(), SecretId { handler, name });
+            let entry = Entry {
+                value: data.secrets.encrypt(&active.config, id, value).await?,
+                updated_at: self.services.clock.wall(),
+                updated_by: author.token.clone(),
+            };
+            let settings = self.read_history(handler).await?.settings;
+            let set = |document: &mut Document| {
+                document.insert(name.clone(), entry.clone());
+                let secrets = data.secrets.decrypt(handler, document);
+                value_limits::check_all(name, *kind, &settings, &secrets)
+            };
+            data.secrets.edit(handler, set).await?;
+        } else {
+            let unset = |document: &mut Document| {
+                document.remove(name).map(drop).ok_or_else(|| not_found(change))
+            };
+            data.secrets.edit(handler, unset).await?;
+        }
+        log_value_change(handler, kind.label(), name, value.is_some(), author);
+
+        // After a failure, the next poll applies it.
+        let _ = data.refresh_access().await;
+        self.services.update_handlers();
+        Ok(())
+    }
+}
+
+impl ValuesPort for ValuesApi {
     fn list<'a>(&'a self, handler: &'a str, kind: ValueKind) -> ValueResult<'a, Vec<ValueInfo>> {
         Box::pin(async move {
-            let (document, _) = self.values.read(handler).await?;
-            let decrypted = HandlerValues::decrypt(handler, &document, self.values.key.as_ref());
-            let active = self.registry.active();
+            let mut values = match kind {
+                ValueKind::Setting => self.list_settings(handler).await?,
+                ValueKind::Secret => self.list_secrets(handler).await?,
+            };
+
+            let active = self.services.registry.active();
             let config = active.config.handlers.get(handler);
-
-            let describe = |(name, entry): (String, Entry)| {
-                let problem = if config.is_some_and(|config| grants::defines(config, &name)) {
-                    Some("not used, because the operator's grants have this name")
-                } else if decrypted.unreadable.contains(&name) {
-                    Some("this host can't decrypt it")
-                } else {
-                    None
-                };
-                ValueInfo {
-                    name,
-                    value: (kind == ValueKind::Setting).then_some(entry.value),
-                    updated_at: entry.updated_at,
-                    updated_by: entry.updated_by,
-                    problem: problem.map(str::to_owned),
+            for value in &mut values {
+                if config.is_some_and(|config| grants::defines(config, &value.name)) {
+                    let problem = "not used, because the operator's grants have this name";
+                    value.problem = Some(problem.to_owned());
                 }
-            };
-            Ok(document.into_iter().filter(|(_, entry)| entry.kind == kind).map(describe).collect())
+            }
+            Ok(values)
         })
     }
 
-    fn set<'a>(&'a self, key: ValueKey<'a>, value: String, author: String) -> ValueResult<'a, ()> {
+    fn change(&self, change: ValueChange) -> ValueResult<'_, ()> {
         Box::pin(async move {
-            let ValueKey { handler, kind, name } = key;
-            let active = self.registry.active();
-            let removed = || ValueError::NotFound(format!("handler {handler} was removed"));
-            value_limits::check_name(
-                active.config.handlers.get(handler).ok_or_else(removed)?,
-                name,
-            )?;
-            value_limits::check_value(kind, &value)?;
+            let ValueChange { handler, kind, name, value, .. } = &change;
+            if let Some(value) = value {
+                let active = self.services.registry.active();
+                let removed = || ValueError::NotFound(format!("handler {handler} was removed"));
+                let config = active.config.handlers.get(handler).ok_or_else(removed)?;
+                value_limits::check_name(config, name)?;
+                value_limits::check_value(*kind, value)?;
+            }
 
-            let value = match kind {
-                ValueKind::Setting => value,
-                ValueKind::Secret => {
-                    self.values.encrypt(&active.config, SecretId { handler, name }, &value).await?
-                }
-            };
-            let entry = Entry { kind, value, updated_at: self.clock.wall(), updated_by: author };
-
-            let change = |document: &mut Document| {
-                let old = document.insert(name.to_owned(), entry.clone());
-                if let Some(old) = old.filter(|old| old.kind != kind) {
-                    let problem = format!("{name} is a {}; unset it first", old.kind.label());
-                    return Err(ValueError::Conflict(problem));
-                }
-                let secrets_key = self.values.key.as_ref();
-                value_limits::check_total(&HandlerValues::decrypt(handler, document, secrets_key))
-            };
-            edit(&self.values, handler, change).await
+            match kind {
+                ValueKind::Setting => self.change_setting(&change).await,
+                ValueKind::Secret => self.change_secret(&change).await,
+            }
         })
     }
+}
 
-    fn unset<'a>(&'a self, key: ValueKey<'a>) -> ValueResult<'a, ()> {
-        let ValueKey { handler, kind, name } = key;
-        let change = move |document: &mut Document| match document.remove(name) {
-            Some(old) if old.kind == kind => Ok(()),
-            _ => Err(ValueError::NotFound(format!("{handler} has no {} {name:?}", kind.label()))),
-        };
-        Box::pin(edit(&self.values, handler, change))
-    }
+fn not_found(ValueChange { handler, kind, name, .. }: &ValueChange) -> ValueError {
+    ValueError::NotFound(format!("{handler} has no {} {name:?}", kind.label()))
 }

@@ -13,9 +13,9 @@ use pumphouse_reader::parser::string;
 use super::inspect::Inspector;
 use super::open::with_broker_info;
 use super::*;
-use crate::membership::Membership;
 use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::depths;
+use crate::subscriptions::membership::Membership;
 
 /// Each connection is a separate broker in memory.
 #[derive(Clone, Default)]

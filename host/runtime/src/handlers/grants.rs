@@ -1,47 +1,64 @@
 //! Resolves the secrets in a handler's grants, and adds the values that its tenant has set.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
-use std::time::Duration;
 
 use pumphouse_config::{HandlerConfig, Secret, SecretError, Setting};
 use pumphouse_contract::ports::AwsRole;
 use pumphouse_contract::with_causes;
-use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, LoadedHandler, SecretText};
+use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, InstancePolicy, SecretText};
+use pumphouse_store::versions::Settings;
 
 use crate::error::{Error, Result};
-use crate::values::HandlerValues;
+use crate::tenant_data::HandlerData;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The values of `grants.settings` and `grants.secrets`.
+#[derive(PartialEq)]
+pub(super) struct OperatorValues {
+    settings: BTreeMap<String, String>,
+    secrets: BTreeMap<String, SecretText>,
+    /// Names each value that the latest attempt couldn't read, and says why.
+    problems: Vec<String>,
+}
 
-/// Waits until a handler has its secrets and keys, or is dropped.
-pub(crate) async fn wait_for_grants(handler: &Weak<LoadedHandler>) {
-    while handler.upgrade().is_some_and(|handler| !handler.has_grants()) {
-        tokio::time::sleep(POLL_INTERVAL).await;
+impl OperatorValues {
+    /// Leaves out the values that can't be read. Reads files, so don't call it in async code.
+    pub(super) fn read(handler: &HandlerConfig) -> Self {
+        let (grants, mut problems) = (&handler.grants, Vec::new());
+        let settings = read_values("settings", &grants.config, Setting::resolve, &mut problems);
+        let secrets = read_secrets(&grants.secrets, &mut problems);
+        Self { settings, secrets, problems }
+    }
+
+    /// Fills in the values that can't be read now. A file may be missing only for a moment.
+    pub(super) fn keep_unreadable_from(&mut self, earlier: &Self) {
+        for (name, value) in &earlier.settings {
+            self.settings.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+        for (name, value) in &earlier.secrets {
+            self.secrets.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+    }
+
+    /// Why the latest attempt to read them has failed.
+    pub(super) fn error(&self) -> Option<Error> {
+        (!self.problems.is_empty()).then(|| Error::Grants(self.problems.clone()))
+    }
+
+    /// The operator's grants. If a value has never been read, they allow no call.
+    pub(super) fn to_grants(&self, handler: &HandlerConfig) -> Grants {
+        let (configured, grants) = (&handler.grants, without_values(handler));
+        if self.settings.len() < configured.config.len()
+            || self.secrets.len() < configured.secrets.len()
+        {
+            return Grants { blocked_by: self.error().map(|error| error.to_string()), ..grants };
+        }
+
+        let config = (!self.settings.is_empty()).then(|| self.settings.clone());
+        Grants { config, secrets: self.secrets.clone(), ..grants }
     }
 }
 
-/// The grants of a handler, including the values of its secrets. Reads files, so don't call it in
-/// async code.
-pub(crate) fn resolve(handler: &HandlerConfig) -> Result<Grants> {
-    let mut problems = Vec::new();
-    let grants = resolve_readable(handler, &mut problems);
-    if problems.is_empty() { Ok(grants) } else { Err(Error::Grants(problems)) }
-}
-
-/// Like [`resolve`], but leaves out the values that can't be read, and adds a problem for each.
-pub(crate) fn resolve_readable(handler: &HandlerConfig, problems: &mut Vec<String>) -> Grants {
-    let grants = &handler.grants;
-    let settings = read_values("settings", &grants.config, Setting::resolve, problems);
-    Grants {
-        config: (!settings.is_empty()).then_some(settings),
-        secrets: read_secrets(&grants.secrets, problems),
-        ..without_values(handler)
-    }
-}
-
-/// The grants of a handler whose secrets and settings can't be read yet.
-pub(crate) fn without_values(handler: &HandlerConfig) -> Grants {
+fn without_values(handler: &HandlerConfig) -> Grants {
     let grants = &handler.grants;
     Grants {
         logging: grants.logging,
@@ -61,25 +78,30 @@ pub(crate) fn defines(handler: &HandlerConfig, name: &str) -> bool {
     handler.grants.config.contains_key(name) || handler.grants.secrets.contains_key(name)
 }
 
-/// Leaves out the names that the operator has added to the grants since the tenant set them.
-pub(crate) fn add_tenant_values(
-    grants: &mut Grants,
+/// Leaves out the names that the operator has added to the grants since the tenant set them. A
+/// handler that must not be called gets none of its tenant's values.
+pub(super) fn add_tenant_values(
+    mut grants: Grants,
     handler: &HandlerConfig,
-    values: Option<&HandlerValues>,
-) {
-    let Some(values) = values else { return };
-
-    for (name, value) in values.settings.iter().filter(|(name, _)| !defines(handler, name)) {
-        grants.config.get_or_insert_default().insert(name.clone(), value.clone());
+    settings: &Settings,
+    data: &HandlerData,
+) -> Grants {
+    grants.blocked_by = data.blocked_by.clone().or(grants.blocked_by);
+    if grants.blocked_by.is_some() {
+        return grants;
     }
-    for (name, value) in values.secrets.iter().filter(|(name, _)| !defines(handler, name)) {
+
+    for (name, setting) in settings.iter().filter(|(name, _)| !defines(handler, name)) {
+        grants.config.get_or_insert_default().insert(name.clone(), setting.value.clone());
+    }
+    for (name, value) in data.secrets.values.iter().filter(|(name, _)| !defines(handler, name)) {
         grants.secrets.insert(name.clone(), value.clone());
     }
-    grants.blocked_by.clone_from(&values.problem);
+    grants
 }
 
 /// Whether a secret or a setting of the handler comes from a file.
-pub(crate) fn has_files(handler: &HandlerConfig) -> bool {
+pub(super) fn has_files(handler: &HandlerConfig) -> bool {
     let grants = &handler.grants;
     grants.secrets.values().any(|secret| matches!(secret, Secret::File(_)))
         || grants.config.values().any(|setting| matches!(setting, Setting::Secret(Secret::File(_))))
@@ -126,4 +148,30 @@ pub fn resolve_secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<St
 /// `None` if no host is allowed.
 pub fn allow_http(rules: &[HttpRule]) -> Option<HttpGrant> {
     (!rules.is_empty()).then(|| HttpGrant { rules: rules.to_vec() })
+}
+
+/// Describes a configured handler for the sandbox. Reads its secrets, so don't call it in async
+/// code.
+///
+/// # Errors
+/// A secret can't be read.
+pub fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
+    let values = OperatorValues::read(handler);
+    match values.error() {
+        Some(error) => Err(error),
+        None => Ok(spec_with(handler, values.to_grants(handler))),
+    }
+}
+
+pub(super) fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
+    HandlerSpec {
+        name: handler.name.clone(),
+        component: handler.component.clone(),
+        limits: handler.limits,
+        grants,
+        lambda_trigger: handler.lambda_trigger,
+        instances: handler
+            .reuse_instances
+            .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),
+    }
 }

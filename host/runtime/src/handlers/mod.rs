@@ -1,36 +1,53 @@
-//! Loads the configured tenants and handlers into the sandbox.
+//! Loads the configured handlers into the sandbox, and keeps them as they should be.
+//!
+//! `activator.rs` has the one way to change a handler. Each handler has a task that tells it which
+//! code is wanted: `file.rs` follows a file, and `uploads.rs` follows a history in the store.
 
-pub(crate) mod components;
+mod activator;
+mod compression;
+mod file;
+mod folder;
 pub mod grants;
+mod managed;
+mod uploads;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::isolation::Isolation;
 use pumphouse_contract::with_causes;
-use pumphouse_sandbox::{
-    Grants, HandlerSpec, InstancePolicy, LoadedHandler, Sandbox, SandboxSettings, WorkerProgram,
-};
-use tokio::time::timeout_at;
+use pumphouse_sandbox::{LoadedHandler, Sandbox, SandboxSettings, WorkerProgram};
+use pumphouse_store::versions::Versions;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
 
-use self::components::{ComponentWatcher, Fallback};
+use self::activator::Activator;
+pub(crate) use self::activator::Code;
+use self::file::FileFollower;
+pub(crate) use self::folder::Component;
+use self::folder::Folder;
+use self::grants::{OperatorValues, add_tenant_values, spec_with};
+pub(crate) use self::managed::ManagedHandler;
+pub(crate) use self::uploads::UploadFollower;
 use crate::error::{Error, Result, run_blocking};
-use crate::values::TenantValues;
+use crate::tenant_data::TenantData;
+use crate::watch::Scanner;
+use crate::watch::config::ConfigFile;
 
 /// Maximum number of handlers that are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 64;
 /// How long a start or a reload waits for components. One that compiles slowly must not delay the
-/// other handlers.
+/// other handlers, nor a revocation.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
-/// A reload that gives a handler another file waits longer, because the old component may not work
-/// with the new settings.
-const NEW_PATH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Loaded handlers by full name.
-pub(crate) type LoadedHandlers = BTreeMap<String, Arc<LoadedHandler>>;
+/// The handlers of a configuration, by full name.
+pub(crate) type ManagedHandlers = BTreeMap<String, Arc<ManagedHandler>>;
 
 pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -> SandboxSettings {
     SandboxSettings {
@@ -62,120 +79,146 @@ pub(crate) fn set_tenants<'a>(
     }
 }
 
-/// Loads these handlers concurrently. If a component can't be used, its handler keeps the earlier
-/// version or has none yet. If a secret can't be read, its handler waits for it. Fails if the
-/// configuration of any handler is wrong, or would stop a handler that works, and names all of
-/// them.
-pub(crate) async fn load(
-    sandbox: &Sandbox,
-    watcher: &ComponentWatcher,
-    config: &Config,
-    values: &TenantValues,
-    names: &[String],
-    previous: &LoadedHandlers,
-) -> Result<LoadedHandlers> {
-    values.apply_resets(sandbox).await;
+/// Creates the handlers of a configuration, at the start and in a reload.
+pub(crate) struct HandlerLoader {
+    sandbox: Sandbox,
+    tenant_data: Arc<TenantData>,
+    versions: Arc<dyn Versions>,
+    state: PathBuf,
+    scanner: Scanner,
+    pub(crate) config_file: Option<Arc<ConfigFile>>,
+    /// By handler. They outlast reloads, because an upload may be using one.
+    folders: Mutex<BTreeMap<String, Arc<Folder>>>,
+}
 
-    let handlers = names.iter().filter_map(|name| config.handlers.get(name));
-    let started = Instant::now();
-    let loads = handlers.map(|handler| async move {
-        let previous = previous.get(&handler.name);
-        let file = handler.component.as_deref();
-        let has_new_path = previous.is_some_and(|old| old.component_file() != file);
-        let timeout = if has_new_path { NEW_PATH_TIMEOUT } else { LOAD_TIMEOUT };
-        // An upload never stands in for a file, nor a file for an upload.
-        let same_kind = previous.filter(|old| old.component_file().is_some() == file.is_some());
-        let fallback = Fallback {
-            timeout: timeout.saturating_sub(started.elapsed()),
-            version: same_kind.and_then(|handler| handler.current()),
+impl HandlerLoader {
+    pub(crate) fn new(
+        sandbox: Sandbox,
+        tenant_data: Arc<TenantData>,
+        versions: Arc<dyn Versions>,
+        state: PathBuf,
+        config_file: Option<ConfigFile>,
+        scan_interval: Duration,
+    ) -> Self {
+        Self {
+            sandbox,
+            tenant_data,
+            versions,
+            state,
+            scanner: file::start_scanner(scan_interval),
+            config_file: config_file.map(Arc::new),
+            folders: Mutex::default(),
+        }
+    }
+
+    /// Loads these handlers concurrently. If a component can't be used, its handler keeps the
+    /// earlier version or has none yet. If a secret can't be read, its handler waits for it. Fails
+    /// if the configuration of any handler is wrong, or would stop a handler that works, and names
+    /// all of them.
+    pub(crate) async fn load(
+        &self,
+        config: &Config,
+        names: &[String],
+        previous: &ManagedHandlers,
+    ) -> Result<ManagedHandlers> {
+        self.tenant_data.records.apply_resets(&self.sandbox).await;
+
+        let deadline = Instant::now() + LOAD_TIMEOUT;
+        let handlers = names.iter().filter_map(|name| config.handlers.get(name));
+        let loads = handlers.map(|handler| async move {
+            let previous = previous.get(&handler.name).map(Arc::as_ref);
+            (handler, self.load_one(handler, previous, deadline).await)
+        });
+        // Collected first, because the closure would keep the future from being `Send`.
+        let loads: Vec<_> = loads.collect();
+        let mut results = stream::iter(loads).buffered(MAX_CONCURRENT_LOADS);
+
+        let mut loaded = ManagedHandlers::new();
+        let mut problems = Vec::new();
+        while let Some((HandlerConfig { name, .. }, result)) = results.next().await {
+            match result {
+                Ok(handler) => drop(loaded.insert(name.clone(), Arc::new(handler))),
+                Err(error) => problems.push(format!("handler {name}: {}", with_causes(&error))),
+            }
+        }
+        if !problems.is_empty() {
+            return Err(Error::Unusable(problems));
+        }
+        Ok(loaded)
+    }
+
+    /// Waits until the deadline for the handler's code and credentials.
+    async fn load_one(
+        &self,
+        config: &HandlerConfig,
+        previous: Option<&ManagedHandler>,
+        deadline: Instant,
+    ) -> Result<ManagedHandler> {
+        let operator = read_operator_values(config).await?;
+        if let Some(error) = operator.error()
+            && previous.is_some_and(|old| old.loaded.is_callable())
+        {
+            return Err(error);
+        }
+
+        let data = self.tenant_data.of(&config.name);
+        let settings = data.desired.as_ref().map(|it| it.settings.clone()).unwrap_or_default();
+        let grants = add_tenant_values(operator.to_grants(config), config, &settings, &data);
+        let loaded = self.sandbox.create(spec_with(config, grants))?;
+        let activator = Arc::new(Activator::new(
+            loaded.clone(),
+            config.clone(),
+            operator,
+            self.tenant_data.clone(),
+            self.config_file.clone(),
+            previous.and_then(|old| old.activator.to_predecessor(config)),
+        ));
+        activator.update_values();
+
+        let (first_attempt, has_tried) = oneshot::channel();
+        let (uploads, task) = if let Some(path) = &config.component {
+            let follower = FileFollower::new(activator.clone(), path, &self.scanner);
+            (None, tokio::spawn(follower.run(first_attempt)))
+        } else {
+            let (folder, old) =
+                (self.folder(&config.name), previous.and_then(|it| it.uploads.as_deref()));
+            let follower = Arc::new(UploadFollower::new(activator.clone(), folder, old));
+            follower.update();
+            (Some(follower.clone()), tokio::spawn(follower.run(first_attempt)))
         };
-        let is_working = previous.is_some_and(|old| old.is_callable());
-        (handler, load_one(sandbox, watcher, handler, values, fallback, is_working).await)
-    });
-    // Collected first, because the closure would keep the future from being `Send`.
-    let loads: Vec<_> = loads.collect();
-    let mut results = stream::iter(loads).buffered(MAX_CONCURRENT_LOADS);
+        let task = Some(AbortOnDropHandle::new(task));
 
-    let mut loaded = LoadedHandlers::new();
-    let mut problems = Vec::new();
-    while let Some((HandlerConfig { name, .. }, result)) = results.next().await {
-        match result {
-            Ok(handler) => drop(loaded.insert(name.clone(), handler)),
-            Err(error) => problems.push(format!("handler {name}: {}", with_causes(&error))),
-        }
+        let _ = timeout_at(deadline, has_tried).await;
+        let _ = timeout_at(deadline, loaded.wait_for_credentials()).await;
+        self.sandbox.register(&loaded);
+        Ok(ManagedHandler { loaded, activator, uploads, task })
     }
-    if !problems.is_empty() {
-        return Err(Error::Unusable(problems));
+
+    /// Wraps a handler that the program has loaded itself.
+    pub(crate) async fn adopt(
+        &self,
+        loaded: Arc<LoadedHandler>,
+        config: &HandlerConfig,
+    ) -> Result<ManagedHandler> {
+        let (operator, data) = (read_operator_values(config).await?, self.tenant_data.clone());
+        let activator = Activator::new(loaded.clone(), config.clone(), operator, data, None, None);
+        Ok(ManagedHandler { loaded, activator: Arc::new(activator), uploads: None, task: None })
     }
-    Ok(loaded)
+
+    fn folder(&self, handler: &str) -> Arc<Folder> {
+        let new = || Folder::new(&self.state, handler, self.versions.clone());
+        self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
+    }
+
+    /// Deletes this host's copies of the components of tenants that it doesn't have. Otherwise a
+    /// later tenant with the same name could fall back to one.
+    pub(crate) async fn forget_other_tenants(&self, config: &Config) {
+        let (state, tenants) = (self.state.clone(), Vec::from_iter(config.tenants.keys().cloned()));
+        let _ = run_blocking(move || folder::retain_tenants(&state, &tenants)).await;
+    }
 }
 
-async fn load_one(
-    sandbox: &Sandbox,
-    watcher: &ComponentWatcher,
-    handler: &HandlerConfig,
-    values: &TenantValues,
-    fallback: Fallback,
-    is_working: bool,
-) -> Result<Arc<LoadedHandler>> {
-    let config = handler.clone();
-    // This may read secrets from files.
-    let (grants, problem) = match run_blocking(move || grants::resolve(&config)).await? {
-        Ok(mut grants) => {
-            grants::add_tenant_values(&mut grants, handler, values.of(&handler.name).as_deref());
-            (grants, None)
-        }
-        Err(error) if is_working => return Err(error),
-        Err(error) => (grants::without_values(handler), Some(with_causes(&error))),
-    };
-
-    let loaded = sandbox.create(spec_with(handler, grants))?;
-    if let Some(problem) = problem {
-        loaded.set_grants_problem(problem);
-    }
-
-    load_first_version(&loaded, watcher, fallback).await;
-    sandbox.register(&loaded);
-    Ok(loaded)
-}
-
-/// Loads the handler's file, or keeps the version that was uploaded before the reload. If that
-/// starts too slowly, its follower loads it.
-async fn load_first_version(
-    handler: &Arc<LoadedHandler>,
-    watcher: &ComponentWatcher,
-    fallback: Fallback,
-) {
-    let deadline = Instant::now() + fallback.timeout;
-    if handler.component_file().is_some() {
-        watcher.watch(handler, fallback).await;
-    } else if let Some(version) = fallback.version
-        && let Ok(Err(error)) = timeout_at(deadline.into(), handler.inherit(&version)).await
-    {
-        handler.set_problem(Some(format!("with the new settings, the deployed component {error}")));
-    }
-
-    let _ = timeout_at(deadline.into(), handler.wait_for_credentials()).await;
-}
-
-/// Describes a configured handler for the sandbox. Reads its secrets, so don't call it in async
-/// code.
-///
-/// # Errors
-/// A secret can't be read.
-pub fn to_spec(handler: &HandlerConfig) -> Result<HandlerSpec> {
-    Ok(spec_with(handler, grants::resolve(handler)?))
-}
-
-fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec {
-    HandlerSpec {
-        name: handler.name.clone(),
-        component: handler.component.clone(),
-        limits: handler.limits,
-        grants,
-        lambda_trigger: handler.lambda_trigger,
-        instances: handler
-            .reuse_instances
-            .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),
-    }
+async fn read_operator_values(config: &HandlerConfig) -> Result<OperatorValues> {
+    let config = config.clone();
+    run_blocking(move || OperatorValues::read(&config)).await
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use rustix::fs::Mode;
 
+use super::last_known::LAST_KNOWN_FILE;
 use super::token::{ADDRESS_FILE, TOKEN_FILE};
 
 /// All permissions of the group and of other users.
@@ -15,7 +16,7 @@ const OTHERS: u32 = 0o077;
 const OTHERS_READ: u32 = 0o055;
 
 /// The entries of the state directory that may have private data, except the cache.
-const ENTRIES: [&str; 22] = [
+const ENTRIES: [&str; 19] = [
     TOKEN_FILE,
     ADDRESS_FILE,
     "broker",
@@ -25,10 +26,7 @@ const ENTRIES: [&str; 22] = [
     "dead-letters.db-wal",
     "dead-letters.reserve",
     "host.lock",
-    "last-known-hosts",
-    "last-known-pauses",
-    "last-known-tenants",
-    "last-known-values",
+    LAST_KNOWN_FILE,
     "moved-to-store",
     "paused",
     "state.db",

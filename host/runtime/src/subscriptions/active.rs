@@ -7,9 +7,9 @@ use pumphouse_config::{Config, Endpoint, RejectionDestination, Subscription};
 use pumphouse_contract::SubscriptionInfo;
 use pumphouse_pump::{RateLimiter, SharedLimit};
 
+use super::membership::Membership;
 use crate::connections::Connections;
-use crate::handlers::LoadedHandlers;
-use crate::membership::Membership;
+use crate::handlers::ManagedHandlers;
 
 /// The tenant or subscription that has a `messages_rate`.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ pub(crate) enum RateOwner {
 pub(crate) struct ActiveConfig {
     pub(crate) config: Config,
     pub(crate) connections: Connections,
-    pub(crate) handlers: LoadedHandlers,
+    pub(crate) handlers: ManagedHandlers,
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     pub(crate) rate_limiters: BTreeMap<RateOwner, Arc<RateLimiter>>,
@@ -36,7 +36,7 @@ impl ActiveConfig {
     pub(crate) fn new(
         config: Config,
         connections: Connections,
-        handlers: LoadedHandlers,
+        handlers: ManagedHandlers,
         membership: &Membership,
         old: Option<&Self>,
     ) -> Arc<Self> {

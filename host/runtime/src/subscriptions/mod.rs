@@ -4,7 +4,9 @@
 pub(crate) mod active;
 pub(crate) mod catalog;
 pub(crate) mod depths;
+pub(crate) mod membership;
 pub(crate) mod pauses;
 pub(crate) mod registry;
+pub(crate) mod starter;
 pub(crate) mod subscription;
 pub(crate) mod validation;

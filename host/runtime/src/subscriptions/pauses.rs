@@ -1,18 +1,13 @@
 //! Which subscriptions are paused, as far as this host knows.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use pumphouse_store::Store;
 use pumphouse_store::pauses::PauseState;
 
 use crate::error::{Error, Result};
-use crate::state_folder::write_last_known;
-
-/// A copy of a shared store's pauses, for a start while the store is unavailable. Each line has a
-/// revision, `true` or `false`, and the name of a subscription.
-const CACHE_FILE: &str = "last-known-pauses";
+use crate::state_folder::last_known::{LastKnownFile, StoredPause};
 
 /// A subscription is paused if the store, its configuration or `run --paused` says so. A pause or a
 /// resume while the host runs overrides all three.
@@ -22,7 +17,7 @@ pub(crate) struct KnownPauses {
     stored: Option<BTreeMap<String, StoredPause>>,
     has_store_answered: bool,
     /// `None` unless the store is shared.
-    cache: Option<PathBuf>,
+    last_known: Option<Arc<LastKnownFile>>,
     paused_by_flag: bool,
     /// The subscriptions that last started with `paused = true`.
     paused_in_config: HashSet<String>,
@@ -32,20 +27,17 @@ pub(crate) struct KnownPauses {
     unsaved: HashSet<String>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct StoredPause {
-    is_paused: bool,
-    revision: u64,
-}
-
 impl KnownPauses {
     /// Reads the pauses of a single host, or the last known ones of a shared store.
-    pub(crate) async fn load(store: &Store, state: &Path, paused_by_flag: bool) -> Result<Self> {
+    pub(crate) async fn load(
+        store: &Store,
+        last_known: &Arc<LastKnownFile>,
+        paused_by_flag: bool,
+    ) -> Result<Self> {
         let mut pauses = Self { paused_by_flag, ..Self::default() };
         if store.cluster.is_some() {
-            let cache = state.join(CACHE_FILE);
-            pauses.stored = read_cache(&cache);
-            pauses.cache = Some(cache);
+            pauses.stored = last_known.read(|known| known.pauses.clone());
+            pauses.last_known = Some(last_known.clone());
         } else {
             pauses.merge_from_store(&store.pauses.list().await.map_err(Error::Pauses)?);
         }
@@ -86,7 +78,7 @@ impl KnownPauses {
         self.set_locally(subscription, is_paused);
         if let Some(stored) = &mut self.stored {
             stored.insert(subscription.to_owned(), StoredPause { is_paused, revision });
-            self.write_cache();
+            self.save();
         }
     }
 
@@ -143,7 +135,7 @@ impl KnownPauses {
 
         if is_first || !changed.is_empty() {
             self.stored.get_or_insert_default();
-            self.write_cache();
+            self.save();
         }
         changed
     }
@@ -162,23 +154,11 @@ impl KnownPauses {
         known.is_some_and(|known| known.is_paused && known.revision > stored_revision)
     }
 
-    fn write_cache(&self) {
-        let (Some(cache), Some(stored)) = (&self.cache, &self.stored) else { return };
-        let to_line = |(name, pause): (&String, &StoredPause)| {
-            format!("{} {} {name}\n", pause.revision, pause.is_paused)
-        };
-        let text: String = stored.iter().map(to_line).collect();
-        write_last_known(cache, &text);
+    fn save(&self) {
+        if let Some(last_known) = &self.last_known {
+            last_known.update(|known| known.pauses.clone_from(&self.stored));
+        }
     }
-}
-
-fn read_cache(path: &Path) -> Option<BTreeMap<String, StoredPause>> {
-    let read_line = |line: &str| {
-        let mut words = line.splitn(3, ' ');
-        let (revision, is_paused) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
-        Some((words.next()?.to_owned(), StoredPause { is_paused, revision }))
-    };
-    fs::read_to_string(path).ok()?.lines().map(read_line).collect()
 }
 
 #[cfg(test)]

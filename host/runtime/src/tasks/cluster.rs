@@ -9,8 +9,8 @@ use pumphouse_store::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::report::own_report;
 use crate::services::Services;
+use crate::services::report::own_report;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

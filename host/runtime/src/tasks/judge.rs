@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use pumphouse_admin::{Author, Rollout};
 use pumphouse_contract::canary::{CanaryCounts, Verdict, verdict};
-use pumphouse_store::versions::{ChangeError, Snapshot, VersionChange};
+use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Snapshot};
 use tokio::time::sleep;
 
-use crate::report;
-use crate::services::Services;
-use crate::versions::{check_canary_is_safe, log_change};
+use crate::handlers::ManagedHandler;
+use crate::services::changes::{check_canary_is_safe, commit};
+use crate::services::{Services, report};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -21,10 +21,16 @@ const AUTHOR: &str = "automatic";
 pub(crate) async fn judge_canaries(services: Services) {
     loop {
         sleep(INTERVAL).await;
-        if services.followers.has_canary() {
+        if has_canary(&services) {
             judge_all(&services).await;
         }
     }
+}
+
+fn has_canary(services: &Services) -> bool {
+    let active = services.registry.active();
+    let mut uploads = active.handlers.values().filter_map(|handler| handler.uploads.as_ref());
+    uploads.any(|uploads| uploads.canary_status().is_some())
 }
 
 /// If the store fails, the next round tries again.
@@ -32,33 +38,35 @@ async fn judge_all(services: &Services) {
     let Ok(Snapshot { value: states, .. }) = services.store.versions.list().await else { return };
     let reports = report::of_all_hosts(services).await;
 
-    for (handler, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
+    for (name, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
+        let Some(handler) = services.handler(&name) else { continue };
+        let Some(uploads) = &handler.uploads else { continue };
         // Not the age in the store: a restart loses the counts, and the canary may have caused it.
-        let age = services.followers.known_for(&handler, desired.number);
-        let rollout = Rollout::new(&handler, desired, &reports);
+        let age = uploads.known_for(desired.number);
+        let rollout = Rollout::new(&name, desired, &reports);
 
         // `deploy` has checked this, but a reload or a restart can change the answer.
-        let safety = check_canary_is_safe(&services.registry.active().config, &handler);
+        let safety = check_canary_is_safe(&services.registry.active().config, &name);
         let change = match safety {
             Ok(()) => judge(&rollout, age),
             Err(why) => {
-                Some(VersionChange::RollBackCanary(format!("the configuration has changed: {why}")))
+                Some(HandlerChange::RollBackCanary(format!("the configuration has changed: {why}")))
             }
         };
         if let Some(change) = change {
-            end_canary(services, &handler, rollout.desired.number, change).await;
+            end_canary(services, &handler, rollout.desired.revision, change).await;
         }
     }
 }
 
-fn judge(rollout: &Rollout, age: Duration) -> Option<VersionChange> {
+fn judge(rollout: &Rollout, age: Duration) -> Option<HandlerChange> {
     let (canary, counts) = rollout.desired.canary.as_ref().zip(rollout.canary.as_ref())?;
 
     match verdict(counts, age, canary.plan) {
         Verdict::Continue => None,
-        Verdict::RollBack => Some(VersionChange::RollBackCanary(explain(counts))),
+        Verdict::RollBack => Some(HandlerChange::RollBackCanary(explain(counts))),
         // A missing host may have seen failures, or be unable to run the version.
-        Verdict::Promote => rollout.is_finished().then_some(VersionChange::PromoteCanary),
+        Verdict::Promote => rollout.is_finished().then_some(HandlerChange::PromoteCanary),
     }
 }
 
@@ -76,12 +84,20 @@ fn explain(counts: &CanaryCounts) -> String {
     lines.join("\n")
 }
 
-async fn end_canary(services: &Services, handler: &str, number: u64, change: VersionChange) {
+async fn end_canary(
+    services: &Services,
+    handler: &ManagedHandler,
+    revision: u64,
+    change: HandlerChange,
+) {
     let author = Author { token: AUTHOR.to_owned(), description: AUTHOR.to_owned() };
+    let permissions = handler.activator.permissions();
+    let request = ChangeRequest { change, author: AUTHOR.to_owned(), permissions, quota: None };
 
-    match services.store.versions.change(None, handler, number, change, &author.token).await {
-        Ok(entry) => log_change(handler, &entry, &author),
-        Err(ChangeError::Conflict) => {} // another host or a user came first
+    let handler = handler.loaded.name();
+    match commit(services, handler, revision, &request, &author).await {
+        // After a conflict, another host or a user came first.
+        Ok(_) | Err(ChangeError::Conflict) => {}
         Err(error) => tracing::warn!(handler, %error, "canary not ended; trying again"),
     }
 }

@@ -1,6 +1,7 @@
-//! Work that a host repeats in the background. `host.rs` starts and stops it.
+//! Work that a host repeats in the background. `host/mod.rs` starts and stops it.
 
 pub(crate) mod cluster;
+pub(crate) mod handlers;
 pub(crate) mod judge;
 pub(crate) mod logs;
 pub(crate) mod removal;

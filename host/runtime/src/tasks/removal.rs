@@ -3,18 +3,20 @@
 //! Also resets tenants.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_admin::{RemovalError, RemovalResult, Reports, TenantLifecycle};
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
+use pumphouse_store::tenants::Suspension;
 use pumphouse_store::tokens::Token;
+use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::cluster;
-use crate::report;
-use crate::services::Services;
-use crate::values::Suspension;
+use crate::services::{Services, report};
+use crate::state_folder::last_known::LastKnownFile;
 
 /// How often a host looks for tenants that no host has.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -25,15 +27,18 @@ type Names = BTreeSet<String>;
 
 pub(crate) struct TenantRemoval {
     services: Services,
+    last_known: Arc<LastKnownFile>,
+    /// Locked while suspensions are decided.
+    deciding: Mutex<()>,
 }
 
 impl TenantRemoval {
-    pub(crate) fn new(services: &Services) -> Self {
-        Self { services: services.clone() }
+    pub(crate) fn new(services: Services, last_known: Arc<LastKnownFile>) -> Self {
+        Self { services, last_known, deciding: Mutex::default() }
     }
 
     /// Never returns. It notices if the last host with a tenant stops or dies.
-    pub(crate) async fn run(self) {
+    pub(crate) async fn run(self: Arc<Self>) {
         loop {
             sleep(INTERVAL).await;
             if let Err(error) = self.reconcile().await {
@@ -51,7 +56,7 @@ impl TenantRemoval {
 
     /// Call it at the start, because a tenant may have been removed while no host ran.
     pub(crate) async fn apply_configuration(&self) {
-        self.services.followers.forget_other_tenants(&self.services.registry.active()).await;
+        self.services.loader.forget_other_tenants(&self.services.registry.active().config).await;
         if self.services.membership.store_error().is_none() {
             // After a failure, `run` tries again.
             let _ = timeout(STORE_TIMEOUT, self.reconcile()).await;
@@ -59,32 +64,32 @@ impl TenantRemoval {
     }
 
     async fn reconcile(&self) -> Result<(), StoreError> {
-        let mut known = self.services.known_tenants.lock().await;
-        let configured: Names =
-            self.services.registry.active().config.tenants.keys().cloned().collect();
-        if known.names != configured {
-            self.services.values.refresh().await?;
+        let Services { registry, tenant_data, sandbox, .. } = &self.services;
+        let _deciding = self.deciding.lock().await;
+        let configured: Names = registry.active().config.tenants.keys().cloned().collect();
+        let mut own = self.last_known.read(|known| known.own_tenants.clone());
+        if own != configured {
+            tenant_data.refresh_access().await?;
         }
 
-        self.services.values.apply_resets(&self.services.sandbox).await;
-        self.resume_tenants(&known.names & &configured).await?;
-        let running = configured.iter().filter(|tenant| !self.is_suspended(tenant));
-        let names = running.chain(&known.names).cloned().collect();
-        known.set(names);
+        tenant_data.records.apply_resets(sandbox).await;
+        self.resume_tenants(&own & &configured).await?;
+        own.extend(configured.iter().filter(|tenant| !self.is_suspended(tenant)).cloned());
+        self.last_known.update(|known| known.own_tenants.clone_from(&own));
 
-        if self.suspend_tenants_without_host(&configured, &known.names).await? {
-            let names = &known.names & &configured;
-            known.set(names);
+        if self.suspend_tenants_without_host(&configured, &own).await? {
+            self.last_known.update(|known| known.own_tenants = &own & &configured);
         }
+        self.services.update_handlers();
         Ok(())
     }
 
     /// Ends the suspensions that began only because this host was away.
     async fn resume_tenants(&self, tenants: Names) -> Result<(), StoreError> {
-        let (values, old) = (&self.services.values, Some(Suspension::NoHost));
+        let (records, old) = (&self.services.tenant_data.records, Some(Suspension::NoHost));
         for tenant in tenants {
-            if values.suspension(&tenant) == old
-                && values.replace_suspension(&tenant, old, None).await?
+            if records.suspension(&tenant) == old
+                && records.replace_suspension(&tenant, old, None).await?
             {
                 tracing::info!(target: "pumphouse::audit", tenant, "tenant restored");
             }
@@ -96,14 +101,14 @@ impl TenantRemoval {
     async fn suspend_tenants_without_host(
         &self,
         configured: &Names,
-        known: &Names,
+        own: &Names,
     ) -> Result<bool, StoreError> {
-        let Services { store, values, .. } = &self.services;
+        let (store, records) = (&self.services.store, &self.services.tenant_data.records);
         let with_tokens = tenants_of(store.tokens.list().await?.into_iter().map(|it| it.name));
         let with_data = self.tenants_with_data().await?;
 
         let mut others = &with_tokens | &with_data;
-        others.extend(values.suspended_tenants());
+        others.extend(records.suspended_tenants());
         others.retain(|tenant| !configured.contains(tenant));
         if others.is_empty() {
             return Ok(true);
@@ -112,8 +117,8 @@ impl TenantRemoval {
         let Some(reports) = self.all_reports().await else { return Ok(false) };
         others.retain(|tenant| reports.host_with_tenant(tenant).is_none());
         for tenant in &others {
-            let old = values.suspension(tenant);
-            let new = if known.contains(tenant) {
+            let old = records.suspension(tenant);
+            let new = if own.contains(tenant) {
                 self.revoke_tokens(tenant).await?;
                 with_data.contains(tenant).then_some(Suspension::Removed)
             } else if with_data.contains(tenant) || with_tokens.contains(tenant) {
@@ -125,7 +130,7 @@ impl TenantRemoval {
             if new == old {
                 continue;
             }
-            if !values.replace_suspension(tenant, old, new).await? {
+            if !records.replace_suspension(tenant, old, new).await? {
                 return Ok(false);
             }
             if let Some(reason) = new.map(Suspension::label) {
@@ -138,8 +143,10 @@ impl TenantRemoval {
     /// The tenants that have versions, settings or secrets.
     async fn tenants_with_data(&self) -> Result<Names, StoreError> {
         let mut histories = self.services.store.versions.list().await?.value;
-        histories.retain(|_, desired| !desired.is_erased());
-        Ok(tenants_of(histories.into_keys().chain(self.services.values.handlers_with_values())))
+        histories.retain(|_, desired| desired.has_data());
+        Ok(tenants_of(
+            histories.into_keys().chain(self.services.tenant_data.handlers_with_values()),
+        ))
     }
 
     /// Returns whether there were any.
@@ -162,29 +169,28 @@ impl TenantRemoval {
         reports.is_complete().then_some(reports)
     }
 
-    /// Returns whether there was any data. Tokens, versions and values come last, because they keep
+    /// Returns whether there was any data. Tokens, histories and secrets come last, because they keep
     /// the tenant suspended if the request ends halfway.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
-        let Services { store, values, known_tenants, .. } = &self.services;
+        let Services { store, tenant_data, sandbox, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
         let had_letters = store.dead_letters.erase_tenant(tenant.to_owned()).await?;
         store.dead_letters.erase_deleted().await?;
 
         // A concurrent `reconcile` could suspend the tenant again.
-        let _known = known_tenants.lock().await;
-        values.record_reset(tenant).await?;
-        values.apply_resets(&self.services.sandbox).await;
+        let _deciding = self.deciding.lock().await;
+        tenant_data.records.reset(tenant, sandbox).await?;
         let had_tokens = self.revoke_tokens(tenant).await?;
-        let had_versions = store.versions.erase_tenant(tenant).await?;
-        let had_values = values.erase_tenant(tenant).await?;
+        let had_histories = tenant_data.histories.erase_tenant(tenant).await?;
+        let had_secrets = tenant_data.secrets.erase_tenant(tenant).await?;
         self.end_suspension(tenant).await?;
-        Ok(had_lines || had_letters || had_tokens || had_versions || had_values)
+        Ok(had_lines || had_letters || had_tokens || had_histories || had_secrets)
     }
 
     async fn end_suspension(&self, tenant: &str) -> Result<(), StoreError> {
-        let values = &self.services.values;
-        while let Some(old) = values.suspension(tenant) {
-            values.replace_suspension(tenant, Some(old), None).await?;
+        let records = &self.services.tenant_data.records;
+        while let Some(old) = records.suspension(tenant) {
+            records.replace_suspension(tenant, Some(old), None).await?;
         }
         Ok(())
     }
@@ -192,12 +198,12 @@ impl TenantRemoval {
 
 impl TenantLifecycle for TenantRemoval {
     fn is_suspended(&self, tenant: &str) -> bool {
-        self.services.values.suspension(tenant).is_some()
+        self.services.tenant_data.records.suspension(tenant).is_some()
     }
 
     fn restore<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a> {
         Box::pin(async move {
-            self.services.values.refresh().await?;
+            self.services.tenant_data.refresh_access().await?;
             if self.is_suspended(tenant) {
                 tracing::info!(target: "pumphouse::audit", caller, tenant, "tenant restored");
                 self.end_suspension(tenant).await?;
@@ -210,9 +216,7 @@ impl TenantLifecycle for TenantRemoval {
         Box::pin(async move {
             // Comes first, because the request may end halfway.
             tracing::info!(target: "pumphouse::audit", caller, tenant, "reset of tenant started");
-            self.services.values.record_reset(tenant).await?;
-            self.services.values.apply_resets(&self.services.sandbox).await;
-            Ok(())
+            Ok(self.services.tenant_data.records.reset(tenant, &self.services.sandbox).await?)
         })
     }
 

@@ -97,7 +97,7 @@ impl HostTimeline {
     ) -> Result<(), StoreError> {
         let active = registry.active();
         let changes = active.handlers.iter().filter_map(|(name, handler)| {
-            let version = handler.current()?;
+            let version = handler.loaded.current()?;
             let is_known = reported.get(name).is_some_and(|digest| digest == version.digest());
             (!is_known).then(|| (name.clone(), version.digest().to_owned()))
         });

@@ -7,59 +7,93 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_contract::ports::Handlers;
-use pumphouse_runtime::{Brokers, ComponentWatcher, EmbeddedBroker, Fallback, Host};
-use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
+use parking_lot::Mutex;
+use pumphouse_contract::ports::{Handler, HandlerStatus, Handlers};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
+use pumphouse_sandbox::{Sandbox, SandboxSettings};
 use tempfile::TempDir;
 
 use sha2 as _; // for `common`, whose file is in another crate
 
-use crate::common::{self, call, description, eventually, sha256, starting_with, version};
+use crate::common::{self, description, eventually, invocation, sha256, starting_with, version};
 
 const SCAN_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A watched handler in a separate sandbox, starting with version 1.
+/// A host in a separate sandbox, whose only handler runs `handler.wasm`.
 struct Fixture {
     dir: TempDir,
+    name: String,
     sandbox: Sandbox,
-    watcher: ComponentWatcher,
-    handler: Arc<LoadedHandler>,
+    host: Host,
+    /// The handler of the latest pump.
+    handler: Arc<Mutex<Option<Arc<dyn Handler>>>>,
+}
+
+/// Writes the configuration, and returns its path. `keys` belong to the handler.
+fn configure(dir: &Path, name: &str, keys: &str) -> PathBuf {
+    let text = format!(
+        r#"
+        host.admin.listen = "off"
+        subscriptions.work = {{ source.embedded.queue = "work", handler = "test/{name}" }}
+        [tenants.test.handlers.{name}]
+        component = "handler.wasm"
+        {keys}
+        "#
+    );
+    fs::write(dir.join("pumphouse.toml"), text).unwrap();
+    dir.join("pumphouse.toml")
 }
 
 impl Fixture {
-    async fn new(name: &str, prepare: impl FnOnce(&Path) -> PathBuf) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let component = prepare(dir.path());
+    async fn new(name: &str, prepare: impl FnOnce(&Path)) -> Self {
         let settings = SandboxSettings { max_instances: 8, cache: None, ..common::settings() };
-        let sandbox = pumphouse_sandbox::start(settings).unwrap();
-        let spec = HandlerSpec { limits: common::no_deadline(), ..common::spec(name, &component) };
-        let handler = sandbox.create(spec).unwrap();
-        sandbox.register(&handler);
-
-        let watcher = ComponentWatcher::start(SCAN_INTERVAL);
-        watcher.watch(&handler, Fallback { timeout: Duration::MAX, version: None }).await;
-        Self { dir, sandbox, watcher, handler }
+        let fixture = Self::start(name, settings, prepare).await;
+        let has_tried = || !fixture.status().digest.is_empty() || fixture.problem().is_some();
+        eventually("the first attempt", has_tried).await;
+        fixture
     }
 
+    async fn start(name: &str, settings: SandboxSettings, prepare: impl FnOnce(&Path)) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        prepare(dir.path());
+        let path = configure(dir.path(), name, "grants.settings.first = '1'");
+        let brokers = Brokers::new().with(EmbeddedBroker::default());
+        let config = pumphouse_config::load(&path, &brokers).unwrap().config;
+
+        let sandbox = pumphouse_sandbox::start(settings).unwrap();
+        let handler = Arc::new(Mutex::new(None));
+        let latest = handler.clone();
+        let builder = Host::builder(config).sandbox(sandbox.clone()).scan_interval(SCAN_INTERVAL);
+        let builder =
+            builder.customize(move |it| *latest.lock() = Some(it.bindings[0].handler.clone()));
+        Self { host: builder.start().await.unwrap(), dir, name: name.to_owned(), sandbox, handler }
+    }
+
+    async fn reload(&self, keys: &str) {
+        self.host.reload(&configure(self.dir.path(), &self.name, keys)).await.unwrap();
+    }
+
+    /// Starts with version 1.
     async fn plain(name: &str) -> Self {
-        Self::new(name, |dir| {
-            let path = dir.join("handler.wasm");
-            fs::write(&path, version(1)).unwrap();
-            path
-        })
-        .await
+        Self::new(name, |dir| fs::write(dir.join("handler.wasm"), version(1)).unwrap()).await
     }
 
     fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
+    fn status(&self) -> HandlerStatus {
+        self.sandbox.list().remove(0)
+    }
+
     fn problem(&self) -> Option<String> {
-        self.sandbox.list()[0].problem.clone()
+        self.status().problem
     }
 
     async fn runs_version(&self, number: u32) -> bool {
-        description(&call(&self.handler, "").await) == format!("{number:04}")
+        eventually("the pump starts", || self.handler.lock().is_some()).await;
+        let version = self.handler.lock().as_ref().unwrap().version();
+        description(&version.call(invocation("m-1", "")).await) == format!("{number:04}")
     }
 
     async fn wait_for_version(&self, number: u32) {
@@ -84,7 +118,6 @@ async fn symlink_swaps_are_seen_ten_times_in_a_row() {
         fs::write(dir.join("..v1/handler.wasm"), version(1)).unwrap();
         symlink("..v1", dir.join("..data")).unwrap();
         symlink("..data/handler.wasm", dir.join("handler.wasm")).unwrap();
-        dir.join("handler.wasm")
     })
     .await;
     for round in 2..12 {
@@ -208,47 +241,50 @@ async fn a_file_whose_time_keeps_changing_is_loaded() {
 
 /// A reload must not let the rejected file in either.
 #[tokio::test]
-async fn a_file_that_does_not_start_keeps_the_old_version() {
+async fn a_file_that_does_not_start_keeps_the_old_version_unless_that_loses_a_grant() {
     let fixture = Fixture::plain("not-started").await;
-    let path = fixture.path("handler.wasm");
-    fs::rename(common::file(&starting_with("unreachable")), &path).unwrap();
-    eventually("a problem", || fixture.problem().is_some()).await;
+    fs::rename(common::file(&starting_with("unreachable")), fixture.path("handler.wasm")).unwrap();
+    let wait_for_status = async |digest: &str| {
+        let is_refused = || fixture.problem().is_some_and(|it| it.contains("does not start"));
+        eventually("the problem", is_refused).await;
+        assert_eq!(fixture.status().digest, digest);
+    };
+    wait_for_status(&sha256(&version(1))).await;
 
-    let reloaded = fixture.sandbox.create(common::spec("not-started", &path)).unwrap();
-    let fallback = Fallback { timeout: Duration::MAX, version: fixture.handler.current() };
-    fixture.watcher.watch(&reloaded, fallback).await;
+    fixture
+        .reload("grants.settings = { first = '1', second = '2' }\nlimits.deadline = '20s'")
+        .await;
+    wait_for_status(&sha256(&version(1))).await;
 
-    for status in [fixture.handler.status(), reloaded.status()] {
-        assert_eq!(status.digest, sha256(&version(1)));
-        assert!(status.problem.unwrap().contains("does not start"));
-    }
+    fixture.reload("grants.settings = { first = '1', second = 'other' }").await;
+    wait_for_status("").await;
 }
 
 #[tokio::test]
 async fn a_first_file_that_does_not_start_is_not_used() {
-    let fixture = Fixture::new("first", |dir| {
-        let path = dir.join("handler.wasm");
-        fs::write(&path, starting_with("unreachable")).unwrap();
-        path
-    })
-    .await;
-    assert!(!fixture.handler.is_callable());
+    let write =
+        |dir: &Path| fs::write(dir.join("handler.wasm"), starting_with("unreachable")).unwrap();
+    let fixture = Fixture::new("first", write).await;
+    assert_eq!(fixture.status().digest, "");
     assert!(fixture.problem().unwrap().contains("does not start"));
 
     fs::write(fixture.path("handler.wasm"), version(2)).unwrap();
     fixture.wait_for_version(2).await;
 }
 
-/// As after a reload that has removed a secret which the component reads at its start.
 #[tokio::test]
 async fn a_reload_does_not_keep_a_version_that_no_longer_starts() {
-    let (sandbox, path) = (common::small(), common::file(&starting_with("unreachable")));
-    let old = sandbox.load(common::spec("no-longer", &path)).await.unwrap();
+    let needs_memory = starting_with(
+        "(if (i32.lt_s (memory.grow (i32.const 100)) (i32.const 0)) (then unreachable))",
+    );
+    let write = |dir: &Path| fs::write(dir.join("handler.wasm"), &needs_memory).unwrap();
+    let fixture = Fixture::new("no-longer", write).await;
+    assert_eq!(fixture.status().digest, sha256(&needs_memory));
 
-    let reloaded = sandbox.create(common::spec("no-longer", &path)).unwrap();
-    let fallback = Fallback { timeout: Duration::MAX, version: old.current() };
-    ComponentWatcher::start(SCAN_INTERVAL).watch(&reloaded, fallback).await;
-    assert!(!reloaded.is_callable());
+    fixture.reload("limits.memory = '1MiB'").await;
+    eventually("the problem", || fixture.problem().is_some_and(|it| it.contains("does not start")))
+        .await;
+    assert_eq!(fixture.status().digest, "");
 }
 
 #[tokio::test]
@@ -256,23 +292,21 @@ async fn replacing_the_file_cancels_its_compilation() {
     let compile_worker = Some(crate::endless_compiler().into());
     let settings =
         SandboxSettings { max_instances: 8, compile_worker, ..SandboxSettings::default() };
-    let (sandbox, path) = (pumphouse_sandbox::start(settings).unwrap(), common::file(&version(1)));
-    let handler = sandbox.create(common::spec("outdated", &path)).unwrap();
-    let watcher = ComponentWatcher::start(SCAN_INTERVAL);
-    watcher.watch(&handler, Fallback::default()).await;
+    let write = |dir: &Path| fs::write(dir.join("handler.wasm"), version(1)).unwrap();
+    let fixture = Fixture::start("outdated", settings, write).await;
 
-    let is_compiling = |number| handler.status().compiling == Some(sha256(&version(number)));
+    let is_compiling = |number| fixture.status().compiling == Some(sha256(&version(number)));
     eventually("the first version is compiled", || is_compiling(1)).await;
-    fs::rename(common::file(&version(2)), &path).unwrap();
+    fs::rename(common::file(&version(2)), fixture.path("handler.wasm")).unwrap();
     eventually("the second version is compiled", || is_compiling(2)).await;
-    assert_eq!(handler.status().problem, None);
-    sandbox.shutdown();
+    assert_eq!(fixture.problem(), None);
+    fixture.sandbox.shutdown();
 }
 
 #[tokio::test]
-async fn a_dropped_handler_is_not_kept_alive_by_its_watcher() {
-    let Fixture { sandbox, handler, .. } = &mut Fixture::plain("dropped").await;
-    *handler = sandbox.create(common::uploads("other")).unwrap();
+async fn the_handlers_of_a_dropped_host_are_not_kept_alive_by_their_tasks() {
+    let Fixture { sandbox, host, handler, .. } = Fixture::plain("dropped").await;
+    drop((host, handler));
     eventually("it is no longer listed", || sandbox.list().is_empty()).await;
 }
 

@@ -143,6 +143,6 @@ async fn the_variables_are_the_current_settings_and_secrets() {
     let count = |name| warnings.iter().filter(|line| line.contains(name)).count();
     assert_eq!(["A=B", "ZERO", "MODE"].map(count), [1, 1, 0], "{warnings:?}");
 
-    handler.set_grants(grants("a-long-token"));
+    handler.switch(None, grants("a-long-token")).unwrap();
     check(&handler, &[("variables", "MODE=fast TOKEN=[secret TOKEN]")]).await;
 }

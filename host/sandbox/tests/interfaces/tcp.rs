@@ -124,7 +124,7 @@ async fn connections_end_with_a_trap_a_cancellation_and_the_grant() {
     server.wait_until_open(0).await;
 
     expect_ack(&handler, &server.ping(1)).await;
-    handler.set_grants(Default::default());
+    handler.switch(None, Default::default()).unwrap();
     server.wait_until_open(0).await;
     let detail = fault(&handler, &server.ping(1)).await.detail;
     assert!(detail.contains("add `grants.tcp = [{ host = "), "{detail}");

@@ -25,7 +25,7 @@ impl BorrowedHandler {
         let key = (spec.name.clone(), spec.instances);
         let handler = match take_unused(&key) {
             Some(handler) => {
-                handler.set_grants(spec.grants);
+                handler.switch(None, spec.grants).unwrap();
                 assert_eq!(handler.status().problem, None);
                 handler
             }
@@ -53,7 +53,7 @@ impl Drop for BorrowedHandler {
     fn drop(&mut self) {
         // Only a change of the grants creates a new version, and no test has these.
         let blocked_by = Some("no test is using it".to_owned());
-        self.handler.set_grants(Grants { blocked_by, ..Grants::default() });
+        self.handler.switch(None, Grants { blocked_by, ..Grants::default() }).unwrap();
         UNUSED.lock().unwrap().push((self.key.clone(), self.handler.clone()));
     }
 }

@@ -126,7 +126,7 @@ async fn a_version_that_fails_at_import_is_refused(language: &'static str) {
     probe.handler.prepare(file).await.unwrap();
 
     let secrets = [("IMPORT_ERROR".into(), SecretText::new(TOKEN))].into();
-    probe.handler.set_grants(Grants { secrets, ..Grants::default() });
+    probe.handler.switch(None, Grants { secrets, ..Grants::default() }).unwrap();
     let error = probe.handler.prepare(file).await.unwrap_err();
     let expected = format!("[secret IMPORT_ERROR] {}", probe.place("load"));
     assert!(error.is_permanent() && error.to_string().ends_with(&expected), "{error}");

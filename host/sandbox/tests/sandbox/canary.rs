@@ -21,7 +21,7 @@ async fn a_canary_runs_next_to_the_current_version_and_follows_new_secrets() {
 
     let version = handler.prepare(&guest("secrets")).await.unwrap();
     handler.start_canary(version, 10, Arc::clone(&recorder)).unwrap();
-    handler.set_grants(with_token("the-second-token"));
+    handler.switch(None, with_token("the-second-token")).unwrap();
 
     let canary = handler.canary().unwrap();
     assert_eq!(description(&canary.version.call(invocation("m-1", "length")).await), "16");
@@ -29,6 +29,6 @@ async fn a_canary_runs_next_to_the_current_version_and_follows_new_secrets() {
     assert_eq!(call(&handler, "Ada").await.result, Ok(Outcome::Ack));
 
     handler.stop_canary();
-    handler.set_grants(with_token("third-token"));
+    handler.switch(None, with_token("third-token")).unwrap();
     assert!(handler.canary().is_none());
 }

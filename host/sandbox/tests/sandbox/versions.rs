@@ -62,9 +62,9 @@ async fn a_component_whose_loader_returns_an_error_is_refused() {
 
 #[tokio::test]
 async fn a_component_is_not_blamed_for_secrets_that_the_host_cannot_read() {
-    let spec = HandlerSpec { grants: Default::default(), ..uploads("no-secrets") };
+    let mut spec = uploads("no-secrets");
+    spec.grants.blocked_by = Some("the secret's file is missing".into());
     let handler = common::shared().load(spec).await.unwrap();
-    handler.set_grants_problem("the secret's file is missing".into());
 
     let error = handler.prepare(&file(&starting_with("unreachable"))).await.unwrap_err();
     assert!(!error.is_permanent() && error.to_string().contains("secret's file"), "{error}");

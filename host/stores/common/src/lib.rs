@@ -11,9 +11,10 @@ pub mod cluster;
 pub mod dead_letters;
 pub mod logs;
 pub mod pauses;
+pub mod secrets;
+pub mod tenants;
 pub mod timeline;
 pub mod tokens;
-pub mod values;
 pub mod versions;
 
 use std::sync::Arc;
@@ -25,9 +26,10 @@ use crate::cluster::Cluster;
 use crate::dead_letters::Index;
 use crate::logs::Logs;
 use crate::pauses::Pauses;
+use crate::secrets::Secrets;
+use crate::tenants::TenantRecords;
 use crate::timeline::Timeline;
 use crate::tokens::Tokens;
-use crate::values::Values;
 use crate::versions::Versions;
 
 /// The parts of a store.
@@ -43,13 +45,15 @@ pub struct Store {
     pub pauses: Arc<dyn Pauses>,
     /// The tokens of tenants.
     pub tokens: Arc<dyn Tokens>,
-    /// The settings and secrets that tenants have set.
-    pub values: Arc<dyn Values>,
+    /// Which tenants are suspended or were reset.
+    pub tenants: Arc<dyn TenantRecords>,
+    /// The secrets that tenants have set.
+    pub secrets: Arc<dyn Secrets>,
     /// The last log lines of each handler.
     pub logs: Arc<dyn Logs>,
     /// The last hour, minute by minute.
     pub timeline: Arc<dyn Timeline>,
-    /// The versions of handlers that take uploads.
+    /// The versions that tenants have uploaded, and the settings that they have set.
     pub versions: Arc<dyn Versions>,
     /// The other hosts. `None` if the store can't be shared.
     pub cluster: Option<Arc<dyn Cluster>>,

@@ -38,11 +38,12 @@ mod logs;
 mod parameter;
 mod purge;
 mod schema;
+mod secrets;
 mod sign_in_codes;
+mod tenants;
 mod timeline;
 mod tokens;
 pub mod url;
-mod values;
 mod versions;
 
 use std::sync::Arc;
@@ -60,11 +61,12 @@ use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::keys::PostgresKeyStore;
 use crate::logs::PostgresLogs;
+use crate::secrets::PostgresSecrets;
 use crate::sign_in_codes::PostgresSignInCodes;
+use crate::tenants::PostgresTenants;
 use crate::timeline::PostgresTimeline;
 use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
-use crate::values::PostgresValues;
 use crate::versions::PostgresVersions;
 
 // Each kind of work has its own pool, so that it can't keep the others waiting.
@@ -78,7 +80,8 @@ const CLUSTER_CONNECTIONS: usize = 3;
 const JOB_CONNECTIONS: usize = 2;
 const TOKEN_CONNECTIONS: usize = 1;
 const SIGN_IN_CONNECTIONS: usize = 1;
-const VALUE_CONNECTIONS: usize = 1;
+/// For secrets, and for the tenants' records.
+const TENANT_CONNECTIONS: usize = 1;
 /// For writing log lines, and as many for reading them.
 const LOG_CONNECTIONS: usize = 1;
 /// For writing the last hour, and as many for reading it.
@@ -112,12 +115,14 @@ pub async fn open(
     let for_bindings = pool(BINDING_STATE_CONNECTIONS).reporting_to(&database);
     let binding_states = Arc::new(PostgresBindingStates::new(Arc::new(for_bindings)));
     let keys = PostgresKeyStore::new(database, pool(SUSPECT_CONNECTIONS), binding_states.clone());
+    let for_tenants = Arc::new(pool(TENANT_CONNECTIONS));
 
     Ok(Store {
         keys: Arc::new(keys),
         binding_states,
         tokens: Arc::new(PostgresTokens(pool(TOKEN_CONNECTIONS))),
-        values: Arc::new(PostgresValues { database: pool(VALUE_CONNECTIONS) }),
+        tenants: Arc::new(PostgresTenants { database: for_tenants.clone() }),
+        secrets: Arc::new(PostgresSecrets { database: for_tenants }),
         logs: Arc::new(PostgresLogs {
             writer: pool(LOG_CONNECTIONS),
             reader: pool(LOG_CONNECTIONS),

@@ -4,7 +4,7 @@ use tokio_postgres::{Client, Error, GenericClient};
 
 /// The only schema version that this program can use. Increase it with each change to `schema.sql`.
 /// Nothing converts an older database yet.
-pub(crate) const VERSION: i32 = 16;
+pub(crate) const VERSION: i32 = 17;
 
 /// The number is "PUMP" in ASCII.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(1347767632)";

@@ -192,15 +192,15 @@ CREATE TABLE pumphouse.sign_in_codes (
 
 CREATE INDEX ON pumphouse.sign_in_codes (token_name);
 
--- The versions of handlers that take uploads.
+-- The versions and the settings of handlers.
 CREATE TABLE pumphouse.histories (
     -- `tenant/name`
     handler text PRIMARY KEY,
-    -- The number of the latest change, for compare-and-set.
-    number bigint NOT NULL,
-    -- JSON, as in the admin API. Every host reads `desired` once a second.
+    -- For compare-and-set.
+    revision bigint NOT NULL,
+    -- JSON. Every host reads `desired` once a second, so it is a copy of that part of `history`.
     desired text NOT NULL,
-    entries text NOT NULL
+    history text NOT NULL
 );
 
 -- Components, in chunks of 1 MiB. Handlers share none, so a digest is of no use to another tenant.
@@ -215,8 +215,17 @@ CREATE TABLE pumphouse.component_chunks (
 -- The hosts have already compressed the bytes.
 ALTER TABLE pumphouse.component_chunks ALTER bytes SET STORAGE EXTERNAL;
 
--- The settings and secrets that tenants have set. The hosts encrypt the secrets in the document.
-CREATE TABLE pumphouse.handler_values (
+-- Only tenants that were suspended or reset have a row.
+CREATE TABLE pumphouse.tenants (
+    name text PRIMARY KEY,
+    -- `no-host` or `removed`. Null unless the tenant is suspended.
+    suspension text,
+    -- Random, and new at each reset.
+    reset_id bigint
+);
+
+-- The secrets that tenants have set. The hosts encrypt their values in the document.
+CREATE TABLE pumphouse.secrets (
     handler text PRIMARY KEY,
     -- Random, and new at each write.
     revision bigint NOT NULL,

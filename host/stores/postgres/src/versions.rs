@@ -1,4 +1,4 @@
-//! The histories and components of handlers that take uploads.
+//! The histories and components of handlers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,18 +23,16 @@ const LIST: &str = "
     FROM pumphouse.histories";
 
 const SELECT_HISTORY: &str = "
-    SELECT (date_part('epoch', now()) * 1000)::bigint AS now, (
-        SELECT json_build_object('desired', desired::json, 'entries', entries::json)::text
-        FROM pumphouse.histories WHERE handler = $1
-    ) AS value";
+    SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
+        (SELECT history FROM pumphouse.histories WHERE handler = $1) AS value";
 
 const REPLACE: &str = "
     WITH inserted AS (
         INSERT INTO pumphouse.histories SELECT $1, $3, $4, $5 WHERE $2 = 0
         ON CONFLICT (handler) DO NOTHING RETURNING 1
     ), updated AS (
-        UPDATE pumphouse.histories SET number = $3, desired = $4, entries = $5
-        WHERE handler = $1 AND number = $2 RETURNING 1
+        UPDATE pumphouse.histories SET revision = $3, desired = $4, history = $5
+        WHERE handler = $1 AND revision = $2 RETURNING 1
     ), result AS (
         SELECT EXISTS (TABLE inserted) OR EXISTS (TABLE updated) AS is_replaced
     ), removed AS (
@@ -110,12 +108,13 @@ impl Versions for PostgresVersions {
         history: &'a History,
     ) -> StoreResult<'a, bool> {
         Box::pin(async move {
-            let (expected, number) = (expected.cast_signed(), history.desired.number.cast_signed());
+            let (expected, revision) =
+                (expected.cast_signed(), history.desired.revision.cast_signed());
             let desired = serde_json::json!(history.desired).to_string();
-            let entries = serde_json::json!(history.entries).to_string();
+            let whole = serde_json::json!(history).to_string();
             let digests: Vec<&str> = history.digests().into_iter().map(Digest::as_str).collect();
             let parameters: [Parameter<'_>; _] =
-                [&handler, &expected, &number, &desired, &entries, &digests];
+                [&handler, &expected, &revision, &desired, &whole, &digests];
 
             let row = self.transfers.query_one(REPLACE, &parameters).await?;
             row.get("is_replaced")

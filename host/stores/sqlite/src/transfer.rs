@@ -11,6 +11,7 @@ use pumphouse_contract::store::{
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{Index, StoredLetter, stored_size};
 use pumphouse_store::pauses::Pauses;
+use pumphouse_store::tenants::TenantRecords;
 use pumphouse_store::tokens::Tokens;
 use pumphouse_store::versions::Versions;
 use rusqlite::{Connection, Row};
@@ -141,7 +142,10 @@ async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError
     for token in Tokens::list(&own).await? {
         shared.tokens.add(&token).await?;
     }
-    own.copy_values(&*shared.values).await?;
+    for (tenant, record) in TenantRecords::list(&own).await? {
+        shared.tenants.add(tenant, record).await?;
+    }
+    own.copy_secrets(&*shared.secrets).await?;
     own.copy_logs(&*shared.logs).await?;
     copy_versions(&own, &*shared.versions).await
 }

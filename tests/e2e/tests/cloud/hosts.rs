@@ -261,7 +261,7 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {
     restarted.kill();
     host_b.signal(Signal::STOP);
     let database = block_on(Postgres::connect(&url)).unwrap();
-    block_on(database.batch_execute("DELETE FROM pumphouse.handler_values")).unwrap();
+    block_on(database.batch_execute("DELETE FROM pumphouse.secrets")).unwrap();
     let restarted = a.spawn();
     restarted.wait_until(TIMEOUT, "the loss", || {
         restarted.status_of("subscriptions", "orders")["problem"].to_string().contains("has lost")

@@ -13,6 +13,7 @@ mod activity;
 mod any_component;
 mod bodies;
 mod canary;
+mod changes;
 mod commands;
 mod common;
 mod components;
@@ -89,6 +90,7 @@ fn main() -> std::process::ExitCode {
             access::TESTS,
             activity::TESTS,
             bodies::TESTS,
+            changes::TESTS,
             commands::TESTS,
             components::TESTS,
             configuration::TESTS,

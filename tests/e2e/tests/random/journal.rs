@@ -103,7 +103,7 @@ pub(crate) struct Restart {
 
 /// A command that may have made a version active, or a canary.
 #[derive(Debug)]
-pub(crate) struct VersionChange {
+pub(crate) struct HandlerChange {
     pub(crate) handler: &'static str,
     /// `None` if a failure hides which version it was.
     pub(crate) version: Option<u32>,
@@ -124,7 +124,7 @@ pub(crate) struct Journal {
     pub(crate) ready_at: Timestamp,
     pub(crate) steps: Vec<StepRecord>,
     pub(crate) restarts: Vec<Restart>,
-    pub(crate) versions: Vec<VersionChange>,
+    pub(crate) versions: Vec<HandlerChange>,
     /// From the end of a confirmed `pause` to the beginning of `resume`.
     pub(crate) pauses: Vec<Period>,
     /// Whether the run has reached its last step.

@@ -1,35 +1,58 @@
-//! What one tenant may store, and how it is erased.
+//! What one tenant may store, and how it is suspended, reset and erased.
 
 use pumphouse_store::Store;
 use pumphouse_store::dead_letters::{MAX_RECORDED_BYTES, Stored};
-use pumphouse_store::versions::VersionChange::{self, Deploy, StartCanary};
-use pumphouse_store::versions::{ChangeError, Digest, GitCommit, Quota};
+use pumphouse_store::tenants::Suspension::{NoHost, Removed};
+use pumphouse_store::tenants::TenantRecord;
+use pumphouse_store::versions::HandlerChange::{self, Deploy, Setting, StartCanary};
+use pumphouse_store::versions::{ChangeError, ChangeRequest, Digest, GitCommit, Quota};
 
 use crate::common::{Hosts, job_lock, open};
 use crate::dead_letters::with_body;
 use crate::shared::{database, execute};
-use crate::versions::{ORDERS, PLAN, get, history, put};
+use crate::versions::{ORDERS, PLAN, get, history, put, request};
 
 on_every_store![
     a_tenant_that_keeps_uploading_stays_within_its_quota,
     erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names,
+    a_suspension_and_a_reset_do_not_replace_each_other,
 ];
+
+async fn a_suspension_and_a_reset_do_not_replace_each_other(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let replace = |expected, new| a.tenants.replace_suspension("acme".into(), expected, new);
+    let record = async || b.tenants.list().await.unwrap()["acme"];
+
+    assert_eq!(replace(None, Some(NoHost)).await, Ok(true));
+    assert_eq!(replace(None, Some(Removed)).await, Ok(false));
+    assert_eq!(a.tenants.add("acme".into(), TenantRecord::default()).await, Ok(false));
+
+    a.tenants.record_reset("acme".into()).await.unwrap();
+    let first = record().await;
+    assert!(first.suspension == Some(NoHost) && first.reset_id.is_some(), "{first:?}");
+
+    assert_eq!(replace(Some(NoHost), None).await, Ok(true));
+    assert_eq!(record().await, TenantRecord { suspension: None, ..first });
+    a.tenants.record_reset("acme".into()).await.unwrap();
+    assert_ne!(record().await.reset_id, first.reset_id);
+}
 
 /// Uploads a component of 100 bytes for `acme`, whose limit is 800.
 async fn upload(
     store: &Store,
     handler: &str,
     byte: u8,
-    kind: fn(Digest, Option<GitCommit>) -> VersionChange,
+    kind: fn(Digest, Option<GitCommit>) -> HandlerChange,
 ) -> Result<(), ChangeError> {
     let (versions, component) = (&store.versions, [byte; 100]);
     let (digest, history) = (Digest::of(&component), versions.history(handler).await?.value);
     let quota = Quota::new(800, versions.sizes("acme").await?, handler, (digest.clone(), 100));
-    let (expected, change) = (history.desired.number, kind(digest, None));
+    let (expected, change) = (history.desired.revision, kind(digest, None));
 
     quota.check(history, change.clone())?;
     put(store, handler, &component).await;
-    versions.change(Some(&quota), handler, expected, change, "ci").await.map(drop)
+    let request = ChangeRequest { quota: Some(quota), ..request(change) };
+    versions.change(handler, expected, &request).await.map(drop)
 }
 
 async fn used(store: &Store, tenant: &str) -> u64 {
@@ -63,7 +86,9 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
     for tenant in tenants {
         let handler = format!("{tenant}/orders");
         let digest = put(a, &handler, b"code").await;
-        a.versions.change(None, &handler, 0, Deploy(digest, None), "ci").await.unwrap();
+        a.versions.change(&handler, 0, &request(Deploy(digest, None))).await.unwrap();
+        let setting = request(Setting("REGION".into(), Some("eu".into())));
+        a.versions.change(&format!("{tenant}/file"), 0, &setting).await.unwrap();
         put(a, &format!("{tenant}/interrupted"), b"code").await;
         a.logs.append([(handler, vec!["line".to_owned()])].into()).await.unwrap();
 
@@ -83,11 +108,12 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
     for tenant in tenants {
         let is_kept = [
             used(a, tenant).await > 0,
+            a.versions.list().await.unwrap().value[&format!("{tenant}/file")].has_data(),
             !a.logs.read(format!("{tenant}/orders"), 0).await.unwrap().is_empty(),
             a.dead_letters.get(format!("{tenant}-0")).await.unwrap().is_some(),
             a.dead_letters.get(format!("{tenant}-1")).await.unwrap().is_some(),
         ];
-        assert_eq!(is_kept, [tenant != "acme"; 4], "{tenant}");
+        assert_eq!(is_kept, [tenant != "acme"; 5], "{tenant}");
     }
 }
 

@@ -13,7 +13,7 @@ use crate::dead_letters::{letter, set_state};
 use crate::pauses::paused;
 use crate::tokens::token;
 use crate::versions::{ORDERS, deploy, get, history};
-use crate::{logs, values};
+use crate::{logs, secrets};
 
 #[tokio::test]
 async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
@@ -25,6 +25,8 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     single.pauses.set("orders", true).await.unwrap();
     single.pauses.set("resumed-since", true).await.unwrap();
     single.tokens.add(&token("acme/ci", Role::Deploy)).await.unwrap();
+    single.tenants.record_reset("acme".into()).await.unwrap();
+    let tenants = single.tenants.list().await;
     drop(single);
 
     let hosts = Hosts::on_postgres().await;
@@ -38,6 +40,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     assert_eq!(b.keys.unfinished_calls(&suspect("m")).await, Ok(2));
     assert_eq!(paused(b).await, ["orders"]);
     assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
+    assert_eq!(b.tenants.list().await, tenants);
 
     b.pauses.set("orders", false).await.unwrap();
     pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
@@ -126,23 +129,23 @@ async fn the_index_moves_with_states_errors_and_messages() {
 }
 
 #[tokio::test]
-async fn values_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
+async fn secrets_and_log_lines_move_unless_the_shared_store_has_newer_ones() {
     let directory = tempfile::tempdir().unwrap();
     let single = pumphouse_sqlite::open(directory.path()).unwrap();
     for handler in ["acme/moved", "acme/newer"] {
-        values::write(&single, handler, None, "single").await;
+        secrets::write(&single, handler, None, "single").await;
         logs::append(&single, &[handler], 7..=8).await;
     }
     drop(single);
 
     let hosts = Hosts::on_postgres().await;
     let Hosts { a, b, .. } = &hosts;
-    values::write(b, "acme/newer", None, "shared").await;
+    secrets::write(b, "acme/newer", None, "shared").await;
     logs::append(b, &["acme/newer"], 9..=9).await;
     pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
 
-    assert_eq!(values::read(b, "acme/moved").await.document, "single");
-    assert_eq!(values::read(b, "acme/newer").await.document, "shared");
+    assert_eq!(secrets::read(b, "acme/moved").await.document, "single");
+    assert_eq!(secrets::read(b, "acme/newer").await.document, "shared");
     assert_eq!(logs::read(b, "acme/moved", 0).await, [(1, 7), (2, 8)]);
     assert_eq!(logs::read(b, "acme/newer", 0).await, [(1, 9)]);
 }

@@ -3,12 +3,12 @@
 use futures_util::future::join_all;
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_store::Store;
-use pumphouse_store::versions::VersionChange::{
-    Deploy, PromoteCanary, RollBackCanary, Rollback, StartCanary,
+use pumphouse_store::versions::HandlerChange::{
+    Deploy, PromoteCanary, RollBackCanary, Rollback, Setting, StartCanary,
 };
 use pumphouse_store::versions::{
-    CHUNK_BYTES, ChangeError, ChangeKind, Digest, GitCommit, History, HistoryEntry, MAX_COMPONENTS,
-    VersionChange,
+    CHUNK_BYTES, ChangeError, ChangeKind, ChangeRequest, Digest, GitCommit, HandlerChange, History,
+    HistoryEntry, MAX_COMPONENTS, Permissions,
 };
 
 use crate::common::Hosts;
@@ -26,6 +26,9 @@ on_every_store![
     old_components_are_removed,
     a_canary_is_promoted_rolled_back_or_replaced,
     failed_canaries_never_remove_the_last_two_active_versions,
+    a_rollback_restores_the_settings_that_its_version_last_had,
+    a_changed_setting_is_no_version_and_ends_no_canary,
+    a_rollback_restores_no_secret_grant_or_limit,
 ];
 
 pub(crate) const ORDERS: &str = "acme/orders";
@@ -35,9 +38,33 @@ pub(crate) async fn history(store: &Store) -> History {
     store.versions.history(ORDERS).await.unwrap().value
 }
 
-async fn change(store: &Store, change: VersionChange) -> Result<HistoryEntry, ChangeError> {
-    let expected = history(store).await.desired.number;
-    store.versions.change(None, ORDERS, expected, change, "laptop").await
+pub(crate) fn request(change: HandlerChange) -> ChangeRequest {
+    ChangeRequest {
+        change,
+        author: "laptop".into(),
+        permissions: Permissions::default(),
+        quota: None,
+    }
+}
+
+async fn send(store: &Store, request: ChangeRequest) -> Result<History, ChangeError> {
+    let expected = history(store).await.desired.revision;
+    store.versions.change(ORDERS, expected, &request).await
+}
+
+async fn change(store: &Store, change: HandlerChange) -> Result<HistoryEntry, ChangeError> {
+    Ok(send(store, request(change)).await?.entries.pop().unwrap())
+}
+
+/// Returns the settings afterwards, such as `A=1 B=2`.
+async fn set(store: &Store, name: &str, value: Option<&str>) -> String {
+    send(store, request(Setting(name.into(), value.map(str::to_owned)))).await.unwrap();
+    settings(store).await
+}
+
+async fn settings(store: &Store) -> String {
+    let settings = history(store).await.settings;
+    Vec::from_iter(settings.iter().map(|(name, it)| format!("{name}={}", it.value))).join(" ")
 }
 
 pub(crate) async fn put(store: &Store, handler: &str, component: &[u8]) -> Digest {
@@ -199,15 +226,12 @@ async fn of_concurrent_changes_one_succeeds(hosts: Hosts) {
     for expected in 0..5 {
         let attempts = [a, b, a, b].into_iter().zip(0..).map(|(store, host)| async move {
             let digest = put(store, ORDERS, &[expected, host]).await;
-            store
-                .versions
-                .change(None, ORDERS, expected.into(), Deploy(digest, None), "laptop")
-                .await
+            store.versions.change(ORDERS, expected.into(), &request(Deploy(digest, None))).await
         });
         let mut results = join_all(attempts).await;
 
         results.retain(|result| *result != Err(ChangeError::Conflict));
-        let winner = results.pop().unwrap().unwrap().digest;
+        let winner = results.pop().unwrap().unwrap().desired.active.unwrap();
         assert_eq!(results, []);
         assert_eq!(Digest::of(&get(a, ORDERS, &winner).await), winner);
         assert_eq!(history(a).await.desired.active, Some(winner));
@@ -228,8 +252,7 @@ async fn a_component_belongs_to_its_handler(hosts: Hosts) {
     assert!(get(b, ORDERS, &digest).await == component);
 
     assert!(get(b, "other/orders", &digest).await.is_empty());
-    let stolen =
-        b.versions.change(None, "other/orders", 0, Rollback(digest.clone()), "thief").await;
+    let stolen = b.versions.change("other/orders", 0, &request(Rollback(digest.clone()))).await;
     assert_eq!(stolen, Err(ChangeError::UnknownVersion(digest.to_string())));
 }
 
@@ -290,7 +313,7 @@ async fn a_canary_is_promoted_rolled_back_or_replaced(hosts: Hosts) {
     assert_eq!(history(a).await.entries.pop().unwrap().error.as_deref(), Some("line 7:\0"));
 
     let two = start(b"two").await.unwrap().digest;
-    let late = b.versions.change(None, ORDERS, bad.number, PromoteCanary, "host").await;
+    let late = b.versions.change(ORDERS, bad.number, &request(PromoteCanary)).await;
     assert_eq!(late, Err(ChangeError::Conflict));
     change(b, PromoteCanary).await.unwrap();
     assert_eq!(state().await, (two, None));
@@ -315,4 +338,79 @@ async fn failed_canaries_never_remove_the_last_two_active_versions(hosts: Hosts)
     assert_eq!(history(store).await.find("1"), Ok(one.clone()));
     assert_eq!(get(store, ORDERS, &one).await, b"one");
     assert_eq!(get(store, ORDERS, &two).await, b"two");
+}
+
+async fn a_rollback_restores_the_settings_that_its_version_last_had(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    set(a, "OLD", Some("1")).await;
+    let one = deploy(a, b"one").await;
+    set(a, "NEW", Some("1")).await;
+    let two = deploy(a, b"two").await;
+    set(a, "OLD", None).await;
+    assert_eq!(set(a, "LATER", Some("1")).await, "LATER=1 NEW=1");
+
+    assert_eq!(history(b).await.previous(), Ok(one.clone()));
+    let entry = change(b, Rollback(one)).await.unwrap();
+    assert_eq!(settings(a).await, "NEW=1 OLD=1");
+    assert_eq!(entry.restored_settings, ["LATER", "OLD"]);
+
+    // Undoing the rollback also undoes that, but an upload gets the current settings.
+    change(b, Rollback(two)).await.unwrap();
+    assert_eq!(settings(a).await, "LATER=1 NEW=1");
+    deploy(a, b"one").await;
+    assert_eq!(settings(a).await, "LATER=1 NEW=1");
+
+    for byte in 0..20 {
+        deploy(a, &[byte]).await;
+    }
+    assert_eq!(history(a).await.last_runs.len(), MAX_COMPONENTS - 1);
+}
+
+async fn a_changed_setting_is_no_version_and_ends_no_canary(hosts: Hosts) {
+    let Hosts { a, b, .. } = &hosts;
+    let one = deploy(a, b"one").await;
+    change(a, StartCanary(put(a, ORDERS, b"two").await, None, PLAN)).await.unwrap();
+    let before = history(a).await;
+
+    for number in 0..60 {
+        set(a, "COUNT", Some(&number.to_string())).await;
+    }
+    let after = history(b).await;
+    assert_eq!((&after.entries, &after.desired.canary), (&before.entries, &before.desired.canary));
+    assert_eq!(after.setting_changes.len(), 50);
+
+    let late = b.versions.change(ORDERS, before.desired.revision, &request(PromoteCanary)).await;
+    assert_eq!(late, Err(ChangeError::Conflict));
+
+    // The active version has run with the setting, so ending the canary keeps it.
+    change(b, Rollback(one)).await.unwrap();
+    assert_eq!(settings(a).await, "COUNT=59");
+}
+
+async fn a_rollback_restores_no_secret_grant_or_limit(hosts: Hosts) {
+    let Hosts { a, .. } = &hosts;
+    let permissions = |secret: &str, grant: &str| Permissions {
+        secrets: [secret.to_owned()].into(),
+        grants: ["logging".to_owned(), grant.to_owned()].into(),
+        ..Permissions::default()
+    };
+    let (earlier, mut now) = (permissions("KEY", "tcp a:1"), permissions("PASSWORD", "tcp b:1"));
+    now.limits.memory /= 2;
+
+    let one = deploy(a, b"one").await;
+    set(a, "PASSWORD", Some("in plain text")).await;
+    let two = Deploy(put(a, ORDERS, b"two").await, None);
+    let history = send(a, ChangeRequest { permissions: earlier, ..request(two) }).await.unwrap();
+    set(a, "PASSWORD", None).await;
+
+    let lost = now.lost_since(&history.last_runs[&one].permissions);
+    let expected = [
+        "the secret KEY was unset",
+        "the grant `tcp a:1` was removed",
+        "limits.memory was lowered",
+    ];
+    assert_eq!(lost, expected);
+
+    send(a, ChangeRequest { permissions: now, ..request(Rollback(one)) }).await.unwrap();
+    assert_eq!(settings(a).await, "");
 }

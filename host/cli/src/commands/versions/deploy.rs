@@ -5,8 +5,9 @@ use std::path::Path;
 
 use anyhow::Result;
 use indicatif::{HumanBytes, ProgressBar};
-use pumphouse_admin::RollbackRequest;
+use pumphouse_admin::{RollbackRequest, RollbackResult};
 use pumphouse_store::versions::{ChangeKind, Digest, GitCommit, History, HistoryEntry};
+use pumphouse_telemetry::Escaped;
 
 use super::canary::wait_for_verdict;
 use super::git::with_commit;
@@ -136,7 +137,7 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     }
     let spinner = spinner(CHECKING);
     let lines = ProgressLines::start_if_hidden(&spinner, "rolling back");
-    let entry: HistoryEntry =
+    let RollbackResult { entry, settings, warnings } =
         client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;
     drop((spinner, lines));
 
@@ -145,6 +146,15 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
         print(format!("rolled {handler} back to version {version} (history entry {number})"));
     } else {
         print(format!("activated version {version} of {handler} (history entry {number})"));
+    }
+    for (name, value) in &settings {
+        match value {
+            Some(value) => print(format!("  setting {name} is back to \"{}\"", Escaped(value))),
+            None => print(format!("  setting {name} is unset, as it was then")),
+        }
+    }
+    for warning in &warnings {
+        note(format!("warning: {}", Escaped(warning)));
     }
     // Not an error, so that the command is safe to repeat.
     if let Some(before) = before

@@ -1,7 +1,7 @@
 //! `pumphouse history`.
 
 use anyhow::Result;
-use pumphouse_store::versions::{ChangeKind, History, HistoryEntry};
+use pumphouse_store::versions::{ChangeKind, History, HistoryEntry, SettingChange};
 use pumphouse_telemetry::Escaped;
 
 use crate::args::versions;
@@ -28,15 +28,31 @@ pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
             Left("CHANGE"),
             Left("NOTE"),
         ];
-        let rows: Vec<_> = history.entries.iter().rev().map(|it| row(it, &history)).collect();
-        print(table(&columns, &rows));
+        print(table(&columns, &rows(&history)));
     }
     Ok(Exit::Done)
 }
 
-fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
+/// Newest first. A change of a setting has no number, because a rollback can't return to it.
+fn rows(history: &History) -> Vec<Vec<String>> {
+    let versions = history.entries.iter().map(|it| (it.number, version_row(it, history)));
+    let settings = history.setting_changes.iter().map(|it| (it.after_entry, setting_row(it)));
+
+    // The sort is stable, so each version stays in front of the changes that followed it.
+    let mut rows = Vec::from_iter(versions.chain(settings));
+    rows.sort_by_key(|(number, _)| *number);
+    rows.into_iter().rev().map(|(_, row)| row).collect()
+}
+
+fn setting_row(SettingChange { name, is_set, at, author, .. }: &SettingChange) -> Vec<String> {
+    let change = if *is_set { "setting set" } else { "setting unset" };
+    let cells = ["-", "-", "-", &at.rfc3339(), author, change, name];
+    cells.iter().map(|cell| Escaped(cell).to_string()).collect()
+}
+
+fn version_row(entry: &HistoryEntry, history: &History) -> Vec<String> {
     let is_latest = history.latest_entry(&entry.digest) == Some(entry);
-    let note = match (&entry.error, &history.desired.canary) {
+    let mut note = match (&entry.error, &history.desired.canary) {
         (Some(error), _) => Escaped(error.lines().next().unwrap_or_default()).to_string(),
         (None, Some(canary)) if entry.number == history.desired.number => {
             format!("gets {}% of the messages", canary.plan.percent)
@@ -46,6 +62,10 @@ fn row(entry: &HistoryEntry, history: &History) -> Vec<String> {
         _ if is_latest && entry.kind == ChangeKind::CanaryStarted => "not promoted".to_owned(),
         _ => String::new(),
     };
+    if !entry.restored_settings.is_empty() {
+        let separator = if note.is_empty() { "" } else { "; " };
+        note = format!("{note}{separator}restored {}", entry.restored_settings.join(", "));
+    }
     let commit = match &entry.commit {
         Some(commit) => commit.short(),
         None => "-".to_owned(),

@@ -19,7 +19,6 @@ use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{
     BoxFuture, CallMemory, Handler, HandlerStatus, RunningCanary, Version,
 };
-use pumphouse_contract::{TextError, text_error};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -63,16 +62,10 @@ impl fmt::Debug for LoadedHandler {
 struct GrantsState {
     /// The handler's settings, with the latest values of its secrets.
     spec: Arc<HandlerSpec>,
-    /// Why these values may be missing or out of date.
+    /// Why these values may be out of date.
     problem: Option<String>,
     /// The canary's component, which needs a new version whenever the values change.
     canary: Option<Arc<LazyComponent>>,
-}
-
-impl GrantsState {
-    fn has_values(&self) -> bool {
-        !self.spec.grants.secrets.is_empty() || self.spec.grants.config.is_some()
-    }
 }
 
 impl LoadedHandler {
@@ -144,7 +137,9 @@ impl LoadedHandler {
     /// See [`ComponentError::is_permanent`] for who is to blame.
     pub async fn prepare(&self, file: &Path) -> Result<PreparedVersion, ComponentError> {
         let version = self.prepare_without_start(file).await?;
-        self.check_start(version).await
+        let grants = self.grants.lock().spec.grants.clone();
+        self.check_start(&version, grants).await?;
+        Ok(version)
     }
 
     /// Like [`Self::prepare_without_start`], but reads the file at normal priority and ahead of
@@ -156,26 +151,35 @@ impl LoadedHandler {
         deploy::from_file(&self.context, file, Priority::Urgent).await.map(PreparedVersion)
     }
 
-    /// Starts one instance, as [`Self::prepare`] does.
+    /// Links the component of an earlier handler's version again, for this handler's limits.
     ///
     /// # Errors
-    /// The handler lacks its grants, or the instance doesn't start.
+    /// The component doesn't fit them, or can't be loaded any more.
+    pub async fn prepare_again(
+        &self,
+        previous: &LoadedVersion,
+    ) -> Result<PreparedVersion, ComponentError> {
+        deploy::from_previous(&self.context, previous).await.map(PreparedVersion)
+    }
+
+    /// Starts one instance with these grants. The instance gets no message, and the handler's own
+    /// grants don't change.
+    ///
+    /// # Errors
+    /// Secrets or keys are missing, or the instance doesn't start.
     pub async fn check_start(
         &self,
-        version: PreparedVersion,
-    ) -> Result<PreparedVersion, ComponentError> {
+        version: &PreparedVersion,
+        grants: Grants,
+    ) -> Result<(), ComponentError> {
         // Without its secrets, a correct component may fail to start.
         self.wait_for_credentials().await;
-        if !self.has_grants() {
-            let problem = self.grants_problem();
-            let problem = problem.unwrap_or_else(|| NO_CREDENTIALS.to_owned());
+        if let Some(problem) = grants.blocked_by.clone().or_else(|| self.missing_credentials()) {
             return Err(ComponentError::MissingGrants(problem));
         }
 
-        let spec = self.grants.lock().spec.clone();
-        let trial = LoadedVersion::new(version.0.clone(), &spec)?;
-        call::check_start(trial.context.clone()).await?;
-        Ok(version)
+        let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&self.context.spec) });
+        call::check_start(LoadedVersion::new(version.0.clone(), &spec)?.context.clone()).await
     }
 
     /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that
@@ -201,28 +205,67 @@ impl LoadedHandler {
         deploy::file_digest(&self.context, file).await.ok()
     }
 
-    /// Gives later calls to this version, with the current grants, and clears the problem. Running
-    /// calls finish with the old version.
+    /// Like [`Self::switch`], but keeps the grants.
     ///
     /// # Errors
-    /// Another handler prepared the version, or the host can't provide the grants.
+    /// See there.
     pub fn activate(&self, version: PreparedVersion) -> Result<(), ComponentError> {
-        let component = self.own_component(version)?;
-        let grants = self.grants.lock();
-        let new = LoadedVersion::new(component, &grants.spec)?;
-        let old = self.current.swap(Some(new.clone()));
-        drop(grants);
-        self.set_problem(None);
+        let grants = self.grants.lock().spec.grants.clone();
+        self.switch(Some(version), grants).map(drop)
+    }
 
-        let (handler, to) = (self.name(), short_digest(new.digest()));
-        match old {
-            _ if self.is_unloaded() => {}
-            Some(old) => {
-                tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced")
-            }
-            None => tracing::info!(handler, version = to, "handler loaded"),
+    /// Gives later calls this version and these values of the secrets and settings, in one step.
+    /// Without a version, only the values change. Running calls finish with what they have. A new
+    /// version clears the problem. Returns whether the values have changed.
+    ///
+    /// # Errors
+    /// Another handler prepared the version, or the host can't provide the grants. Nothing has
+    /// changed then.
+    pub fn switch(
+        &self,
+        version: Option<PreparedVersion>,
+        grants: Grants,
+    ) -> Result<bool, ComponentError> {
+        let new_component = version.map(|version| self.own_component(version)).transpose()?;
+        let mut state = self.grants.lock();
+        let (has_new_code, has_new_values) = (new_component.is_some(), state.spec.grants != grants);
+        if !has_new_code && !has_new_values {
+            return Ok(false);
         }
-        Ok(())
+
+        // New values also need new versions, because a reused instance may remember the old ones.
+        let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&state.spec) });
+        let link = |component| LoadedVersion::new(component, &spec);
+        let old = self.current();
+        let component = new_component.or_else(|| Some(old.as_ref()?.component().clone()));
+        let new = component.map(link).transpose()?;
+        if has_new_values && let Some((component, canary)) = state.canary.clone().zip(self.canary())
+        {
+            let (percent, recorder) = (canary.percent, canary.recorder.clone());
+            let canary = RunningCanary { version: link(component)?, percent, recorder };
+            self.canary.store(Some(Arc::new(canary)));
+        }
+        self.current.store(new.clone());
+        state.spec = spec;
+        drop(state);
+
+        if has_new_values {
+            tracing::info!(handler = self.name(), "secrets and settings updated");
+        }
+        if has_new_code && let Some(new) = new {
+            self.set_problem(None);
+            self.log_new_code(old.as_deref(), &new);
+        }
+        Ok(has_new_values)
+    }
+
+    fn log_new_code(&self, old: Option<&LoadedVersion>, new: &LoadedVersion) {
+        let (handler, to) = (self.name(), short_digest(new.digest()));
+        if let Some(old) = old {
+            tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced");
+        } else {
+            tracing::info!(handler, version = to, "handler loaded");
+        }
     }
 
     /// Gives a share of the later messages to this version, instead of any earlier canary. It has
@@ -300,90 +343,38 @@ impl LoadedHandler {
         }
     }
 
-    /// Gives later calls new values of the handler's secrets and settings. Running calls keep the
-    /// old ones. Does nothing if the values are the same.
-    pub fn set_grants(&self, grants: Grants) {
-        let mut state = self.grants.lock();
-        state.problem = self.replace_grants(&mut state, grants).err().map(String::from);
-    }
-
-    /// Like [`Self::set_grants`], but records `problem`, and keeps the old values of the configured
-    /// names that `readable` lacks. A handler that has no values yet waits until it gets all of them.
-    pub fn set_readable_grants(
-        &self,
-        readable: Grants,
-        is_configured: impl Fn(&str) -> bool,
-        problem: String,
-    ) {
-        let mut state = self.grants.lock();
-        let old = &state.spec.grants;
-        let mut grants = if state.has_values() { readable } else { old.clone() };
-        for (name, value) in old.secrets.iter().filter(|(name, _)| is_configured(name)) {
-            grants.secrets.entry(name.clone()).or_insert_with(|| value.clone());
-        }
-        for (name, value) in old.config.iter().flatten().filter(|(name, _)| is_configured(name)) {
-            let settings = grants.config.get_or_insert_default();
-            settings.entry(name.clone()).or_insert_with(|| value.clone());
-        }
-
-        let failure = self.replace_grants(&mut state, grants).err();
-        drop(state);
-        self.set_grants_problem(failure.map_or(problem, String::from));
-    }
-
-    fn replace_grants(&self, state: &mut GrantsState, grants: Grants) -> Result<(), TextError> {
-        if state.spec.grants == grants {
-            return Ok(());
-        }
-
-        let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&state.spec) });
-        // A new version, because a reused instance may remember the old values.
-        if let Some(current) = self.current() {
-            let version = LoadedVersion::new(current.component().clone(), &spec)
-                .map_err(|error| text_error!("with its new secrets, the component {error}"))?;
-            self.current.store(Some(version));
-        }
-        if let Some((component, old)) = state.canary.clone().zip(self.canary()) {
-            let version = LoadedVersion::new(component, &spec)
-                .map_err(|error| text_error!("with its new secrets, the canary {error}"))?;
-            let canary =
-                RunningCanary { version, percent: old.percent, recorder: old.recorder.clone() };
-            self.canary.store(Some(Arc::new(canary)));
-        }
-
-        state.spec = spec;
-        tracing::info!(handler = self.name(), "secrets and settings updated");
-        Ok(())
-    }
-
-    /// Records that the handler's secrets or settings can't be read. It keeps the values that it
-    /// has.
-    pub fn set_grants_problem(&self, problem: String) {
-        if self.grants.lock().problem.replace(problem.clone()).as_ref() != Some(&problem) {
+    /// Records why the handler's secrets or settings may be out of date, for the status. Logs each
+    /// new problem once.
+    pub fn set_grants_problem(&self, problem: Option<String>) {
+        let previous = std::mem::replace(&mut self.grants.lock().problem, problem.clone());
+        if let Some(problem) = problem
+            && previous.as_ref() != Some(&problem)
+        {
             tracing::warn!(handler = self.name(), problem, "secret or setting not readable");
         }
     }
 
-    /// Whether the handler has a component and its cloud credentials, and has had the values of
-    /// its secrets at least once.
+    /// Whether the handler has a component, its secrets and its cloud credentials.
     #[must_use]
     pub fn is_callable(&self) -> bool {
         self.current().is_some() && self.has_grants()
     }
 
-    /// Whether its grants allow no call. See [`Grants::blocked_by`].
-    #[must_use]
-    pub fn is_blocked(&self) -> bool {
-        self.grants.lock().spec.grants.blocked_by.is_some()
-    }
-
     /// Whether it has the secrets and keys that [`Self::prepare`] needs.
     #[must_use]
     pub fn has_grants(&self) -> bool {
-        let state = self.grants.lock();
-        let has_keys = self.context.identity.as_ref().is_none_or(|identity| identity.is_usable());
-        let is_blocked = state.spec.grants.blocked_by.is_some();
-        has_keys && !is_blocked && (state.has_values() || state.problem.is_none())
+        !self.is_blocked() && self.missing_credentials().is_none()
+    }
+
+    /// Whether its grants allow no call. See [`Grants::blocked_by`].
+    fn is_blocked(&self) -> bool {
+        self.grants.lock().spec.grants.blocked_by.is_some()
+    }
+
+    /// Why the handler lacks the cloud credentials that it needs.
+    fn missing_credentials(&self) -> Option<String> {
+        let identity = self.context.identity.as_ref().filter(|identity| !identity.is_usable())?;
+        Some(identity.problem().unwrap_or_else(|| NO_CREDENTIALS.to_owned()))
     }
 
     fn grants_problem(&self) -> Option<String> {
@@ -402,23 +393,8 @@ impl LoadedHandler {
     }
 
     /// Whether [`Self::unload`] was called.
-    #[must_use]
-    pub fn is_unloaded(&self) -> bool {
+    pub(crate) fn is_unloaded(&self) -> bool {
         self.is_unloaded.load(Ordering::Relaxed)
-    }
-
-    /// Uses the component of an earlier handler's version, with this handler's limits and grants.
-    /// Does nothing if this handler already has a version.
-    ///
-    /// # Errors
-    /// The component doesn't fit these limits or grants, or doesn't start with them.
-    pub async fn inherit(&self, previous: &LoadedVersion) -> Result<(), ComponentError> {
-        if self.current().is_some() {
-            return Ok(());
-        }
-
-        let component = deploy::from_previous(&self.context, previous).await?;
-        self.set_first_version(self.check_start(PreparedVersion(component)).await?)
     }
 
     /// Logs nothing, and never replaces a version.

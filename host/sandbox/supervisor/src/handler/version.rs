@@ -95,6 +95,12 @@ impl LoadedVersion {
         Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
     }
 
+    /// The version's component, for [`LoadedHandler::check_start`](crate::LoadedHandler::check_start).
+    #[must_use]
+    pub fn to_prepared(&self) -> PreparedVersion {
+        PreparedVersion(self.component().clone())
+    }
+
     pub(super) fn component(&self) -> &Arc<LazyComponent> {
         &self.context.component
     }

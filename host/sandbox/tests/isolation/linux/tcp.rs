@@ -83,7 +83,7 @@ async fn the_host_ends_tcp_connections_that_the_worker_keeps() {
     expect_closed_connection(&listener).await;
 
     assert_eq!(attacker.call(&format!("keep-tcp {port} ack")).await.result, Ok(Outcome::Ack));
-    attacker.loaded.set_grants(Default::default());
+    attacker.loaded.switch(None, Default::default()).unwrap();
     expect_closed_connection(&listener).await;
 }
 

@@ -218,7 +218,7 @@ async fn an_exported_function_gets_the_older_event_and_its_metadata() {
 /// Why the host refuses the handler's component if the setting SETUP has this value.
 async fn start_error(handler: &LoadedHandler, setup: &str) -> String {
     let config = Some([("SETUP".into(), setup.into())].into());
-    handler.set_grants(Grants { config, ..Grants::default() });
+    handler.switch(None, Grants { config, ..Grants::default() }).unwrap();
     handler.prepare(handler.component_file().unwrap()).await.unwrap_err().to_string()
 }
 

@@ -1,13 +1,15 @@
-//! The versions of handlers that take uploads.
+//! The code and the settings of handlers.
 //!
 //! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
-//! only keeps it and replaces it with compare-and-set.
+//! only keeps it and replaces it with compare-and-set. If a handler runs a file on the host, its
+//! history has only settings.
 
 mod commit;
 mod quota;
+mod settings;
 mod store;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use pumphouse_contract::Timestamp;
@@ -21,7 +23,8 @@ use utoipa::ToSchema;
 
 pub use self::commit::GitCommit;
 pub use self::quota::{ComponentSizes, Quota};
-pub use self::store::{Snapshot, Versions};
+pub use self::settings::{LastRun, Permissions, Setting, SettingChange, Settings};
+pub use self::store::{ChangeRequest, Snapshot, Versions};
 
 /// A store keeps a component in chunks of this size, so that each request is short.
 pub const CHUNK_BYTES: usize = 1 << 20;
@@ -30,6 +33,8 @@ pub const CHUNK_BYTES: usize = 1 << 20;
 pub const MAX_COMPONENTS: usize = 10;
 /// Limits a history that names the same components again and again.
 const MAX_ENTRIES: usize = 50;
+/// A history forgets older changes of settings.
+const MAX_SETTING_CHANGES: usize = 50;
 /// A handler chooses the text of its errors.
 const MAX_ERROR_BYTES: usize = 4096;
 
@@ -105,8 +110,10 @@ impl Hasher {
 /// What the hosts must run for a handler.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DesiredState {
-    /// The number of the latest change. 0 before the first deployment.
+    /// The number of the history's latest entry. 0 before the first deployment.
     pub number: u64,
+    /// Counts all changes, including those of settings.
+    pub revision: u64,
     /// The version that handles the messages. Absent before the first deployment.
     pub active: Option<Digest>,
     /// A new version that gets a share of the messages.
@@ -114,6 +121,9 @@ pub struct DesiredState {
     /// The first line of the error, if the latest change has rolled a canary back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canary_error: Option<String>,
+    /// Changes whenever the settings do. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings_digest: Option<Digest>,
 }
 
 impl DesiredState {
@@ -121,6 +131,12 @@ impl DesiredState {
     #[must_use]
     pub fn is_erased(&self) -> bool {
         self.number > 0 && self.active.is_none()
+    }
+
+    /// Whether the handler has a version or a setting.
+    #[must_use]
+    pub fn has_data(&self) -> bool {
+        self.active.is_some() || self.settings_digest.is_some()
     }
 }
 
@@ -157,6 +173,9 @@ pub struct HistoryEntry {
     /// Whether this change or a later one has rolled the version back.
     #[serde(default)]
     pub is_rolled_back: bool,
+    /// The names of the settings that a rollback has set or unset.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restored_settings: Vec<String>,
 }
 
 /// What a [`HistoryEntry`] records.
@@ -197,13 +216,13 @@ impl ChangeKind {
     }
 }
 
-/// A request to change what a handler runs.
+/// A request to change a handler's code or its settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum VersionChange {
+pub enum HandlerChange {
     /// Activates a new version, and ends a canary.
     Deploy(Digest, Option<GitCommit>),
-    /// Activates a version from the history, and ends a canary. It counts as a deployment if that
-    /// version was rolled back, or was never active.
+    /// Activates a version from the history with the settings that it last had, and ends a canary.
+    /// It counts as a deployment if that version was rolled back, or was never active.
     Rollback(Digest),
     /// Puts a new version on trial.
     StartCanary(Digest, Option<GitCommit>, CanaryPlan),
@@ -211,15 +230,15 @@ pub enum VersionChange {
     PromoteCanary,
     /// Ends the canary because of this error.
     RollBackCanary(String),
+    /// Gives the setting with this name a value, or unsets it. A canary continues.
+    Setting(String, Option<String>),
 }
 
 /// Why a history wasn't changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// Another change came first.
-    #[error(
-        "another deployment or rollback of this handler finished first; check the history, and try again"
-    )]
+    #[error("another change of this handler finished first; check the history, and try again")]
     Conflict,
     /// No entry has this number or digest.
     #[error(
@@ -284,36 +303,61 @@ pub struct History {
     pub desired: DesiredState,
     /// Oldest first. The store has the component of each.
     pub entries: Vec<HistoryEntry>,
+    /// The settings of the active version and the canary.
+    #[schema(value_type = BTreeMap<String, Setting>)]
+    pub settings: Settings,
+    /// The recent changes of single settings, oldest first.
+    pub setting_changes: Vec<SettingChange>,
+    /// What each earlier version last had. The admin API leaves this out, because it has values
+    /// that were unset.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(ignore, value_type = Object)]
+    pub last_runs: BTreeMap<Digest, LastRun>,
 }
 
 impl History {
-    /// Records a change, and forgets the oldest entries if there are too many.
+    /// A history that has only these settings. It replaces one that the store has lost.
+    #[must_use]
+    pub fn with_settings(settings: Settings) -> Self {
+        let mut history = Self { settings, ..Self::default() };
+        history.start_revision();
+        history
+    }
+
+    /// Records a change, and forgets the oldest ones if there are too many. `permissions` are those
+    /// that the handler has now.
     ///
     /// # Errors
     /// The change isn't possible in this state. The history is unchanged then.
     pub fn apply(
         &mut self,
-        change: VersionChange,
+        change: HandlerChange,
+        permissions: &Permissions,
         author: &str,
         now: Timestamp,
     ) -> Result<(), ChangeError> {
+        let restores_settings = matches!(change, HandlerChange::Rollback(_));
         let (mut canary, mut error) = (None, None);
         let (kind, digest, commit) = match change {
-            VersionChange::Deploy(digest, commit) => (ChangeKind::Deploy, digest, commit),
-            VersionChange::Rollback(digest) => {
+            HandlerChange::Deploy(digest, commit) => (ChangeKind::Deploy, digest, commit),
+            HandlerChange::Rollback(digest) => {
                 (self.kind_of_return_to(&digest), self.find(digest.as_str())?, None)
             }
-            VersionChange::StartCanary(digest, commit, plan) => {
+            HandlerChange::StartCanary(digest, commit, plan) => {
                 self.check_new_canary(&digest)?;
                 canary = Some(Canary { digest: digest.clone(), started_at: now, plan });
                 (ChangeKind::CanaryStarted, digest, commit)
             }
-            VersionChange::PromoteCanary => {
+            HandlerChange::PromoteCanary => {
                 (ChangeKind::CanaryPromoted, self.canary_digest()?, None)
             }
-            VersionChange::RollBackCanary(text) => {
+            HandlerChange::RollBackCanary(text) => {
                 error = Some(shorten(&text, MAX_ERROR_BYTES));
                 (ChangeKind::CanaryRolledBack, self.canary_digest()?, None)
+            }
+            HandlerChange::Setting(name, value) => {
+                self.change_setting(name, value, author, now);
+                return Ok(());
             }
         };
         // The same digest means the same component, so an earlier entry's commit still applies.
@@ -324,11 +368,20 @@ impl History {
             ChangeKind::CanaryRolledBack => vec![digest.clone()],
             _ => Vec::new(),
         };
+        let mut restored_settings = Vec::new();
+        if kind.activates()
+            && let Some(last_run) = self.activate(&digest, permissions)
+            && restores_settings
+        {
+            restored_settings = self.restore_settings(last_run.settings, permissions);
+        }
+
         let number = self.desired.number + 1;
-        let active =
-            if kind.activates() { Some(digest.clone()) } else { self.desired.active.take() };
-        let canary_error = error.as_deref().and_then(|it| it.lines().next()).map(str::to_owned);
-        self.desired = DesiredState { number, active, canary, canary_error };
+        self.desired.number = number;
+        self.desired.canary = canary;
+        self.desired.canary_error =
+            error.as_deref().and_then(|it| it.lines().next()).map(str::to_owned);
+        self.start_revision();
 
         let author = author.to_owned();
         self.entries.push(HistoryEntry {
@@ -340,10 +393,64 @@ impl History {
             author,
             error,
             is_rolled_back: false,
+            restored_settings,
         });
         self.mark_as_rolled_back(&rolled_back);
         self.forget_old_entries();
         Ok(())
+    }
+
+    /// Makes a version the active one, and remembers what the version before it had. Returns what
+    /// the new one had, if it ran before and was replaced.
+    fn activate(&mut self, digest: &Digest, permissions: &Permissions) -> Option<LastRun> {
+        let last_run = self.last_runs.remove(digest);
+        if let Some(replaced) = self.desired.active.replace(digest.clone())
+            && replaced != *digest
+        {
+            let (settings, permissions) = (self.settings.clone(), permissions.clone());
+            self.last_runs.insert(replaced, LastRun { settings, permissions });
+        }
+        last_run
+    }
+
+    /// Returns the names that have changed. A name that has become a secret stays a secret.
+    fn restore_settings(&mut self, mut earlier: Settings, now: &Permissions) -> Vec<String> {
+        earlier.retain(|name, _| !now.secrets.contains(name));
+        let changed = settings::changed_names(&self.settings, &earlier);
+        self.settings = earlier;
+        changed
+    }
+
+    fn change_setting(&mut self, name: String, value: Option<String>, author: &str, at: Timestamp) {
+        self.setting_changes.push(SettingChange {
+            after_entry: self.desired.number,
+            name: name.clone(),
+            is_set: value.is_some(),
+            at,
+            author: author.to_owned(),
+        });
+        if self.setting_changes.len() > MAX_SETTING_CHANGES {
+            self.setting_changes.remove(0);
+        }
+
+        if let Some(value) = value {
+            let setting = Setting { value, updated_at: at, updated_by: author.to_owned() };
+            self.settings.insert(name, setting);
+        } else {
+            self.settings.remove(&name);
+        }
+        self.start_revision();
+    }
+
+    /// Hosts poll only the desired state, so it must show every change.
+    fn start_revision(&mut self) {
+        let mut hasher = Hasher::default();
+        for (name, Setting { value, .. }) in &self.settings {
+            // Neither can contain a zero byte.
+            hasher.update(format!("{name}\0{value}\0").as_bytes());
+        }
+        self.desired.settings_digest = (!self.settings.is_empty()).then(|| hasher.finish());
+        self.desired.revision += 1;
     }
 
     /// Finds a version by the number of an entry, or by the first six or more digits of its digest.
@@ -495,7 +602,14 @@ impl History {
         while self.entries.len() > MAX_ENTRIES || self.digests().len() > MAX_COMPONENTS {
             let is_optional = |entry: &HistoryEntry| !needed.contains(&Some(entry.number));
             let Some(oldest) = self.entries.iter().position(is_optional) else { return };
-            self.entries.remove(oldest);
+            self.forget_entry(oldest);
+        }
+    }
+
+    fn forget_entry(&mut self, position: usize) {
+        let forgotten = self.entries.remove(position).digest;
+        if self.latest_entry(&forgotten).is_none() {
+            self.last_runs.remove(&forgotten);
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pumphouse_contract::Timestamp;
 
-use super::{ChangeError, Digest, History, VersionChange};
+use super::{ChangeError, Digest, HandlerChange, History, Permissions};
 
 /// The bytes of each component in the store, by handler.
 pub type ComponentSizes = BTreeMap<String, BTreeMap<Digest, u64>>;
@@ -38,8 +38,8 @@ impl Quota {
     ///
     /// # Errors
     /// It won't, or the change isn't possible.
-    pub fn check(&self, mut history: History, change: VersionChange) -> Result<(), ChangeError> {
-        history.apply(change, "", Timestamp(0))?;
+    pub fn check(&self, mut history: History, change: HandlerChange) -> Result<(), ChangeError> {
+        history.apply(change, &Permissions::default(), "", Timestamp(0))?;
         self.apply(&mut history)
     }
 
@@ -54,7 +54,7 @@ impl Quota {
         while self.used_with(history) > self.limit / 2
             && let Some(oldest) = history.entries.iter().position(|it| !kept.contains(&it.digest))
         {
-            history.entries.remove(oldest);
+            history.forget_entry(oldest);
         }
 
         let (needed, limit) = (self.used_with(history), self.limit);

@@ -7,7 +7,7 @@ use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::{StoreError, StoreResult};
 
 use super::{
-    ChangeError, ComponentSizes, DesiredState, Digest, History, HistoryEntry, Quota, VersionChange,
+    ChangeError, ComponentSizes, DesiredState, Digest, HandlerChange, History, Permissions, Quota,
 };
 
 /// Something that was read from a store, with the time of the store's clock.
@@ -28,7 +28,7 @@ pub trait Versions: Send + Sync {
     /// A handler's history. It is empty before the first deployment.
     fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>>;
 
-    /// Replaces a history, if its latest change still has the number `expected`. Returns whether it
+    /// Replaces a history, if it still has the revision `expected`. Returns whether it
     /// did. In the same step, removes the handler's components that the new history doesn't name.
     fn replace<'a>(
         &'a self,
@@ -40,7 +40,7 @@ pub trait Versions: Send + Sync {
     /// Stores a chunk of a component. Chunks count from 0. The caller compresses each
     /// [`CHUNK_BYTES`](super::CHUNK_BYTES) of the component into one.
     ///
-    /// Read the number that you will pass as `expected` before the first chunk. If another change
+    /// Read the revision that you will pass as `expected` before the first chunk. If another change
     /// removes the chunks in the meantime, yours then fails.
     fn put_chunk<'a>(
         &'a self,
@@ -62,38 +62,53 @@ pub trait Versions: Send + Sync {
     fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes>;
 }
 
+/// A change, with everything that its history needs to know about it.
+#[derive(Debug, Clone)]
+pub struct ChangeRequest {
+    /// What changes.
+    pub change: HandlerChange,
+    /// The name of the token that asks for it.
+    pub author: String,
+    /// What the handler may use now.
+    pub permissions: Permissions,
+    /// `None` if the change stores no component.
+    pub quota: Option<Quota>,
+}
+
+impl ChangeRequest {
+    /// Changes a history in memory.
+    ///
+    /// # Errors
+    /// The change isn't possible, or exceeds the quota.
+    pub fn apply(&self, history: &mut History, now: Timestamp) -> Result<(), ChangeError> {
+        history.apply(self.change.clone(), &self.permissions, &self.author, now)?;
+        self.quota.as_ref().map_or(Ok(()), |quota| quota.apply(history))
+    }
+}
+
 impl dyn Versions {
-    /// Changes a history whose latest change has the number `expected`, and returns the new entry.
-    /// Of several callers that expect the same number, one succeeds.
+    /// Changes a history that has the revision `expected`, and returns the new history. Of several
+    /// callers that expect the same revision, one succeeds.
     ///
     /// # Errors
     /// Another change came first, this one isn't possible or exceeds the quota, or the store failed.
     pub async fn change(
         &self,
-        quota: Option<&Quota>,
         handler: &str,
         expected: u64,
-        change: VersionChange,
-        author: &str,
-    ) -> Result<HistoryEntry, ChangeError> {
+        request: &ChangeRequest,
+    ) -> Result<History, ChangeError> {
         let Snapshot { value: mut history, now } = self.history(handler).await?;
-        if history.desired.number != expected {
+        if history.desired.revision != expected {
             return Err(ChangeError::Conflict);
         }
 
-        history.apply(change, author, now)?;
-        if let Some(quota) = quota {
-            quota.apply(&mut history)?;
-        }
-
+        request.apply(&mut history, now)?;
         let is_replaced = self.replace(handler, expected, &history).await?;
-        match history.entries.pop() {
-            Some(entry) if is_replaced => Ok(entry),
-            _ => Err(ChangeError::Conflict),
-        }
+        if is_replaced { Ok(history) } else { Err(ChangeError::Conflict) }
     }
 
-    /// Deletes the versions of all handlers of a tenant. Returns whether there were any.
+    /// Deletes the versions and settings of all handlers of a tenant. Returns whether there were any.
     ///
     /// An empty history with the next number remains. So a deployment in progress fails, and a host
     /// that still has a component on its disk can tell that the store hasn't lost it.
@@ -102,7 +117,7 @@ impl dyn Versions {
     /// The store failed. It is safe to repeat the call.
     pub async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
         let mut handlers = self.list().await?.value;
-        handlers.retain(|name, desired| tenant_of(name) == tenant && !desired.is_erased());
+        handlers.retain(|name, desired| tenant_of(name) == tenant && desired.has_data());
         for handler in self.sizes(tenant).await?.into_keys() {
             handlers.entry(handler).or_default();
         }
@@ -115,8 +130,9 @@ impl dyn Versions {
 
     /// Returns false if another change came first.
     async fn try_erase(&self, handler: &str) -> Result<bool, StoreError> {
-        let expected = self.history(handler).await?.value.desired.number;
-        let desired = DesiredState { number: expected + 1, ..DesiredState::default() };
-        self.replace(handler, expected, &History { desired, entries: Vec::new() }).await
+        let DesiredState { number, revision, .. } = self.history(handler).await?.value.desired;
+        let desired =
+            DesiredState { number: number + 1, revision: revision + 1, ..DesiredState::default() };
+        self.replace(handler, revision, &History { desired, ..History::default() }).await
     }
 }

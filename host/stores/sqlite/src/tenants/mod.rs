@@ -2,9 +2,10 @@
 //! delays deduplication.
 
 mod logs;
+mod records;
+mod secrets;
 mod timeline;
 mod tokens;
-mod values;
 mod versions;
 
 use std::path::{Path, PathBuf};
@@ -32,7 +33,7 @@ const SETTINGS: &str = "
     PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216;";
 
 pub(crate) const SCHEMA: Schema =
-    Schema { application_id: 0, version: 6, tables: include_str!("schema.sql") };
+    Schema { application_id: 0, version: 7, tables: include_str!("schema.sql") };
 
 /// Opens its file at the first request, and again after an error.
 pub(crate) struct TenantDatabase {

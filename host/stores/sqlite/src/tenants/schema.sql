@@ -11,11 +11,11 @@ CREATE TABLE tokens (
 CREATE TABLE histories (
     -- `tenant/name`
     handler TEXT PRIMARY KEY,
-    -- The number of the latest change, for compare-and-set.
-    number INTEGER NOT NULL,
-    -- JSON, as in the admin API.
+    -- For compare-and-set.
+    revision INTEGER NOT NULL,
+    -- JSON. The host reads `desired` once a second, so it is a copy of that part of `history`.
     desired TEXT NOT NULL,
-    entries TEXT NOT NULL
+    history TEXT NOT NULL
 ) STRICT;
 
 CREATE TABLE component_chunks (
@@ -34,8 +34,17 @@ CREATE TABLE chunk_bytes (
     bytes BLOB NOT NULL
 ) STRICT;
 
--- The settings and secrets that tenants have set. The host encrypts the secrets in the document.
-CREATE TABLE handler_values (
+-- Only tenants that were suspended or reset have a row.
+CREATE TABLE tenants (
+    name TEXT PRIMARY KEY,
+    -- `no-host` or `removed`. Null unless the tenant is suspended.
+    suspension TEXT,
+    -- Random, and new at each reset.
+    reset_id INTEGER
+) STRICT;
+
+-- The secrets that tenants have set. The host encrypts their values in the document.
+CREATE TABLE secrets (
     handler TEXT PRIMARY KEY,
     -- Random, and new at each write.
     revision INTEGER NOT NULL,

@@ -6,7 +6,7 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::timeline::{
-    Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, VersionChange, minute_of,
+    Figures, HandlerChange, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, minute_of,
 };
 use rusqlite::{Connection, Result, Row, params};
 use serde_json::json;
@@ -69,7 +69,7 @@ impl Timeline for TenantDatabase {
         })
     }
 
-    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<VersionChange>> {
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<HandlerChange>> {
         self.run(move |sql| {
             let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS)?;
             select.query_map(params![tenant, MAX_DEPLOYMENTS], read_deployment)?.collect()
@@ -115,7 +115,7 @@ fn read_sum(row: &Row<'_>) -> Result<MinuteRow> {
     Ok(MinuteRow { minute: row.get(0)?, series: row.get(1)?, figures })
 }
 
-fn read_deployment(row: &Row<'_>) -> Result<VersionChange> {
+fn read_deployment(row: &Row<'_>) -> Result<HandlerChange> {
     let (minute, handler, digest) = row.try_into()?;
-    Ok(VersionChange { minute, handler, digest })
+    Ok(HandlerChange { minute, handler, digest })
 }

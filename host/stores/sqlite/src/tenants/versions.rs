@@ -13,7 +13,7 @@ use serde_json::{from_str, json};
 use super::TenantDatabase;
 use crate::time::now;
 
-const SELECT_NUMBER: &str = "SELECT coalesce(max(number), 0) FROM histories WHERE handler = ?";
+const SELECT_REVISION: &str = "SELECT coalesce(max(revision), 0) FROM histories WHERE handler = ?";
 
 const REMOVE_COMPONENTS: &str = "
     DELETE FROM component_chunks
@@ -57,7 +57,7 @@ impl Versions for TenantDatabase {
     fn history<'a>(&'a self, handler: &'a str) -> StoreResult<'a, Snapshot<History>> {
         let handler = handler.to_owned();
         self.run(move |sql| {
-            let select = "SELECT desired, entries FROM histories WHERE handler = ?";
+            let select = "SELECT history FROM histories WHERE handler = ?";
             let history = sql.query_row(select, [handler], read_history).optional()?;
             Ok(snapshot(history.unwrap_or_default()))
         })
@@ -69,19 +69,20 @@ impl Versions for TenantDatabase {
         expected: u64,
         history: &'a History,
     ) -> StoreResult<'a, bool> {
-        let (handler, number) = (handler.to_owned(), history.desired.number.cast_signed());
-        let [desired, entries, digests] =
-            [json!(history.desired), json!(history.entries), json!(history.digests())]
+        let (handler, revision) = (handler.to_owned(), history.desired.revision.cast_signed());
+        let [desired, history, digests] =
+            [json!(history.desired), json!(history), json!(history.digests())]
                 .map(|value| value.to_string());
 
         let replaced = self.run(move |sql| {
             let transaction = sql.transaction()?;
-            let found: i64 = transaction.query_row(SELECT_NUMBER, [&handler], |row| row.get(0))?;
+            let found: i64 =
+                transaction.query_row(SELECT_REVISION, [&handler], |row| row.get(0))?;
             if found != expected.cast_signed() {
                 return Ok(false);
             }
 
-            let values = params![handler, number, desired, entries];
+            let values = params![handler, revision, desired, history];
             transaction.execute("INSERT OR REPLACE INTO histories VALUES (?, ?, ?, ?)", values)?;
             transaction.execute(REMOVE_COMPONENTS, [&handler, &digests])?;
             transaction.commit()?;
@@ -143,11 +144,7 @@ fn snapshot<T>(value: T) -> Snapshot<T> {
 }
 
 fn read_history(row: &Row<'_>) -> Result<History> {
-    let (desired, entries): (String, String) = row.try_into()?;
-    Ok(History {
-        desired: from_str(&desired).map_err(damaged)?,
-        entries: from_str(&entries).map_err(damaged)?,
-    })
+    from_str(row.get_ref(0)?.as_str()?).map_err(damaged)
 }
 
 fn damaged(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {

@@ -1,7 +1,7 @@
 //! Deploying and undoing are safe under stress.
 
 use super::Checker;
-use crate::journal::{Effect, VersionChange};
+use crate::journal::{Effect, HandlerChange};
 use crate::protocol::Call;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
@@ -11,7 +11,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
 
     for history in checker.histories() {
         let changes = checker.journal.versions.iter().filter(|it| it.handler == history.handler);
-        let changes: Vec<&VersionChange> = changes.collect();
+        let changes: Vec<&HandlerChange> = changes.collect();
         for call in &history.calls {
             a_replaced_version_gets_no_new_messages(checker, &changes, call);
         }
@@ -22,7 +22,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
 /// status, this is what the handler itself says.
 fn a_replaced_version_gets_no_new_messages(
     checker: &mut Checker<'_>,
-    changes: &[&VersionChange],
+    changes: &[&HandlerChange],
     call: &Call,
 ) {
     let life = checker.period_since_sent(call.number, call.time());

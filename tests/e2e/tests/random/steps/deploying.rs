@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::component;
 use crate::common::{RECOVERY_TIMEOUT, happens_within, one_of, sleep_ms, write_atomically};
-use crate::journal::{Effect, Period, Promise, VersionChange};
+use crate::journal::{Effect, HandlerChange, Period, Promise};
 use crate::machine::Machine;
 use crate::protocol::FIRST_BROKEN_VERSION;
 use crate::run::Run;
@@ -119,7 +119,7 @@ impl<'a> Tenant<'a> {
 
     fn record(&self, version: Option<u32>, began: Timestamp, is_confirmed: bool) {
         let (handler, period) = (self.handler, Period::since(began));
-        let change = VersionChange { handler, version, period, is_confirmed };
+        let change = HandlerChange { handler, version, period, is_confirmed };
         self.run.journal.lock().versions.push(change);
     }
 
@@ -358,7 +358,7 @@ pub(super) fn check_stored_versions(run: &Run<'_>) {
         let (name, active) = (run.name_of(handler), history["desired"]["active"].as_str().unwrap());
 
         let is_confirmed =
-            |change: &&VersionChange| change.handler == handler && change.is_confirmed;
+            |change: &&HandlerChange| change.handler == handler && change.is_confirmed;
         let confirmed = run.journal.lock().versions.iter().rfind(is_confirmed).unwrap().version;
         if confirmed != Some(run.operator.lock().versions[active]) {
             run.report(Promise::Deploying, "the last deployment isn't active", history.to_string());

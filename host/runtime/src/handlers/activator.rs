@@ -1,0 +1,317 @@
+//! The one way to change a handler.
+//!
+//! A deployment, a rollback, a replaced file and a reload all end in [`Activator::reconcile`]. It
+//! prepares the code, checks that it starts, and activates it. A changed setting or secret needs
+//! only the last step, [`Activator::activate`], and nothing else changes what a handler runs. The
+//! admin API takes the first two steps in advance, so that it can refuse a change.
+//!
+//! **The tenant's settings belong to the code.** While new code is compiled, the old code keeps its
+//! old settings. **Secrets, grants and limits don't wait**, because a change may be a revocation.
+
+use std::path::Path;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{Either, select};
+use parking_lot::Mutex;
+use pumphouse_config::{GrantChange, HandlerConfig};
+use pumphouse_contract::ports::Version;
+use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion, PreparedVersion};
+use pumphouse_store::versions::{Permissions, Settings};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::folder::Component;
+use super::grants::{OperatorValues, add_tenant_values, has_files};
+use crate::tenant_data::{HandlerData, TenantData};
+use crate::watch::config::ConfigFile;
+
+/// How often to check whether a handler has got its secrets and keys.
+const GRANTS_INTERVAL: Duration = Duration::from_millis(200);
+
+type Result<T> = std::result::Result<T, ComponentError>;
+
+/// Where a version's component comes from.
+#[derive(Clone, Copy)]
+pub(crate) enum Code<'a> {
+    /// The file that the configuration names.
+    File(&'a Path),
+    /// An upload. It is fetched from the store unless this host's disk has it.
+    Upload(&'a Component),
+    /// The same, but it goes ahead of deployments.
+    Rollback(&'a Component),
+    /// The version that the handler ran before a reload.
+    Running(&'a LoadedVersion),
+}
+
+/// Changes the code and the values of one handler in the sandbox.
+pub(crate) struct Activator {
+    pub(super) loaded: Arc<LoadedHandler>,
+    pub(super) config: HandlerConfig,
+    pub(super) tenant_data: Arc<TenantData>,
+    config_file: Option<Arc<ConfigFile>>,
+    /// Locked during an activation, so that older values can't replace newer ones.
+    values: Mutex<Values>,
+    /// Notified when the handler gets other secrets or settings.
+    values_changed: Notify,
+    /// `None` once the handler has a version.
+    predecessor: Mutex<Option<Predecessor>>,
+}
+
+/// The inputs of the handler's current grants.
+struct Values {
+    operator: OperatorValues,
+    /// The tenant's settings for the code that runs.
+    settings: Arc<Settings>,
+    /// That of the tenants' data. `None` if the handler doesn't have these values yet.
+    generation: Option<u64>,
+}
+
+/// What the handler ran before a reload. It can stand in until the wanted code is ready.
+#[derive(Clone)]
+pub(super) struct Predecessor {
+    version: Arc<LoadedVersion>,
+    settings: Arc<Settings>,
+    has_same_path: bool,
+    /// Whether the reload has removed or changed one of its grants, which it may need.
+    has_lost_grants: bool,
+}
+
+impl Activator {
+    pub(super) fn new(
+        loaded: Arc<LoadedHandler>,
+        config: HandlerConfig,
+        operator: OperatorValues,
+        tenant_data: Arc<TenantData>,
+        config_file: Option<Arc<ConfigFile>>,
+        predecessor: Option<Predecessor>,
+    ) -> Self {
+        Self {
+            loaded,
+            config,
+            tenant_data,
+            config_file,
+            values: Mutex::new(Values { operator, settings: Arc::default(), generation: None }),
+            values_changed: Notify::new(),
+            predecessor: Mutex::new(predecessor),
+        }
+    }
+
+    /// Makes the handler run this code. `digest` is that of the code, if it is known. If that fails,
+    /// the handler keeps what it runs. Dropping the future cancels the change.
+    pub(super) async fn reconcile(&self, code: Code<'_>, digest: Option<&str>) -> Result<()> {
+        if let Some(current) = self.loaded.current() {
+            let is_running = Some(current.digest()) == digest;
+            return if is_running { Ok(()) } else { self.change(code, None).await };
+        }
+
+        let predecessor = self.predecessor.lock().clone();
+        match predecessor {
+            Some(old) if old.has_same_path && Some(old.version.digest()) == digest => {
+                match self.keep_predecessor().await {
+                    // The host may have lost the compiled code, but the file is still there.
+                    Err(ComponentError::Host(_)) => self.change(code, None).await,
+                    result => result,
+                }
+            }
+            Some(old) if !old.has_lost_grants => self.change_with_stand_in(code).await,
+            // The old code may fail every message without its grants, so the messages wait.
+            Some(_) | None => self.change(code, None).await,
+        }
+    }
+
+    /// Lets the predecessor run while the new code is prepared, and if that is refused.
+    async fn change_with_stand_in(&self, code: Code<'_>) -> Result<()> {
+        match select(pin!(self.change(code, None)), pin!(self.keep_predecessor())).await {
+            Either::Left((Ok(()), _)) => Ok(()),
+            Either::Left((Err(error), stand_in)) => {
+                let _ = stand_in.await;
+                Err(error)
+            }
+            Either::Right((_, change)) => change.await,
+        }
+    }
+
+    /// Runs the version from before the reload, unless the handler already has one.
+    pub(super) async fn keep_predecessor(&self) -> Result<()> {
+        let Some(old) = self.predecessor.lock().clone() else { return Ok(()) };
+        self.change(Code::Running(&old.version), Some(old.settings)).await
+    }
+
+    /// Prepares, checks and activates code. Code that only stands in for the wanted code has its own
+    /// `stand_in_settings`, and never replaces a version.
+    pub(super) async fn change(
+        &self,
+        code: Code<'_>,
+        stand_in_settings: Option<Arc<Settings>>,
+    ) -> Result<()> {
+        let version = self.prepare(code).await?;
+
+        // If the configuration was replaced together with the file, its reload replaces this handler.
+        if let (Code::File(_), Some(config_file)) = (code, &self.config_file)
+            && self.loaded.current().is_some()
+        {
+            config_file.wait_for_reload().await;
+        }
+
+        // The host that took an upload has just started it. If the other hosts did that too, an
+        // outage would leave them on different versions.
+        if self.config.component.is_some() || self.loaded.current().is_none() {
+            let settings = self.settings_for(Some(version.digest()), &self.data());
+            let settings = settings.or_else(|| stand_in_settings.clone()).unwrap_or_default();
+            self.check_start(&version, &settings).await?;
+        }
+        self.activate(&mut self.values.lock(), Some(version), stand_in_settings)
+    }
+
+    /// Compiles the code, unless the cache has it. Runs none of it.
+    pub(crate) async fn prepare(&self, code: Code<'_>) -> Result<PreparedVersion> {
+        match code {
+            Code::File(path) => self.loaded.prepare_without_start(path).await,
+            Code::Upload(component) => {
+                component.fetch().await?;
+                self.loaded.prepare_without_start(component.path()).await
+            }
+            Code::Rollback(component) => {
+                component.fetch().await?;
+                self.loaded.prepare_rollback(component.path()).await
+            }
+            Code::Running(version) => self.loaded.prepare_again(version).await,
+        }
+    }
+
+    /// Starts one instance with these settings, and with the current secrets, grants and limits.
+    pub(crate) async fn check_start(
+        &self,
+        version: &PreparedVersion,
+        settings: &Settings,
+    ) -> Result<()> {
+        let grants = self.values.lock().operator.to_grants(&self.config);
+        let grants = add_tenant_values(grants, &self.config, settings, &self.data());
+        self.loaded.check_start(version, grants).await
+    }
+
+    /// Gives later calls this version, its settings and the latest secrets, in one step. Without a
+    /// version, the code stays.
+    fn activate(
+        &self,
+        values: &mut Values,
+        version: Option<PreparedVersion>,
+        stand_in_settings: Option<Arc<Settings>>,
+    ) -> Result<()> {
+        let (generation, data) = (self.tenant_data.generation(), self.data());
+        let current = self.loaded.current();
+        if stand_in_settings.is_some() && current.is_some() {
+            return Ok(());
+        }
+
+        let settings = if let Some(new) = &version {
+            let settings = self.settings_for(Some(new.digest()), &data).or(stand_in_settings);
+            settings.ok_or_else(|| ComponentError::Host("a later change has replaced it".into()))?
+        } else {
+            let settings = self.settings_for(current.as_deref().map(Version::digest), &data);
+            settings.unwrap_or_else(|| values.settings.clone())
+        };
+
+        let grants = values.operator.to_grants(&self.config);
+        let grants = add_tenant_values(grants, &self.config, &settings, &data);
+        if self.loaded.switch(version, grants)? {
+            self.values_changed.notify_one();
+        }
+
+        (values.settings, values.generation) = (settings, Some(generation));
+        if self.loaded.current().is_some() {
+            *self.predecessor.lock() = None;
+        }
+        Ok(())
+    }
+
+    /// The tenant's current settings. `None` if they belong to other code than this.
+    fn settings_for(&self, digest: Option<&str>, data: &HandlerData) -> Option<Arc<Settings>> {
+        // Without the store, only handlers that had no settings can be called.
+        let Ok(desired) = &data.desired else { return Some(Arc::default()) };
+
+        let active = desired.state.active.as_ref().map(|active| active.as_str());
+        let is_other_code = self.config.component.is_none()
+            && active.zip(digest).is_some_and(|(active, digest)| active != digest);
+        (!is_other_code).then(|| desired.settings.clone())
+    }
+
+    /// Applies what has changed in this host's copy of the tenants' data.
+    pub(super) fn update_values(&self) {
+        let mut values = self.values.lock();
+        if values.generation != Some(self.tenant_data.generation()) {
+            let failure = self.activate(&mut values, None, None).err();
+            let failure =
+                failure.map(|error| format!("with its new values, the component {error}"));
+            let unreadable = values.operator.error().map(|error| error.to_string());
+            self.loaded.set_grants_problem(failure.or(unreadable));
+        }
+    }
+
+    /// Reads the files of the operator's secrets and settings again, and applies changes. Blocks.
+    pub(super) fn reread_files(&self) {
+        if !has_files(&self.config) {
+            return;
+        }
+
+        let mut operator = OperatorValues::read(&self.config);
+        let mut values = self.values.lock();
+        operator.keep_unreadable_from(&values.operator);
+        if operator != values.operator {
+            (values.operator, values.generation) = (operator, None);
+            drop(values);
+            self.update_values();
+        }
+    }
+
+    /// Waits until code that has failed with this error should be tried again.
+    pub(super) async fn wait_for_retry(&self, error: &ComponentError, delay: Duration) {
+        if matches!(error, ComponentError::NotStarted(_)) {
+            // A new secret or setting may be the one that it lacks.
+            let _ = timeout(delay, self.values_changed.notified()).await;
+        } else {
+            sleep(delay).await;
+        }
+
+        while !self.loaded.has_grants() {
+            sleep(GRANTS_INTERVAL).await;
+        }
+    }
+
+    /// Whether the handler runs a version, or ran one before the reload.
+    pub(super) fn has_earlier_code(&self) -> bool {
+        self.loaded.current().is_some() || self.predecessor.lock().is_some()
+    }
+
+    /// What this handler leaves to its replacement, which has this configuration.
+    pub(super) fn to_predecessor(&self, next: &HandlerConfig) -> Option<Predecessor> {
+        // An upload never stands in for a file, nor a file for an upload.
+        if self.config.component.is_some() != next.component.is_some() {
+            return None;
+        }
+
+        let changes = HandlerConfig::compare_grants(Some(&self.config), Some(next));
+        let values = self.values.lock();
+        Some(Predecessor {
+            version: self.loaded.current()?,
+            settings: values.settings.clone(),
+            has_same_path: self.config.component == next.component,
+            has_lost_grants: changes.iter().any(|(change, _)| *change != GrantChange::Added),
+        })
+    }
+
+    /// What the handler may use now.
+    pub(crate) fn permissions(&self) -> Permissions {
+        Permissions {
+            secrets: self.data().secrets.names().cloned().collect(),
+            grants: self.config.list_grants().into_iter().collect(),
+            limits: self.config.limits,
+        }
+    }
+
+    pub(super) fn data(&self) -> HandlerData {
+        self.tenant_data.of(&self.config.name)
+    }
+}

@@ -1,0 +1,129 @@
+//! Makes a handler run the component in its file, also after the file has changed. A file that can't
+//! be used changes nothing, and the handler's status says why.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_sandbox::{ComponentError, Fingerprint};
+use tokio::sync::oneshot;
+
+use super::activator::{Activator, Code};
+use crate::watch::{Scan, Scanner, Watch};
+
+/// The delay after a scan is at least this many times its processor time. So scanning uses less
+/// than 1% of a core, however many files there are.
+const DELAY_FACTOR: u32 = 192;
+
+/// Checks the files at this interval, or less often if there are thousands.
+pub(super) fn start_scanner(interval: Duration) -> Scanner {
+    Scanner::start(move |cpu_time| interval.max(cpu_time.saturating_mul(DELAY_FACTOR)))
+}
+
+#[derive(Clone)]
+pub(super) struct FileFollower {
+    activator: Arc<Activator>,
+    path: PathBuf,
+    watch: Watch<Fingerprint>,
+}
+
+impl FileFollower {
+    pub(super) fn new(activator: Arc<Activator>, path: &Path, scanner: &Scanner) -> Self {
+        let (scanned, owner) = (path.to_owned(), Arc::downgrade(&activator));
+        let read = move || (owner.strong_count() > 0).then(|| Fingerprint::read(&scanned));
+        Self {
+            activator,
+            path: path.to_owned(),
+            watch: scanner.watch(Fingerprint::read(path), read),
+        }
+    }
+
+    /// Loads the file now and after each change. Drops `first_attempt` when that has ended.
+    pub(super) async fn run(mut self, first_attempt: oneshot::Sender<()>) -> Option<()> {
+        let (mut first_attempt, mut failures) = (Some(first_attempt), 0_u32);
+        loop {
+            let error = self.load().await.err().map(|error| error.with_path(&self.path));
+            let handler = &self.activator.loaded;
+            match error.as_ref().map(|error| &error.cause) {
+                // That is no problem: the file is loaded when it no longer changes.
+                Some(ComponentError::FileChanged) => {}
+                // The status already shows the problem of the grants.
+                None | Some(ComponentError::MissingGrants(_)) => handler.set_problem(None),
+                Some(_) => handler.set_problem(error.as_ref().map(ToString::to_string)),
+            }
+            drop(first_attempt.take());
+
+            let retry = error.and_then(|it| Some((it.cause.retry_after(failures)?, it.cause)));
+            failures = if retry.is_some() { failures.saturating_add(1) } else { 0 };
+            self.wait_for_next_attempt(retry).await?;
+        }
+    }
+
+    async fn load(&self) -> Result<(), ComponentError> {
+        let Self { activator, path, .. } = self;
+        // Without other code to compare it with, reading the file twice would only delay the start.
+        let digest = if activator.has_earlier_code() {
+            activator.loaded.read_digest(path).await
+        } else {
+            None
+        };
+
+        tokio::select! {
+            result = activator.reconcile(Code::File(path), digest.as_deref()) => result,
+            Some(()) = self.clone().wait_until_replaced(digest.clone()) => {
+                Err(ComponentError::FileChanged)
+            }
+        }
+    }
+
+    /// Returns when the file has another content than the one that is being loaded.
+    async fn wait_until_replaced(mut self, digest: Option<String>) -> Option<()> {
+        loop {
+            self.wait_until_written().await?;
+            let handler = &self.activator.loaded;
+            let Some(new) = handler.read_digest(&self.path).await else { continue };
+            if Some(new) != digest.clone().or_else(|| handler.status().compiling) {
+                return Some(());
+            }
+        }
+    }
+
+    /// Returns `None` if the file is no longer watched.
+    async fn wait_for_next_attempt(
+        &mut self,
+        retry: Option<(Duration, ComponentError)>,
+    ) -> Option<()> {
+        let (watch, activator) = (self.watch.clone(), self.activator.clone());
+        let retry = async {
+            let (delay, error) = retry?;
+            activator.wait_for_retry(&error, delay).await;
+            (!is_resized(&watch.last_scan())).then_some(())
+        };
+
+        tokio::select! {
+            written = self.wait_until_written() => written,
+            Some(()) = retry => Some(()),
+        }
+    }
+
+    /// Waits until the file has changed and is no longer being written.
+    async fn wait_until_written(&mut self) -> Option<()> {
+        let (handler, path) = (&self.activator.loaded, &self.path);
+        let read_digest = |scan: &Scan<Fingerprint>| {
+            let is_resized = is_resized(scan);
+            async move {
+                if is_resized {
+                    return None;
+                }
+                // An unreadable file counts as a content too, so that loading reports the problem.
+                Some(handler.read_digest(path).await.unwrap_or_default().into_bytes())
+            }
+        };
+        self.watch.written(read_digest).await.map(drop)
+    }
+}
+
+/// Such a file is probably still being written, so it isn't worth reading.
+fn is_resized(scan: &Scan<Fingerprint>) -> bool {
+    scan.now.size != scan.before.size
+}

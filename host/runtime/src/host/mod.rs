@@ -1,0 +1,245 @@
+//! A running host.
+
+pub(crate) mod builder;
+pub(crate) mod reload;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
+use pumphouse_admin::{Readiness, ReadinessCheck};
+use pumphouse_contract::ports::{Queues, Subscriptions, Tenants as _};
+use pumphouse_contract::with_causes;
+use pumphouse_dead_letters::DeadLetterService;
+use pumphouse_pump::Stopped;
+use pumphouse_store::dead_letters::DeadLetters;
+use tokio::sync::Mutex;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use crate::api::{Listeners, readiness};
+use crate::error::{Error, Result};
+use crate::services::Services;
+use crate::state_folder::lock::StateLock;
+use crate::tasks::removal::TenantRemoval;
+use crate::tasks::{cluster, handlers, judge, logs, usage};
+use crate::timeline;
+
+/// How often to check that the state directory is still in place.
+const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a stopping host waits for the admin API, the last log lines and the last minute.
+const TASK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Receives the messages of all configured subscriptions, and calls their handlers.
+///
+/// Call [`stop`](Self::stop) when you are done. Dropping a host ends its receives and jobs, but
+/// doesn't wait for running calls. The state directory is locked until the drop.
+pub struct Host {
+    services: Services,
+    removal: Arc<TenantRemoval>,
+    dead_letters: Arc<DeadLetterService>,
+    readiness: ReadinessCheck,
+    lock: StateLock,
+    /// Locked during a reload, and while the host stops.
+    changing: Mutex<()>,
+    tasks: TaskTracker,
+    /// Cancelled by [`Self::abort`].
+    aborted: CancellationToken,
+    /// Cancelled after the last message. It ends `tasks`.
+    stopped: CancellationToken,
+}
+
+impl Host {
+    fn new(
+        services: Services,
+        removal: Arc<TenantRemoval>,
+        lock: StateLock,
+        listeners: Listeners,
+    ) -> Self {
+        let Services { registry, store, clock, .. } = &services;
+        let memory = pumphouse_sandbox::host_memory();
+        let dead_letters =
+            Arc::new(DeadLetterService::new(store, registry.clone(), clock.clone(), memory));
+        let readiness = readiness::watch(services.clone());
+
+        let (tasks, stopped) = (TaskTracker::new(), CancellationToken::new());
+        tasks.spawn(listeners.serve(
+            services.clone(),
+            removal.clone(),
+            dead_letters.clone(),
+            readiness.clone(),
+            stopped.clone(),
+        ));
+        tasks.spawn(usage::log(services.sandbox.clone(), stopped.clone()));
+        tasks.spawn(logs::run(services.clone(), stopped.clone()));
+        tasks.spawn(timeline::run(services.timeline.clone(), registry.clone(), stopped.clone()));
+        tasks.spawn(cluster::run(services.clone(), stopped.clone()));
+        tasks.spawn(until(&stopped, handlers::follow_store(services.clone())));
+        tasks.spawn(until(&stopped, judge::judge_canaries(services.clone())));
+
+        // The tasks above go on until the last message is settled. These end when the stop begins.
+        let closing = &registry.closing;
+        tasks.spawn(until(closing, handlers::follow_files(registry.clone())));
+        tasks.spawn(until(closing, removal.clone().run()));
+        tasks.close();
+
+        tracing::info!(
+            version = env!("CARGO_PKG_VERSION"),
+            subscriptions = registry.list().len(),
+            handlers = registry.active().handlers.len(),
+            isolation = services.sandbox.isolation().isolation.label(),
+            "pumphouse started"
+        );
+        Self {
+            services,
+            removal,
+            dead_letters,
+            readiness,
+            lock,
+            changing: Mutex::default(),
+            tasks,
+            aborted: CancellationToken::new(),
+            stopped,
+        }
+    }
+
+    /// Shows, pauses and resumes the subscriptions.
+    pub fn subscriptions(&self) -> &dyn Subscriptions {
+        &*self.services.registry
+    }
+
+    /// Publishes to the embedded queues, and shows their messages.
+    pub fn queues(&self) -> &dyn Queues {
+        &*self.services.registry
+    }
+
+    /// Lists, redrives and discards dead letters.
+    pub fn dead_letters(&self) -> &dyn DeadLetters {
+        &*self.dead_letters
+    }
+
+    /// Applies the configuration in a file. Unchanged subscriptions keep running, and changed ones
+    /// finish their calls in the background. If you cancel the future, stop the host: the tenants
+    /// may already have their new limits.
+    ///
+    /// # Errors
+    ///
+    /// Fails if anything in the file is wrong, or if the host is stopping. The host then keeps its
+    /// configuration, logs the error, and shows it in its status.
+    pub async fn reload(&self, path: &Path) -> Result<()> {
+        let _changing = self.changing.lock().await;
+        let registry = &self.services.registry;
+        let old_tenants = self.tenant_names();
+        let reload = reload::reload(path, &self.services);
+        let Some(result) = registry.closing.run_until_cancelled(reload).await else {
+            return Err(Error::Stopping);
+        };
+
+        let problem = result.as_ref().err().map(|error| with_causes(error));
+        if let Some(problem) = &problem {
+            tracing::error!(problem, "configuration rejected");
+        }
+        registry.set_reload_error(problem);
+
+        if old_tenants != self.tenant_names() {
+            registry.closing.run_until_cancelled(self.removal.apply_reload()).await;
+        }
+        result
+    }
+
+    fn tenant_names(&self) -> BTreeSet<String> {
+        self.services.registry.active().config.tenants.keys().cloned().collect()
+    }
+
+    /// The answer of `/readyz`.
+    pub fn readiness(&self) -> Readiness {
+        (self.readiness)()
+    }
+
+    /// Waits until the host can't go on, because its state directory was removed or replaced. Then
+    /// call [`stop`](Self::stop).
+    pub async fn failed(&self) {
+        while self.lock.is_held() {
+            sleep(LOCK_CHECK_INTERVAL).await;
+        }
+        tracing::error!("state folder removed or replaced: stopping");
+    }
+
+    /// Stops receiving, waits up to `host.shutdown_timeout` for running calls and jobs, and closes
+    /// the connections. The result says whether all messages were settled.
+    pub async fn stop(&self) -> Stopped {
+        self.services.registry.closing.cancel();
+        let _changing = self.changing.lock().await;
+        let is_settled = self.drain().await;
+        join(self.close(), self.services.pumps.databases.close()).await;
+
+        tracing::info!(clean = is_settled, "pumphouse stopped");
+        Stopped { clean: is_settled && self.lock.is_held() }
+    }
+
+    /// Flushes the store, ends the background tasks, and closes the connections to the brokers.
+    async fn close(&self) {
+        let store = &self.services.store;
+        join(store.keys.flush(), store.dead_letters.flush()).await;
+        self.stopped.cancel();
+        let _ = timeout(TASK_TIMEOUT, self.tasks.wait()).await;
+
+        let active = self.services.registry.active();
+        active.connections.close().await;
+        for handler in active.handlers.values() {
+            handler.unload();
+        }
+        let _ = timeout(TASK_TIMEOUT, self.services.sandbox.end_unused_workers()).await;
+    }
+
+    /// Aborts the running calls, so that [`stop`](Self::stop) needn't wait for them. Their messages
+    /// are delivered again.
+    pub fn abort(&self) {
+        for pump in self.services.registry.all_with_retired().iter().filter_map(|it| it.pump()) {
+            pump.abort();
+        }
+        self.aborted.cancel();
+    }
+
+    /// Stops all subscriptions and jobs. Returns whether all messages were settled.
+    async fn drain(&self) -> bool {
+        let shutdown_timeout = self.services.registry.shutdown_timeout;
+        self.dead_letters.cancel_all();
+        let subscriptions = self.services.registry.all_with_retired();
+        for subscription in &subscriptions {
+            subscription.drain();
+        }
+        tracing::info!(
+            timeout_s = shutdown_timeout.as_secs(),
+            "shutting down; a second signal aborts running calls"
+        );
+
+        let jobs =
+            self.aborted.run_until_cancelled(timeout(shutdown_timeout, self.dead_letters.stop()));
+        let pumps = subscriptions.iter().map(|subscription| subscription.stop(shutdown_timeout));
+        let (_, stopped) = join(jobs, join_all(pumps)).await;
+        stopped.iter().all(|stopped| stopped.clean)
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        self.services.registry.closing.cancel();
+        self.dead_letters.cancel_all();
+        self.stopped.cancel();
+        for subscription in self.services.registry.all_with_retired() {
+            subscription.stopping.cancel();
+            subscription.drain();
+        }
+    }
+}
+
+fn until<F: Future>(
+    stop: &CancellationToken,
+    task: F,
+) -> impl Future<Output = Option<F::Output>> + use<F> {
+    stop.clone().run_until_cancelled_owned(task)
+}

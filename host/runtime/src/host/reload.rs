@@ -1,0 +1,187 @@
+//! Applies a changed configuration completely, or not at all.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pumphouse_config::{Changes, Code, Config, Delta, Loaded, Subscription};
+use pumphouse_contract::Rule;
+use tokio::time::timeout;
+
+use crate::connections::databases;
+use crate::connections::open::{OpenAttempt, open_all};
+use crate::error::{Error, Result, name_handler_if_several, run_blocking};
+use crate::handlers;
+use crate::services::Services;
+use crate::subscriptions::active::ActiveConfig;
+use crate::subscriptions::registry::Registry;
+
+/// How long a reload waits for the store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Applies the configuration in the file. Keeps the current one if anything in it is wrong.
+pub(super) async fn reload(path: &Path, services: &Services) -> Result<()> {
+    let reload = load_and_apply(path, services);
+    match &services.loader.config_file {
+        Some(config_file) => config_file.while_reloading(reload).await,
+        None => reload.await,
+    }
+}
+
+async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
+    let old = services.registry.active();
+    let (file, brokers) = (path.to_owned(), old.config.brokers.clone());
+    let loaded = run_blocking(move || pumphouse_config::load(&file, &brokers)).await?;
+    let loaded = loaded.map_err(Error::Config)?;
+    log_warnings(&loaded);
+
+    // The file may be empty by mistake or still being written. That must not stop all
+    // subscriptions.
+    if loaded.config.subscriptions.is_empty() && !old.config.subscriptions.is_empty() {
+        return Err(Error::NoSubscriptions);
+    }
+    let changes = Config::changes(&old.config, &loaded.config);
+    if changes.is_empty() {
+        services.registry.set_config_digest(loaded.config.digest);
+        tracing::info!("configuration unchanged");
+        return Ok(());
+    }
+
+    // The pools keep their size until a restart. The tenants' default limit and the status must
+    // match them.
+    let mut config = loaded.config;
+    config.host.max_instances = old.config.host.max_instances;
+
+    let (new, attempts) = prepare(config, &changes, services).await?;
+    let is_temporary = old.config.is_volatile() && services.store.cluster.is_none();
+    if is_temporary && !new.config.is_volatile() {
+        tracing::warn!(
+            "state kept in memory, because the host started with only a broker in memory; restart it to use the disk"
+        );
+    }
+    for (subscription, handler) in Config::forgotten_handlers(&old.config, &new.config) {
+        tracing::warn!(
+            subscription,
+            handler,
+            problem = "a name, `deduplicate` or `grants.database` changed, so duplicates and redeliveries are handled again",
+            "handled messages forgotten"
+        );
+    }
+    apply(&changes, services, new, attempts);
+    Ok(())
+}
+
+/// Logs the warnings of a configuration. Call it before the start; a reload calls it itself.
+pub fn log_warnings(loaded: &Loaded) {
+    // F-3 is logged when a subscription opens, because its broker may know more than the file.
+    let logged_later = Code::Rule(Rule::F3);
+    for warning in loaded.warnings.iter().filter(|warning| warning.code != logged_later) {
+        tracing::warn!(finding = %warning, "configuration warning");
+    }
+}
+
+/// Does everything that can fail before the old configuration is touched. Opens sources and
+/// destinations first, and loads handlers last, because that replaces their old versions.
+async fn prepare(
+    config: Config,
+    changes: &Changes,
+    services: &Services,
+) -> Result<(Arc<ActiveConfig>, Vec<OpenAttempt>)> {
+    let Services { registry, sandbox, loader, tenant_data, .. } = services;
+    let old = &*registry.active();
+    let connections = old.connections.reopen(&config).await?;
+    let attempts = open_all(&to_start(&changes.subscriptions), &config, &connections).await;
+    let unreadable_urls = databases::unreadable_urls(&config).await?;
+    protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
+    if config.tenants.keys().any(|name| !old.config.tenants.contains_key(name)) {
+        // Another host may just have erased an earlier tenant with the same name.
+        let _ = timeout(STORE_TIMEOUT, tenant_data.refresh()).await;
+    }
+    // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading
+    // fails.
+    handlers::set_tenants(sandbox, &config, &changes.tenants);
+    let names = to_start(&changes.handlers);
+    let loaded = loader.load(&config, &names, &old.handlers).await;
+    let loaded = loaded.inspect_err(|_| {
+        handlers::set_tenants(sandbox, &old.config, &changes.tenants);
+    })?;
+    let mut handlers = old.handlers.clone();
+    handlers.retain(|name, _| config.handlers.contains_key(name));
+    handlers.extend(loaded);
+    Ok((
+        ActiveConfig::new(config, connections, handlers, &services.membership, Some(old)),
+        attempts,
+    ))
+}
+
+/// Fails if the reload would stop a subscription that works. Any other subscription that can't be
+/// opened waits, as at the start, so that it doesn't block the changes of other tenants.
+fn protect_working_subscriptions(
+    attempts: &[OpenAttempt],
+    unreadable_urls: &BTreeMap<String, String>,
+    registry: &Registry,
+) -> Result<()> {
+    let mut problems = Vec::new();
+    for attempt in attempts {
+        let name = &attempt.subscription.name;
+        let url_error = || unreadable_url(&attempt.subscription, unreadable_urls);
+        if let Some(error) = attempt.fatal_error().map(str::to_owned).or_else(url_error)
+            && registry.get(name).is_some_and(|running| running.status().is_healthy())
+        {
+            problems.push(format!("subscription {name}: {error}"));
+        }
+    }
+    if !problems.is_empty() {
+        return Err(Error::Unusable(problems));
+    }
+    Ok(())
+}
+
+fn unreadable_url(
+    subscription: &Subscription,
+    unreadable_urls: &BTreeMap<String, String>,
+) -> Option<String> {
+    let mut handlers = subscription.handlers();
+    let (handler, error) = handlers.find_map(|name| unreadable_urls.get_key_value(name))?;
+    Some(name_handler_if_several(subscription, handler, error))
+}
+
+fn to_start(delta: &Delta) -> Vec<String> {
+    delta.started.iter().chain(&delta.restarted).cloned().collect()
+}
+
+/// Waits for nothing: the replaced subscriptions finish their calls in the background.
+fn apply(
+    changes: &Changes,
+    services: &Services,
+    new: Arc<ActiveConfig>,
+    attempts: Vec<OpenAttempt>,
+) {
+    let registry = &services.registry;
+    changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));
+    let old = registry.active();
+    old.connections.release_unused(&new.connections);
+    registry.set_active(new);
+    // Secrets may have changed while the new handlers were loaded.
+    services.update_handlers();
+    services.pumps.start_all(attempts);
+    let outdated = changes.handlers.stopped.iter().chain(&changes.handlers.restarted);
+    outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
+    registry.warn_about_unread_queues();
+    log_changes(changes);
+}
+
+fn log_changes(changes: &Changes) {
+    let subscriptions = &changes.subscriptions;
+    tracing::info!(
+        started = subscriptions.started.join(", "),
+        stopped = subscriptions.stopped.join(", "),
+        restarted = subscriptions.restarted.join(", "),
+        tenants = changes.tenants.join(", "),
+        "configuration reloaded"
+    );
+    if !changes.at_restart.is_empty() {
+        tracing::warn!(keys = changes.at_restart.join(", "), "restart needed for changed keys");
+    }
+}

@@ -1,0 +1,48 @@
+//! The parts of a host that are created once, and that the admin API and the tasks share.
+
+pub(crate) mod changes;
+pub(crate) mod log_flush;
+pub(crate) mod report;
+
+use std::sync::Arc;
+
+use pumphouse_contract::Clock;
+use pumphouse_sandbox::Sandbox;
+use pumphouse_store::Store;
+
+use self::log_flush::LogFlush;
+use crate::handlers::{HandlerLoader, ManagedHandler};
+use crate::subscriptions::membership::Membership;
+use crate::subscriptions::registry::Registry;
+use crate::subscriptions::starter::PumpFactory;
+use crate::tenant_data::TenantData;
+use crate::timeline::HostTimeline;
+
+/// Parts of the host that survive a reload.
+#[derive(Clone)]
+pub(crate) struct Services {
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) store: Store,
+    pub(crate) sandbox: Sandbox,
+    pub(crate) tenant_data: Arc<TenantData>,
+    pub(crate) loader: Arc<HandlerLoader>,
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) pumps: Arc<PumpFactory>,
+    pub(crate) membership: Arc<Membership>,
+    pub(crate) timeline: Arc<HostTimeline>,
+    pub(crate) log_flush: Arc<LogFlush>,
+    /// The name under which the status lists this host.
+    pub(crate) host_name: Arc<str>,
+}
+
+impl Services {
+    /// A handler of the active configuration, by its full name.
+    pub(crate) fn handler(&self, name: &str) -> Option<Arc<ManagedHandler>> {
+        self.registry.active().handlers.get(name).cloned()
+    }
+
+    /// Applies this host's copy of the tenants' data to all handlers.
+    pub(crate) fn update_handlers(&self) {
+        self.registry.active().handlers.values().for_each(|handler| handler.update());
+    }
+}

@@ -1,0 +1,71 @@
+//! Describes this host to the other hosts and to the admin API.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use pumphouse_admin::{HostReport, Hosts, Reports};
+use pumphouse_contract::ports::BoxFuture;
+
+use super::Services;
+use crate::subscriptions::depths;
+
+/// The current status of this host.
+pub(crate) fn own_report(services: &Services) -> HostReport {
+    let registry = &*services.registry;
+    let active = registry.active();
+    let mut report = HostReport::new(
+        &services.host_name,
+        env!("CARGO_PKG_VERSION"),
+        &registry.config_digest(),
+        registry,
+        &services.sandbox,
+        &services.sandbox,
+    );
+    report.tenants = Some(active.config.tenants.keys().cloned().collect());
+
+    let (rates, depths) = (services.timeline.rates(), depths::of_embedded_sources(&active));
+    for (name, subscription) in &mut report.subscriptions {
+        subscription.is_paused = registry.is_paused(name);
+        subscription.messages_per_second = rates.get(name).copied().unwrap_or_default();
+        subscription.embedded_depth = depths.get(name).copied();
+    }
+    for (name, handler) in &mut report.handlers {
+        if let Some(uploads) = active.handlers.get(name).and_then(|it| it.uploads.as_ref()) {
+            uploads.add_to_report(handler);
+        }
+    }
+    report
+}
+
+/// The reports of this host, and of the others that share its store.
+pub(crate) async fn of_all_hosts(services: &Services) -> Reports {
+    collect(services, false).await
+}
+
+async fn collect(services: &Services, is_local: bool) -> Reports {
+    let own = || own_report(services);
+    let Some(cluster) = &services.store.cluster else { return Reports::of_single_host(own()) };
+
+    let request = (!is_local).then(|| cluster.other_hosts());
+    let mut reports = Reports::collect(own, services.membership.store_error(), request).await;
+    reports.had_outage = services.membership.had_outage();
+    reports
+}
+
+/// The machine's name. The admin port distinguishes hosts on one machine.
+pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
+    let machine = std::fs::read_to_string("/proc/sys/kernel/hostname")
+        .or_else(|_| std::env::var("HOSTNAME"))
+        .unwrap_or_else(|_| "localhost".to_owned());
+
+    match admin {
+        Some(address) => format!("{}:{}", machine.trim(), address.port()).into(),
+        None => machine.trim().into(),
+    }
+}
+
+impl Hosts for Services {
+    fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports> {
+        Box::pin(collect(self, is_local))
+    }
+}

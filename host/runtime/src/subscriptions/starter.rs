@@ -1,0 +1,456 @@
+//! Starts the pump of one subscription as soon as its broker, its databases and its handlers are
+//! available.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use pumphouse_broker_common::{OpenError, SinkConfig};
+use pumphouse_config::Binding;
+use pumphouse_contract::findings::budget_unenforceable;
+use pumphouse_contract::ports::{Database, Handler, Observer, Sink, Tracer};
+use pumphouse_contract::store::StoreError;
+use pumphouse_contract::{Backoff, Clock, Jitter, SubscriptionInfo};
+use pumphouse_dead_letters::{IndexedDepths, IndexingSink};
+use pumphouse_pump::{
+    BindingSettings, CrashGuard, Deduplicate, EffectGrants, Routing, Settings, Sinks, Subscription,
+    Tail,
+};
+use pumphouse_sandbox::LoadedHandler;
+use pumphouse_store::Store;
+use pumphouse_telemetry::{Metrics, Subscription as Labels};
+use tokio::time::timeout;
+
+use super::active::{ActiveConfig, RateOwner};
+use super::membership::Membership;
+use super::registry::Registry;
+use super::subscription::SubscriptionState;
+use super::{depths, validation};
+use crate::connections::databases::DatabasePools;
+use crate::connections::open::{OpenAttempt, try_open, with_broker_info};
+use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
+
+/// Delay between attempts to open a subscription that can't be opened yet.
+const OPEN_BACKOFF: Backoff =
+    Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
+/// How often to check whether the handlers and the pauses are available. It delays the first
+/// message after the first deployment.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How often to check whether messages wait for a handler that isn't compiled yet.
+const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a start waits to learn which handlers have left states in the store.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum duration of one check of a handler's database.
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum time that a receive waits for messages.
+const RECEIVE_WAIT: Duration = Duration::from_secs(20);
+/// How much longer than its wait a receive may take. Shorter than every broker's own timeout, so
+/// that a request without an answer counts as a receive timeout.
+const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
+
+/// Changes a subscription before its pump starts.
+pub(crate) type Customize = Arc<dyn Fn(&mut Subscription) + Send + Sync>;
+
+/// Starts pumps, and has the parts that all of them share. It outlasts a reload.
+pub(crate) struct PumpFactory {
+    pub(crate) registry: Arc<Registry>,
+    pub(crate) membership: Arc<Membership>,
+    pub(crate) store: Store,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) databases: DatabasePools,
+    pub(crate) metrics: Metrics,
+    pub(crate) tracer: Option<Arc<dyn Tracer>>,
+    pub(crate) indexed_depths: Arc<IndexedDepths>,
+    pub(crate) tail: Arc<Tail>,
+    pub(crate) customize: Option<Customize>,
+    /// Locked while a message is handled that may have crashed the host before (C-17).
+    pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Subscriptions that have warned that their deliveries aren't counted (F-3).
+    pub(crate) warned_uncounted: Mutex<BTreeSet<String>>,
+}
+
+impl PumpFactory {
+    /// Starts these subscriptions in the background. Each replaces the one with its name, and
+    /// retries until it succeeds or is stopped.
+    pub(crate) fn start_all(self: &Arc<Self>, attempts: Vec<OpenAttempt>) {
+        for attempt in attempts {
+            let starter = Starter {
+                state: self.registry.insert(&attempt.subscription),
+                factory: self.clone(),
+                active: self.registry.active(),
+            };
+            tokio::spawn(starter.run(attempt));
+        }
+    }
+
+    /// The store's error, if this host has never learned which subscriptions are paused.
+    pub(crate) fn pauses_unknown_because(&self) -> Option<StoreError> {
+        let error = self.membership.store_error()?;
+        if self.registry.knows_pauses() { None } else { Some(error) }
+    }
+}
+
+struct Starter {
+    state: Arc<SubscriptionState>,
+    factory: Arc<PumpFactory>,
+    active: Arc<ActiveConfig>,
+}
+
+/// The databases of the handlers that have one, by the handler's full name.
+type Databases = BTreeMap<String, Arc<dyn Database>>;
+
+// Methods that wait return `None` if the subscription is stopped meanwhile.
+impl Starter {
+    async fn run(self, first_attempt: OpenAttempt) -> Option<()> {
+        let databases = self.databases()?;
+
+        let result = self.state.stopping.run_until_cancelled(first_attempt.result()).await?;
+        let endpoints = self.wait_for_broker(result).await?;
+        validation::spawn(&self.state, &self.active, &endpoints);
+        depths::spawn_for_source(&self.state, &self.active);
+        self.wait_for_pauses().await?;
+        for (handler, database) in &databases {
+            self.wait_for_database(handler, database.as_ref()).await?;
+        }
+        tokio::select! {
+            biased;
+            ready = self.wait_for_handlers() => ready?,
+            () = self.prioritize_if_messages_wait() => {}
+        }
+        let routing = self.state.stopping.run_until_cancelled(self.routing()).await?;
+        self.warn_if_uncounted(&endpoints);
+
+        let Self { state, active, .. } = &self;
+        let PumpFactory { metrics, indexed_depths, .. } = &*self.factory;
+        depths::spawn(state, &endpoints, active, metrics, indexed_depths);
+
+        let mut parts = self.assemble(endpoints, &databases, routing)?;
+        if let Some(customize) = &self.factory.customize {
+            customize(&mut parts);
+        }
+        self.state.start_pump(parts);
+        Some(())
+    }
+
+    async fn wait_for_broker(&self, mut result: Result<Endpoints, OpenError>) -> Option<Endpoints> {
+        let mut failures = 0;
+        loop {
+            let problem = match result {
+                Ok(endpoints) => return Some(endpoints),
+                Err(error) => error.message,
+            };
+            self.report(&problem);
+            self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
+            result = self.open().await;
+            failures = failures.saturating_add(1);
+        }
+    }
+
+    /// Doesn't connect. `None` if this program can't use databases.
+    fn databases(&self) -> Option<Databases> {
+        let mut databases = Databases::new();
+        for name in self.state.config.handlers() {
+            let pool = self.factory.databases.get(self.active.config.handlers.get(name)?);
+            let pool = pool.inspect_err(|problem| self.report_database(name, problem)).ok()?;
+            databases.extend(pool.map(|pool| (name.clone(), pool)));
+        }
+        Some(databases)
+    }
+
+    /// A wrong URL or role must show before the first message arrives.
+    async fn wait_for_database(&self, handler: &str, database: &dyn Database) -> Option<()> {
+        let needs_marks = self.state.config.deduplicate.is_some();
+        let mut failures = 0;
+        loop {
+            let check = timeout(DATABASE_TIMEOUT, database.check(needs_marks));
+            match self.state.stopping.run_until_cancelled(check).await? {
+                Ok(Ok(())) => return Some(()),
+                Ok(Err(error)) => self.report_database(handler, error),
+                Err(_) => self.report_database(handler, "it did not answer in time"),
+            }
+            self.sleep(OPEN_BACKOFF.reconnect_delay(failures, rand::random())).await?;
+            failures = failures.saturating_add(1);
+        }
+    }
+
+    fn report_database(&self, handler: &str, problem: impl Display) {
+        self.report(&format!("the database of {handler} can't be used: {problem}"));
+    }
+
+    /// Shows why the subscription waits, and logs each new reason.
+    fn report(&self, problem: &str) {
+        if self.state.set_problem(problem.to_owned()) {
+            tracing::warn!(subscription = self.name(), problem, "subscription not started");
+        }
+    }
+
+    /// Receiving before each handler has its component, its secrets and its credentials would cost
+    /// the messages deliveries.
+    async fn wait_for_handlers(&self) -> Option<()> {
+        loop {
+            let (mut undeployed, mut problems) = (Vec::new(), Vec::new());
+            for name in self.state.config.handlers() {
+                let handler = self.active.handlers.get(name)?;
+                if handler.loaded.is_callable() {
+                    continue;
+                }
+
+                let problem = handler.loaded.status().problem;
+                if problem.is_none() && handler.is_undeployed() {
+                    undeployed.push(name.as_str());
+                } else {
+                    let problem =
+                        problem.as_deref().unwrap_or("its component is still being loaded");
+                    problems.push(format!("handler {name} can't be called: {problem}"));
+                }
+            }
+
+            if undeployed.is_empty() && problems.is_empty() {
+                return Some(());
+            }
+            self.report_handlers(&undeployed, &problems);
+            self.sleep(POLL_INTERVAL).await?;
+        }
+    }
+
+    /// Moves the handlers ahead in the compiler's queue once the source has messages. Never returns,
+    /// and runs next to the wait for the handlers, so a slow broker doesn't delay the start.
+    async fn prioritize_if_messages_wait(&self) {
+        loop {
+            let is_compiling = self.missing_handlers().any(|it| it.status().compiling.is_some());
+            if !is_compiling || self.state.is_paused() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            } else if depths::has_messages(&self.state.config.source, &self.active).await {
+                break;
+            } else {
+                tokio::time::sleep(DEPTH_INTERVAL).await;
+            }
+        }
+
+        for handler in self.missing_handlers() {
+            handler.prioritize_compilation();
+        }
+        pending::<()>().await;
+    }
+
+    /// The subscription's handlers that have no version yet.
+    fn missing_handlers(&self) -> impl Iterator<Item = &Arc<LoadedHandler>> {
+        let handlers =
+            self.state.config.handlers().filter_map(|name| self.active.handlers.get(name));
+        handlers.map(|handler| &handler.loaded).filter(|handler| handler.current().is_none())
+    }
+
+    /// A missing first deployment is a problem only if it keeps messages from another handler.
+    fn report_handlers(&self, undeployed: &[&str], problems: &[String]) {
+        if !problems.is_empty() {
+            self.state.set_problem(problems.join("; "));
+        } else if undeployed.len() == self.state.config.bindings.len() {
+            if self.state.set_undeployed() {
+                let (subscription, handler) = (self.name(), undeployed.join(", "));
+                tracing::info!(
+                    subscription,
+                    handler,
+                    "no version yet; messages wait for `pumphouse deploy`"
+                );
+            }
+        } else {
+            self.report(&format!(
+                "no handler gets messages until all are deployed; deploy {}, or change `handlers`",
+                undeployed.join(" and ")
+            ));
+        }
+    }
+
+    async fn routing(&self) -> Routing {
+        let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.state.config;
+        let scope: Arc<str> = format!("{tenant}/{name}").into();
+
+        // The pump from before a reload may still save states, so the store can't tell yet.
+        let may_have_lost_binding =
+            self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
+        Routing {
+            unmatched: *unmatched,
+            states: Some(self.factory.store.binding_states.clone()),
+            scope,
+            may_have_lost_binding,
+        }
+    }
+
+    /// False if the store doesn't answer. That may repeat a call, but a subscription that needs no
+    /// store must work without it.
+    async fn store_has_removed_handler(&self, scope: &str) -> bool {
+        let request = self.factory.store.binding_states.handlers(scope);
+        let Ok(Ok(with_states)) = timeout(STORE_TIMEOUT, request).await else {
+            tracing::debug!(subscription = self.name(), "states of removed handlers not read");
+            return false;
+        };
+
+        // A handler has states only for messages that it shared with another one.
+        let is_alone = self.state.config.bindings.len() == 1;
+        let is_removed = |name| !self.state.config.handlers().any(|other| other == name);
+        with_states.iter().any(|name| is_alone || is_removed(name))
+    }
+
+    /// A new host can't know whether the subscription is paused until it has reached the store.
+    async fn wait_for_pauses(&self) -> Option<()> {
+        while let Some(error) = self.factory.pauses_unknown_because() {
+            self.state
+                .set_problem(format!("this host doesn't know yet whether it is paused: {error}"));
+            self.sleep(POLL_INTERVAL).await?;
+        }
+        Some(())
+    }
+
+    /// The subscription as the rules see it, with what its broker reported.
+    fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
+        let offline = self.active.facts_of(self.name())?;
+        Some(with_broker_info(offline, &self.state.config, &endpoints.broker_info))
+    }
+
+    /// Logs finding F-3 with what the broker reported, once per subscription and process.
+    fn warn_if_uncounted(&self, endpoints: &Endpoints) {
+        let all = &self.active.facts;
+        let Some(facts) = self.facts(endpoints) else { return };
+        let Some(finding) = budget_unenforceable(&facts, all) else { return };
+        let mut warned = self.factory.warned_uncounted.lock();
+        if warned.insert(self.name().to_owned()) {
+            tracing::warn!(subscription = self.name(), rule = "F-3", finding, "finding");
+        }
+    }
+
+    /// Collects everything that the pump needs.
+    fn assemble(
+        &self,
+        endpoints: Endpoints,
+        databases: &Databases,
+        routing: Routing,
+    ) -> Option<Subscription> {
+        let Self { state, factory, active } = self;
+        let subscription = &state.config;
+        let pumphouse_config::Subscription { name, tenant, source, .. } = subscription;
+
+        let handler = &subscription.handler_name();
+        let (system, source) = (endpoints.source.capabilities().system, &source.endpoint.name);
+        let labels = Labels { name, tenant, handler, system, source };
+        let native_limit = endpoints.broker_info.native_limit.or(subscription.native_limit());
+        let observer = factory.metrics.subscription(labels, native_limit);
+
+        let mut bindings = Vec::new();
+        for (binding, sinks) in subscription.bindings.iter().zip(&endpoints.publishes_to) {
+            let labels = Labels { handler: &binding.handler, ..labels };
+            let observer = match subscription.single_handler() {
+                Some(_) => observer.clone(),
+                None => factory.metrics.binding(labels, native_limit),
+            };
+            bindings.push(self.assemble_binding(binding, sinks, databases, observer)?);
+        }
+
+        let rate_owners =
+            [RateOwner::Subscription(name.clone()), RateOwner::Tenant(tenant.clone())];
+        let rate_limiters = rate_owners.iter().filter_map(|owner| active.rate_limiters.get(owner));
+        Some(Subscription {
+            name: name.as_str().into(),
+            source_name: subscription.source.endpoint.name.as_str().into(),
+            settings: self.settings(),
+            source: endpoints.source,
+            bindings,
+            routing,
+            sinks: self.with_index(endpoints.sinks),
+            limits: active.limits.get(tenant).into_iter().cloned().collect(),
+            rate_limiters: rate_limiters.cloned().collect(),
+            on_hold: factory.store.cluster.is_some().then(|| factory.membership.on_hold(name)),
+            observer,
+            tracer: factory.tracer.clone(),
+            message_memory: active.connections.message_memory().clone(),
+            tail: factory.tail.clone(),
+            clock: factory.clock.clone(),
+        })
+    }
+
+    fn assemble_binding(
+        &self,
+        Binding { handler, condition, .. }: &Binding,
+        destinations: &GrantedSinks,
+        databases: &Databases,
+        observer: Arc<dyn Observer>,
+    ) -> Option<BindingSettings> {
+        let Self { state, factory, active } = self;
+        let config = active.config.handlers.get(handler)?;
+        // Separates the binding's entries in the state store from those of others.
+        let scope: Arc<str> = format!("{}/{}/{handler}", state.config.tenant, self.name()).into();
+
+        Some(BindingSettings {
+            handler: active.handlers.get(handler)?.loaded.clone() as Arc<dyn Handler>,
+            condition: condition.clone(),
+            deadline: config.limits.deadline,
+            grants: EffectGrants {
+                destinations: destinations.clone(),
+                database: databases.get(handler).cloned(),
+                max_connections: config.grants.database.as_ref().map(|it| it.max_connections),
+            },
+            deduplicate: self.deduplicate(&scope),
+            crash_guard: Some(CrashGuard {
+                store: factory.store.keys.clone(),
+                scope,
+                suspect_lock: factory.suspect_lock.clone(),
+            }),
+            limit: active.limits.get(handler).cloned(),
+            observer,
+        })
+    }
+
+    /// Makes the destinations record rejected messages in the index of dead letters.
+    fn with_index(&self, sinks: Sinks) -> Sinks {
+        let wrap = |(sink, config): (Arc<dyn Sink>, &SinkConfig)| -> Arc<dyn Sink> {
+            let Some(name) = self.active.destination_name(&config.endpoint) else { return sink };
+            let index = self.factory.store.dead_letters.clone();
+            Arc::new(IndexingSink { sink, destination: name.clone(), index })
+        };
+
+        let pumphouse_config::Subscription { dead_letter, invalid_message, .. } =
+            &self.state.config;
+        Sinks {
+            dead_letter: sinks.dead_letter.zip(dead_letter.as_ref()).map(wrap),
+            invalid_message: sinks.invalid_message.zip(invalid_message.as_ref()).map(wrap),
+        }
+    }
+
+    fn settings(&self) -> Settings {
+        let subscription = &self.state.config;
+        Settings {
+            concurrency: subscription.concurrency,
+            policy: subscription.policy.clone(),
+            reads_dead_letters: subscription.reads_dead_letters,
+            lease: subscription.lease(&self.active.config.handlers),
+            // A drain waits for the open receive request, and then needs time for the messages it
+            // returns.
+            receive_wait: RECEIVE_WAIT.min(self.factory.registry.shutdown_timeout / 2),
+            receive_margin: RECEIVE_MARGIN,
+        }
+    }
+
+    fn deduplicate(&self, scope: &Arc<str>) -> Option<Deduplicate> {
+        let settings = self.state.config.deduplicate.as_ref()?;
+        Some(Deduplicate {
+            store: self.factory.store.keys.clone(),
+            scope: scope.clone(),
+            key: settings.key.clone(),
+            ttl: settings.ttl,
+        })
+    }
+
+    async fn open(&self) -> Result<Endpoints, OpenError> {
+        try_open(&self.state.config, &self.active.connections, &SharedSinks::default()).await
+    }
+
+    async fn sleep(&self, delay: Duration) -> Option<()> {
+        self.state.stopping.run_until_cancelled(tokio::time::sleep(delay)).await
+    }
+
+    fn name(&self) -> &str {
+        &self.state.config.name
+    }
+}

@@ -1,0 +1,155 @@
+//! The code and the settings that each handler should have.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pumphouse_contract::names::tenant_of;
+use pumphouse_contract::store::StoreError;
+use pumphouse_store::versions::{DesiredState, History, Settings, Versions};
+
+use super::Generation;
+use super::missing::Missing;
+use crate::state_folder::last_known::LastKnownFile;
+
+/// The part of a handler's history that applies now. Both fields come from the same revision.
+#[derive(Default)]
+pub(crate) struct Desired {
+    pub(crate) state: DesiredState,
+    pub(crate) settings: Arc<Settings>,
+}
+
+pub(crate) struct KnownHistories {
+    store: Arc<dyn Versions>,
+    last_known: Arc<LastKnownFile>,
+    generation: Generation,
+    known: Mutex<Known>,
+    /// Locked while the store is read, so that an older answer can't replace a newer one.
+    refreshing: tokio::sync::Mutex<()>,
+}
+
+struct Known {
+    handlers: BTreeMap<String, Arc<Desired>>,
+    missing: Missing,
+}
+
+impl KnownHistories {
+    pub(super) fn new(
+        store: Arc<dyn Versions>,
+        last_known: &Arc<LastKnownFile>,
+        generation: &Generation,
+    ) -> Self {
+        let missing = Missing::new(last_known.read(|known| known.handlers_with_settings.clone()));
+        Self {
+            store,
+            last_known: last_known.clone(),
+            generation: generation.clone(),
+            known: Mutex::new(Known { handlers: BTreeMap::new(), missing }),
+            refreshing: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// What a handler should have, and why it must wait for its settings.
+    pub(super) fn of(&self, handler: &str) -> (Result<Arc<Desired>, StoreError>, Option<String>) {
+        let known = self.known.lock();
+        let desired = match known.missing.unread_because() {
+            Some(error) => Err(error.clone()),
+            None => Ok(known.handlers.get(handler).cloned().unwrap_or_default()),
+        };
+        (desired, known.missing.problem_of(handler))
+    }
+
+    pub(super) fn handlers_with_settings(&self) -> BTreeSet<String> {
+        let known = self.known.lock();
+        let with_settings = known.handlers.iter().filter(|(_, it)| !it.settings.is_empty());
+        with_settings.map(|(name, _)| name).chain(known.missing.handlers()).cloned().collect()
+    }
+
+    /// Sends one request if nothing has changed. Otherwise it also calls `before_changes`, before
+    /// the changes take effect.
+    pub(super) async fn refresh(
+        &self,
+        before_changes: impl AsyncFnOnce(),
+    ) -> Result<(), StoreError> {
+        let _refreshing = self.refreshing.lock().await;
+        let handlers = self.read_all().await;
+        let handlers = handlers.inspect_err(|it| self.known.lock().missing.record_failure(it))?;
+
+        let has_changes = !is_same(&handlers, &self.known.lock().handlers);
+        if has_changes {
+            before_changes().await;
+        }
+
+        let mut known = self.known.lock();
+        let has_found_missing = known.missing.record_answer(|name| handlers.contains_key(name));
+        known.handlers = handlers;
+        drop(known);
+
+        if has_changes || has_found_missing {
+            let names = self.handlers_with_settings();
+            self.last_known.update(|known| known.handlers_with_settings = Some(names));
+            self.generation.advance();
+        }
+        Ok(())
+    }
+
+    /// Keeps the known entry of each handler that hasn't changed.
+    async fn read_all(&self) -> Result<BTreeMap<String, Arc<Desired>>, StoreError> {
+        let states = self.store.list().await?.value;
+        let known = self.known.lock().handlers.clone();
+
+        let mut handlers = BTreeMap::new();
+        for (name, old) in &known {
+            if !states.contains_key(name) && !old.settings.is_empty() {
+                self.restore_lost(name, &old.settings).await?;
+                handlers.insert(name.clone(), old.clone());
+            }
+        }
+        for (name, state) in states {
+            let desired = match known.get(&name) {
+                Some(old) if old.state == state => old.clone(),
+                _ => Arc::new(self.add_settings(&name, state).await?),
+            };
+            handlers.insert(name, desired);
+        }
+        Ok(handlers)
+    }
+
+    async fn add_settings(
+        &self,
+        handler: &str,
+        state: DesiredState,
+    ) -> Result<Desired, StoreError> {
+        if state.settings_digest.is_none() {
+            return Ok(Desired { state, settings: Arc::default() });
+        }
+        let history = self.store.history(handler).await?.value;
+        Ok(Desired { state: history.desired, settings: Arc::new(history.settings) })
+    }
+
+    /// Never replaces a history that another host has added meanwhile.
+    async fn restore_lost(&self, handler: &str, settings: &Settings) -> Result<(), StoreError> {
+        if self.store.replace(handler, 0, &History::with_settings(settings.clone())).await? {
+            tracing::warn!(handler, "lost settings restored in the store");
+        }
+        Ok(())
+    }
+
+    /// Deletes a tenant's versions and settings. Returns whether there were any.
+    pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
+        // Hosts wait for a lost history until the store has another one.
+        let mut handlers = self.handlers_with_settings();
+        handlers.retain(|handler| tenant_of(handler) == tenant);
+        for handler in &handlers {
+            self.store.replace(handler, 0, &History::with_settings(Settings::new())).await?;
+        }
+
+        let had_data = self.store.erase_tenant(tenant).await?;
+        self.refresh(async || ()).await?;
+        Ok(had_data || !handlers.is_empty())
+    }
+}
+
+fn is_same(a: &BTreeMap<String, Arc<Desired>>, b: &BTreeMap<String, Arc<Desired>>) -> bool {
+    a.keys().eq(b.keys()) && a.values().zip(b.values()).all(|(a, b)| Arc::ptr_eq(a, b))
+}

@@ -1,0 +1,67 @@
+//! The suspensions and resets of tenants.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use pumphouse_contract::store::StoreResult;
+use pumphouse_store::tenants::{Suspension, TenantRecord, TenantRecords};
+
+use crate::database::{Database, Result, Row};
+
+const SELECT_ALL: &str = "SELECT name, suspension, reset_id FROM pumphouse.tenants";
+
+const ADD: &str =
+    "INSERT INTO pumphouse.tenants VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING 1";
+
+const REPLACE_SUSPENSION: &str = "
+    INSERT INTO pumphouse.tenants (name, suspension) VALUES ($1, $3)
+    ON CONFLICT (name) DO UPDATE SET suspension = $3
+    WHERE tenants.suspension IS NOT DISTINCT FROM $2
+    RETURNING 1";
+
+const RECORD_RESET: &str = "
+    INSERT INTO pumphouse.tenants (name, reset_id) VALUES ($1, $2)
+    ON CONFLICT (name) DO UPDATE SET reset_id = $2";
+
+pub(crate) struct PostgresTenants {
+    pub(crate) database: Arc<Database>,
+}
+
+impl TenantRecords for PostgresTenants {
+    fn list(&self) -> StoreResult<'_, BTreeMap<String, TenantRecord>> {
+        Box::pin(async { self.database.query(SELECT_ALL, &[]).await?.iter().map(read).collect() })
+    }
+
+    fn add(&self, tenant: String, record: TenantRecord) -> StoreResult<'_, bool> {
+        Box::pin(async move {
+            let suspension = record.suspension.map(Suspension::label);
+            let rows = self.database.query(ADD, &[&tenant, &suspension, &record.reset_id]).await?;
+            Ok(!rows.is_empty())
+        })
+    }
+
+    fn replace_suspension(
+        &self,
+        tenant: String,
+        expected: Option<Suspension>,
+        new: Option<Suspension>,
+    ) -> StoreResult<'_, bool> {
+        Box::pin(async move {
+            let (expected, new) = (expected.map(Suspension::label), new.map(Suspension::label));
+            let rows = self.database.query(REPLACE_SUSPENSION, &[&tenant, &expected, &new]).await?;
+            Ok(!rows.is_empty())
+        })
+    }
+
+    fn record_reset(&self, tenant: String) -> StoreResult<'_, ()> {
+        Box::pin(async move {
+            let reset_id: i64 = rand::random();
+            self.database.query(RECORD_RESET, &[&tenant, &reset_id]).await.map(drop)
+        })
+    }
+}
+
+fn read(row: &Row<'_>) -> Result<(String, TenantRecord)> {
+    let suspension = row.get::<Option<&str>>("suspension")?.map(Suspension::from_label);
+    Ok((row.get("name")?, TenantRecord { suspension, reset_id: row.get("reset_id")? }))
+}

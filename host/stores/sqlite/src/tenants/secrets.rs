@@ -1,0 +1,61 @@
+//! The secrets that the tenants of a single host have set.
+
+use std::collections::BTreeMap;
+
+use pumphouse_contract::store::{StoreError, StoreResult};
+use pumphouse_store::secrets::{Secrets, StoredSecrets};
+use rusqlite::{OptionalExtension, Result, Row, params};
+
+use super::TenantDatabase;
+
+const SELECT_DOCUMENT: &str = "SELECT handler, revision, document FROM secrets WHERE handler = ?";
+
+/// Without an expected revision, the condition is null, and an existing row stays.
+const WRITE: &str = "
+    INSERT INTO secrets VALUES (?1, random(), ?2)
+    ON CONFLICT (handler) DO UPDATE SET revision = random(), document = ?2 WHERE revision = ?3";
+
+impl Secrets for TenantDatabase {
+    fn revisions(&self) -> StoreResult<'_, BTreeMap<String, i64>> {
+        self.run(|sql| {
+            let mut select = sql.prepare_cached("SELECT handler, revision FROM secrets")?;
+            select.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
+        })
+    }
+
+    fn read(&self, handlers: Vec<String>) -> StoreResult<'_, Vec<StoredSecrets>> {
+        self.run(move |sql| {
+            let mut select = sql.prepare_cached(SELECT_DOCUMENT)?;
+            let mut found = Vec::new();
+            for handler in handlers {
+                found.extend(select.query_row([handler], read).optional()?);
+            }
+            Ok(found)
+        })
+    }
+
+    fn write(
+        &self,
+        handler: String,
+        revision: Option<i64>,
+        document: String,
+    ) -> StoreResult<'_, bool> {
+        self.run(move |sql| Ok(sql.execute(WRITE, params![handler, document, revision])? > 0))
+    }
+}
+
+impl TenantDatabase {
+    /// Skips the handlers that already have secrets there.
+    pub(crate) async fn copy_secrets(&self, to: &dyn Secrets) -> Result<(), StoreError> {
+        let handlers = self.revisions().await?.into_keys().collect();
+        for stored in Secrets::read(self, handlers).await? {
+            to.write(stored.handler, None, stored.document).await?;
+        }
+        Ok(())
+    }
+}
+
+fn read(row: &Row<'_>) -> Result<StoredSecrets> {
+    let (handler, revision, document) = row.try_into()?;
+    Ok(StoredSecrets { handler, revision, document })
+}

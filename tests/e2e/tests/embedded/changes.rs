@@ -1,0 +1,234 @@
+//! A handler's code and its settings change together. Each message has one delivery, so a single
+//! call of code with the wrong settings leaves a dead letter.
+
+use std::fs;
+use std::net::TcpListener;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use pumphouse_e2e::{Host, Output, TIMEOUT, TestEnv, digest, guest, publish_to};
+use serde_json::json;
+
+pumphouse_e2e::tests! {
+    a_rollback_restores_the_settings_of_its_version,
+    a_setting_that_keeps_the_handler_from_starting_is_refused,
+    a_rollback_works_in_an_outage_and_names_what_has_gone,
+    a_file_and_its_configuration_become_active_together,
+}
+
+const HANDLER: &str = "acme/orders";
+
+fn config(handler: &str) -> String {
+    format!(
+        r#"
+[tenants.acme.handlers.orders]
+{handler}
+
+[subscriptions.orders]
+handler = "acme/orders"
+source.embedded.queue = "orders"
+max_deliveries = 1
+dead_letter.embedded.queue = "dead"
+"#
+    )
+}
+
+/// A host with the files `OLD.wasm` and `NEW.wasm`. Each needs the setting with its name.
+struct Setup {
+    env: TestEnv,
+    host: Host,
+}
+
+impl Setup {
+    fn new(handler: &str) -> Self {
+        let env = TestEnv::new(&config(handler));
+        let old = fs::read(guest("settings")).unwrap();
+        let position = old.windows(9).position(|bytes| bytes == b"needs:OLD").unwrap();
+        let mut new = old.clone();
+        new[position..][..9].copy_from_slice(b"needs:NEW");
+        for (name, component) in [("OLD.wasm", &old), ("NEW.wasm", &new), ("orders.wasm", &old)] {
+            fs::write(env.path(name), component).unwrap();
+        }
+
+        // Compiling must take time, as it does for users.
+        env.use_separate_compile_cache();
+        let host = env.spawn();
+        host.wait_until(3 * TIMEOUT, "the start", || host.readiness() == 200);
+        Self { env, host }
+    }
+
+    fn run(&self, command: &str) -> Output {
+        self.env.for_handler(HANDLER, &Vec::from_iter(command.split(' ')))
+    }
+
+    #[track_caller]
+    fn run_all(&self, commands: &[&str]) {
+        for command in commands {
+            let _ = self.run(command).ok();
+        }
+    }
+
+    fn deploy(&self, name: &str) {
+        let file = self.env.path(&format!("{name}.wasm"));
+        let _ = self.env.for_handler(HANDLER, &["deploy", file.to_str().unwrap()]).ok();
+    }
+
+    fn wait_for_version(&self, name: &str) {
+        let wanted = digest(&self.env.path(&format!("{name}.wasm")));
+        self.host.wait_until(3 * TIMEOUT, name, || {
+            self.host.status_of("handlers", HANDLER)["digest"] == wanted
+        });
+    }
+
+    fn publish(&self) -> String {
+        publish_to(&self.env.admin(), "orders", &json!("any"))
+    }
+
+    /// Publishes during `change`, and checks that every message is handled.
+    #[track_caller]
+    fn with_traffic(&self, change: impl FnOnce()) {
+        /// Also ends the publishing if `change` fails.
+        struct StopOnDrop<'a>(&'a AtomicBool);
+        impl Drop for StopOnDrop<'_> {
+            fn drop(&mut self) {
+                self.0.store(true, Ordering::Relaxed);
+            }
+        }
+
+        let (admin, has_stopped) = (self.env.admin(), AtomicBool::new(false));
+        thread::scope(|scope| {
+            let _stop = StopOnDrop(&has_stopped);
+            scope.spawn(|| {
+                while !has_stopped.load(Ordering::Relaxed) {
+                    let _ = publish_to(&admin, "orders", &json!("any"));
+                    thread::sleep(Duration::from_millis(20));
+                }
+            });
+            change();
+        });
+
+        self.publish();
+        self.assert_all_handled();
+    }
+
+    #[track_caller]
+    fn assert_all_handled(&self) {
+        self.host.wait_until(3 * TIMEOUT, "an empty queue", || self.env.peek("orders").is_empty());
+        assert_eq!(self.env.peek("dead").len(), 0, "{}", self.host.log.text());
+    }
+}
+
+/// The address of a server that accepts connections until it is dropped, and the grant for it.
+fn start_server() -> (TcpListener, String, String) {
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = server.local_addr().unwrap().to_string();
+    let grant = format!("grants.tcp = [{{ host = '{address}', private = true }}]");
+    (server, address, grant)
+}
+
+fn a_rollback_restores_the_settings_of_its_version() {
+    let setup = Setup::new("");
+    setup.run_all(&["settings set OLD 1"]);
+    setup.deploy("OLD");
+
+    setup.with_traffic(|| {
+        setup.run_all(&["settings set NEW 2"]);
+        setup.deploy("NEW");
+        setup.run_all(&["settings unset OLD", "settings set LATER 3"]);
+
+        let printed = setup.run("rollback").ok().stdout;
+        for line in ["setting OLD is back to \"1\"", "setting LATER is unset"] {
+            assert!(printed.contains(line), "{printed}");
+        }
+        setup.wait_for_version("OLD");
+    });
+
+    let table = setup.run("history").ok().stdout;
+    let ends = [
+        "rollback active; restored LATER, OLD",
+        "setting set LATER",
+        "setting unset OLD",
+        "deploy rolled back",
+        "setting set NEW",
+        "deploy",
+        "setting set OLD",
+    ];
+    let rows =
+        table.lines().skip(1).map(|row| Vec::from_iter(row.split_whitespace().skip(5)).join(" "));
+    assert_eq!(Vec::from_iter(rows), ends, "{table}");
+}
+
+fn a_setting_that_keeps_the_handler_from_starting_is_refused() {
+    for handler in ["", "component = 'orders.wasm'\ngrants.settings.OTHER = ''"] {
+        let setup = Setup::new(handler);
+        setup.run_all(&["settings set OLD 1", "settings set CHECK_AT_START yes"]);
+        if handler.is_empty() {
+            setup.deploy("OLD");
+        }
+
+        setup.with_traffic(|| {
+            let output = setup.run("settings unset OLD");
+            assert!(output.code == 1 && output.stderr.contains("OLD is missing"), "{output:#?}");
+        });
+        assert!(setup.run("settings list").ok().stdout.contains("OLD"));
+
+        // If the handler doesn't start anyway, each step of a repair is accepted.
+        setup.run_all(&[
+            "settings unset OLD --force",
+            "settings set FIRST step",
+            "settings set OLD 2",
+        ]);
+    }
+}
+
+fn a_rollback_works_in_an_outage_and_names_what_has_gone() {
+    let (server, address, grant) = start_server();
+    let setup = Setup::new(&format!("{grant}\ngrants.settings.SPARE = ''"));
+    setup.run_all(&[
+        "settings set OLD 1",
+        "settings set NEW 2",
+        &format!("settings set SERVER {address}"),
+    ]);
+    setup.deploy("OLD");
+    setup.deploy("NEW");
+
+    setup.env.configure(&config(&format!("{grant}\nlimits.deadline = '20s'")));
+    setup.host.wait_for_line("configuration reloaded");
+    setup.wait_for_version("NEW");
+    drop(server);
+
+    let warnings = setup.run("rollback").ok().stderr;
+    for warning in ["can't log in", "`settings.SPARE` was removed", "limits.deadline was lowered"] {
+        assert!(warnings.contains(warning), "{warnings}");
+    }
+    setup.wait_for_version("OLD");
+}
+
+fn a_file_and_its_configuration_become_active_together() {
+    let handler = |name: &str| format!("component = 'orders.wasm'\ngrants.settings.{name} = '1'");
+    let setup = Setup::new(&handler("OLD"));
+
+    // The first change needs a compilation. The later ones find their code in the cache, so it could
+    // be ready before the reload.
+    for name in ["NEW", "OLD", "NEW", "OLD"] {
+        setup.with_traffic(|| {
+            setup.env.deploy("orders.wasm", &setup.env.path(&format!("{name}.wasm")));
+            thread::sleep(Duration::from_millis(700));
+            setup.env.configure(&config(&handler(name)));
+            setup.wait_for_version(name);
+        });
+    }
+
+    // The old code doesn't get the new settings if the new code is refused either.
+    fs::write(setup.env.path("orders.wasm"), "broken").unwrap();
+    setup.env.configure(&config(&handler("NEW")));
+    setup.host.wait_until(TIMEOUT, "the problem", || {
+        setup.host.status_of("subscriptions", "orders")["problem"]
+            .to_string()
+            .contains("orders.wasm")
+    });
+    setup.publish();
+    setup.env.deploy("orders.wasm", &setup.env.path("NEW.wasm"));
+    setup.assert_all_handled();
+}
