@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use pumphouse_contract::ports::{Event, Observer};
+use pumphouse_contract::ports::{Actor, Event, Observer};
 use pumphouse_runtime::{Brokers, Builder, EmbeddedBroker, Host};
 use pumphouse_sandbox::{Sandbox, SandboxSettings, WorkerProgram};
 use tempfile::TempDir;
@@ -133,7 +133,8 @@ impl CountingHost {
     }
 
     pub(crate) async fn resume(&self) -> Result<()> {
-        Ok(self.host.subscriptions().set_paused("work", false).await?)
+        self.host.subscriptions().set_paused("work", false, Actor::Operator).await?;
+        Ok(())
     }
 
     /// Resumes, and waits until all messages are acknowledged.

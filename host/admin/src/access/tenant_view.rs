@@ -8,7 +8,7 @@ use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::isolation::IsolationStatus;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::{
-    BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
+    Actor, BoxFuture, Deliveries, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions,
     TenantStatus, Tenants, UnreadQueue,
 };
 use pumphouse_contract::store::StoreResult;
@@ -95,11 +95,16 @@ impl Subscriptions for TenantView {
         Vec::new()
     }
 
-    fn set_paused<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, ()> {
+    fn set_paused<'a>(
+        &'a self,
+        subscription: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, bool> {
         if !self.subscription_names().contains(subscription) {
-            return Box::pin(async { Ok(()) });
+            return Box::pin(async { Ok(true) });
         }
-        self.all.subscriptions.set_paused(subscription, is_paused)
+        self.all.subscriptions.set_paused(subscription, is_paused, by)
     }
 }
 

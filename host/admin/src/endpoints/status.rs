@@ -4,6 +4,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::extract::{Extension, Path, Query};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use pumphouse_contract::ports::Actor;
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;
 use serde_json::json;
@@ -108,6 +109,8 @@ pub(crate) async fn pause(caller: Caller, Path(name): Path<String>) -> ApiResult
 }
 
 /// Resumes a subscription
+///
+/// A tenant can't resume a subscription that the operator has paused.
 #[utoipa::path(delete, path = "/v1/subscriptions/{name}/pause",
     responses((status = NO_CONTENT, description = "Resumed"),
         (status = ACCEPTED, description = "Saved, but not confirmed by all hosts", body = UnconfirmedPause), Problem))]
@@ -122,9 +125,22 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
+    let by = if caller.is_operator() { Actor::Operator } else { Actor::Tenant };
+    let result = ports.subscriptions.set_paused(subscription, is_paused, by).await;
+    if result == Ok(false) {
+        let error = format!(
+            "the operator has paused {subscription}, and only the operator can change that"
+        );
+        return Err(ApiError(StatusCode::CONFLICT, error));
+    }
+    // Only the store can tell whether a tenant may resume.
+    if by == Actor::Tenant && !is_paused {
+        result.clone()?;
+    }
+
     let event = if is_paused { "subscription paused" } else { "subscription resumed" };
     tracing::info!(target: "pumphouse::audit", subscription, caller = caller.description, "{event}");
-    ports.subscriptions.set_paused(subscription, is_paused).await.map_err(|error| {
+    result.map_err(|error| {
         let error = format!(
             "{event} on this host, but the store didn't confirm it; repeat the command when the store works: {error}"
         );

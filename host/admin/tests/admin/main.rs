@@ -23,7 +23,7 @@ use pumphouse_contract::activity::DeliveryPage;
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, WorkerStatus};
 use pumphouse_contract::ports::{
-    BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
+    Actor, BoxFuture, Deliveries, EffectiveConcurrency, EffectiveHandler, EffectiveLimits,
     EffectiveTenant, HandlerStatus, Handlers, SubscriptionStatus, Subscriptions, TenantStatus,
     Tenants, UnreadQueue,
 };
@@ -88,8 +88,8 @@ impl Subscriptions for FakeHost {
         Box::pin(async { [("orders".to_owned(), 12)].into() })
     }
 
-    fn set_paused<'a>(&'a self, _: &'a str, _: bool) -> StoreResult<'a, ()> {
-        Box::pin(async { Ok(()) })
+    fn set_paused<'a>(&'a self, _: &'a str, _: bool, _: Actor) -> StoreResult<'a, bool> {
+        Box::pin(async { Ok(true) })
     }
 
     fn unread_queues(&self) -> Vec<UnreadQueue> {

@@ -66,6 +66,16 @@ impl Condition {
     }
 }
 
+/// Who pauses or resumes a subscription.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Actor {
+    /// The host's operator, with a command or in the configuration.
+    Operator,
+    /// The tenant that owns the subscription, with a token.
+    Tenant,
+}
+
 /// The status of a subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionStatus {
@@ -140,7 +150,14 @@ pub trait Subscriptions: Send + Sync {
     ///
     /// # Errors
     /// The change is in effect on this host, but couldn't be saved.
-    fn set_paused<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, ()>;
+    ///
+    /// A tenant can't change the operator's pause. The result is then false, and nothing has changed.
+    fn set_paused<'a>(
+        &'a self,
+        subscription: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, bool>;
 }
 
 /// The status of a handler.

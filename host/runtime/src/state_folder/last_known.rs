@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
+use pumphouse_contract::ports::Actor;
 use pumphouse_store::tenants::TenantRecord;
 use serde::{Deserialize, Serialize};
 
@@ -31,9 +32,10 @@ pub(crate) struct LastKnown {
 }
 
 /// The latest pause or resume of a subscription in the store.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoredPause {
     pub(crate) is_paused: bool,
+    pub(crate) by: Actor,
     pub(crate) revision: u64,
 }
 

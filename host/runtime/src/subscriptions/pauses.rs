@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use pumphouse_contract::ports::Actor;
 use pumphouse_store::Store;
 use pumphouse_store::pauses::PauseState;
 
 use crate::error::{Error, Result};
 use crate::state_folder::last_known::{LastKnownFile, StoredPause};
 
-/// A subscription is paused if the store, its configuration or `run --paused` says so. A pause or a
-/// resume while the host runs overrides all three.
+/// A subscription is paused if the store, its configuration or `run --paused` says so. The last two
+/// are the operator's pauses, so they last until the operator pauses or resumes the subscription.
 #[derive(Default)]
 pub(crate) struct KnownPauses {
     /// What the store said last. `None` if it has never answered, and there is no copy.
@@ -21,10 +22,13 @@ pub(crate) struct KnownPauses {
     paused_by_flag: bool,
     /// The subscriptions that last started with `paused = true`.
     paused_in_config: HashSet<String>,
-    overrides: HashMap<String, bool>,
+    /// The subscriptions that the operator has paused or resumed while this host runs.
+    changed_by_operator: HashSet<String>,
+    /// The changes while this host runs: who has paused a subscription, or `None` after a resume.
+    overrides: HashMap<String, Option<Actor>>,
     own_writes: u64,
     /// The subscriptions that were paused on this host while the store failed.
-    unsaved: HashSet<String>,
+    unsaved: HashMap<String, Actor>,
 }
 
 impl KnownPauses {
@@ -49,12 +53,23 @@ impl KnownPauses {
     }
 
     pub(crate) fn is_paused(&self, subscription: &str) -> bool {
+        self.paused_by(subscription).is_some()
+    }
+
+    fn paused_by(&self, subscription: &str) -> Option<Actor> {
+        let starts_paused = self.paused_by_flag || self.paused_in_config.contains(subscription);
+        if starts_paused && !self.changed_by_operator.contains(subscription) {
+            return Some(Actor::Operator);
+        }
+
         let stored = self.stored.as_ref().and_then(|stored| stored.get(subscription));
-        self.overrides.get(subscription).copied().unwrap_or_else(|| {
-            self.paused_by_flag
-                || self.paused_in_config.contains(subscription)
-                || stored.is_some_and(|pause| pause.is_paused)
-        })
+        let stored = stored.filter(|pause| pause.is_paused).map(|pause| pause.by);
+        self.overrides.get(subscription).copied().unwrap_or(stored)
+    }
+
+    /// Whether this is a tenant, and the operator has paused the subscription.
+    pub(crate) fn forbids(&self, subscription: &str, by: Actor) -> bool {
+        by == Actor::Tenant && self.paused_by(subscription) == Some(Actor::Operator)
     }
 
     /// Records a subscription's key `paused`. Setting it cancels an earlier resume.
@@ -62,31 +77,34 @@ impl KnownPauses {
         if !is_paused {
             self.paused_in_config.remove(subscription);
         } else if self.paused_in_config.insert(subscription.to_owned()) {
-            self.overrides.retain(|name, is_paused| *is_paused || name != subscription);
+            self.changed_by_operator.remove(subscription);
         }
     }
 
     /// Records a pause or a resume on this host, before the store has it.
-    pub(crate) fn set_locally(&mut self, subscription: &str, is_paused: bool) {
-        self.overrides.insert(subscription.to_owned(), is_paused);
+    pub(crate) fn set_locally(&mut self, subscription: &str, is_paused: bool, by: Actor) {
+        if by == Actor::Operator {
+            self.changed_by_operator.insert(subscription.to_owned());
+        }
+        self.overrides.insert(subscription.to_owned(), is_paused.then_some(by));
     }
 
     /// Records that the store has a pause or a resume of this host.
-    pub(crate) fn record_own_write(&mut self, subscription: &str, is_paused: bool, revision: u64) {
+    pub(crate) fn record_own_write(&mut self, subscription: &str, written: StoredPause) {
         self.own_writes += 1;
         self.unsaved.remove(subscription);
-        self.set_locally(subscription, is_paused);
+        self.set_locally(subscription, written.is_paused, written.by);
         if let Some(stored) = &mut self.stored {
-            stored.insert(subscription.to_owned(), StoredPause { is_paused, revision });
+            stored.insert(subscription.to_owned(), written);
             self.save();
         }
     }
 
     /// Records that the store didn't confirm a change. A pause is written again later. A resume
     /// lasts only until the store answers, because repeating it could undo a later pause.
-    pub(crate) fn record_failed_write(&mut self, subscription: &str, is_paused: bool) {
+    pub(crate) fn record_failed_write(&mut self, subscription: &str, is_paused: bool, by: Actor) {
         if is_paused {
-            self.unsaved.insert(subscription.to_owned());
+            self.unsaved.insert(subscription.to_owned(), by);
             return;
         }
 
@@ -97,8 +115,13 @@ impl KnownPauses {
     }
 
     /// The pauses that the store still has to get.
-    pub(crate) fn unsaved(&self) -> Vec<String> {
-        self.unsaved.iter().cloned().collect()
+    pub(crate) fn unsaved(&self) -> Vec<(String, Actor)> {
+        self.unsaved.clone().into_iter().collect()
+    }
+
+    /// Forgets a tenant's pause, because the operator's has replaced it.
+    pub(crate) fn forget_unsaved_of_tenant(&mut self, subscription: &str) {
+        self.unsaved.retain(|name, by| name != subscription || *by == Actor::Operator);
     }
 
     /// If this number changes while the store is read, the answer may be outdated.
@@ -113,8 +136,8 @@ impl KnownPauses {
 
         // A row without a revision has only a hold.
         for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
-            let PauseState { subscription, is_paused, revision, .. } = pause;
-            let new = StoredPause { is_paused: *is_paused, revision: *revision };
+            let PauseState { subscription, is_paused, by, revision, .. } = pause;
+            let new = StoredPause { is_paused: *is_paused, by: *by, revision: *revision };
             if self.is_lost(subscription, Some(pause)) {
                 continue;
             }
@@ -126,7 +149,12 @@ impl KnownPauses {
 
             // What the first answer says happened before the start, so it overrides nothing.
             if !is_first {
-                self.set_locally(subscription, *is_paused || self.unsaved.contains(subscription));
+                self.set_locally(subscription, *is_paused, *by);
+                if let Some(&by) = self.unsaved.get(subscription)
+                    && !self.forbids(subscription, by)
+                {
+                    self.set_locally(subscription, true, by);
+                }
             }
             if !is_first || was_paused != self.is_paused(subscription) {
                 changed.push(subscription.as_str());
@@ -140,11 +168,11 @@ impl KnownPauses {
         changed
     }
 
-    /// The pauses that the store has lost in a failover or a restore, with their revisions.
-    pub(crate) fn lost(&self, answer: &[PauseState]) -> Vec<(String, u64)> {
+    /// The pauses that the store has lost in a failover or a restore.
+    pub(crate) fn lost(&self, answer: &[PauseState]) -> Vec<(String, StoredPause)> {
         let row = |name: &str| answer.iter().find(|pause| pause.subscription == name);
         let lost = self.stored.iter().flatten().filter(|(name, _)| self.is_lost(name, row(name)));
-        lost.map(|(name, pause)| (name.clone(), pause.revision)).collect()
+        lost.map(|(name, pause)| (name.clone(), *pause)).collect()
     }
 
     /// Whether this host knows a pause that is newer than the store's row.
@@ -165,22 +193,41 @@ impl KnownPauses {
 mod tests {
     use std::time::Duration;
 
+    use pumphouse_contract::ports::Actor::{Operator, Tenant};
+
     use super::*;
 
     fn answer(is_paused: bool, revision: u64) -> [PauseState; 1] {
-        [PauseState { subscription: "work".into(), is_paused, revision, held_for: Duration::ZERO }]
+        let (subscription, held_for) = ("work".into(), Duration::ZERO);
+        [PauseState { subscription, is_paused, by: Operator, revision, held_for }]
+    }
+
+    fn stored(is_paused: bool, revision: u64) -> StoredPause {
+        StoredPause { is_paused, by: Operator, revision }
+    }
+
+    #[test]
+    fn a_tenant_cannot_lift_the_pause_of_one_host_through_another_host() {
+        let mut pauses = KnownPauses { paused_by_flag: true, ..KnownPauses::default() };
+        pauses.merge_from_store(&[]);
+        for (is_paused, revision) in [(true, 1), (false, 2)] {
+            pauses.merge_from_store(
+                &answer(is_paused, revision).map(|it| PauseState { by: Tenant, ..it }),
+            );
+            assert!(pauses.is_paused("work") && pauses.forbids("work", Tenant));
+        }
     }
 
     #[test]
     fn the_later_of_a_configured_pause_and_a_resume_applies() {
         let mut pauses = KnownPauses::default();
-        pauses.set_locally("work", false);
+        pauses.set_locally("work", false, Operator);
         for is_paused in [true, false, true] {
             pauses.set_in_config("work", is_paused);
             assert_eq!(pauses.is_paused("work"), is_paused);
         }
 
-        pauses.set_locally("work", false);
+        pauses.set_locally("work", false, Operator);
         pauses.set_in_config("work", true);
         assert!(!pauses.is_paused("work"));
     }
@@ -188,7 +235,7 @@ mod tests {
     #[test]
     fn only_a_resume_since_the_start_overrides_the_flag() {
         for paused_by_flag in [false, true] {
-            let cached = [("work".to_owned(), StoredPause { is_paused: true, revision: 4 })];
+            let cached = [("work".to_owned(), stored(true, 4))];
             let stored = Some(cached.into());
             let mut pauses = KnownPauses { stored, paused_by_flag, ..KnownPauses::default() };
 
@@ -205,8 +252,8 @@ mod tests {
         for is_paused in [true, false] {
             let mut pauses = KnownPauses::default();
             pauses.merge_from_store(&answer(true, 1));
-            pauses.set_locally("work", is_paused);
-            pauses.record_failed_write("work", is_paused);
+            pauses.set_locally("work", is_paused, Operator);
+            pauses.record_failed_write("work", is_paused, Operator);
 
             // In the first case, an earlier resume has reached the store late.
             pauses.merge_from_store(&if is_paused { answer(false, 2) } else { answer(true, 1) });
@@ -223,7 +270,7 @@ mod tests {
 
             assert!(pauses.merge_from_store(backup).is_empty());
             assert!(pauses.is_paused("work"));
-            assert_eq!(pauses.lost(backup), [("work".to_owned(), 7)]);
+            assert_eq!(pauses.lost(backup), [("work".to_owned(), stored(true, 7))]);
             assert_eq!(pauses.lost(&answer(false, 8)), [], "a later resume");
         }
     }
@@ -232,7 +279,7 @@ mod tests {
     fn a_resume_that_the_store_has_lost_is_undone() {
         let mut pauses = KnownPauses::default();
         pauses.merge_from_store(&[]);
-        pauses.record_own_write("work", false, 7);
+        pauses.record_own_write("work", stored(false, 7));
         assert!(pauses.merge_from_store(&answer(false, 7)).is_empty(), "its own change");
 
         assert_eq!(pauses.merge_from_store(&answer(true, 2)), ["work"]);

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use pumphouse_config::Subscription;
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::{
-    BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
+    Actor, BoxFuture, EffectiveConcurrency, EffectiveHandler, EffectiveLimits, EffectiveTenant,
     PublishError, QueuedMessage, Queues, SubscriptionStatus, Subscriptions, UnreadQueue,
 };
 use pumphouse_contract::store::{StoreError, StoreResult};
@@ -21,6 +21,7 @@ use super::active::ActiveConfig;
 use super::depths;
 use super::pauses::KnownPauses;
 use super::subscription::SubscriptionState;
+use crate::state_folder::last_known::StoredPause;
 
 /// Adds a subscription's new outcomes to the timeline.
 pub(crate) type CollectCounts = Arc<dyn Fn(&SubscriptionState) + Send + Sync>;
@@ -170,8 +171,8 @@ impl Registry {
     /// Reads and applies the pauses, resumes and holds of other hosts.
     pub(crate) async fn refresh_pauses(&self, cluster: &dyn Cluster) -> Result<(), StoreError> {
         let unsaved = self.pauses.lock().unsaved();
-        for subscription in unsaved {
-            if self.set_paused(&subscription, true).await.is_err() {
+        for (subscription, by) in unsaved {
+            if self.set_paused(&subscription, true, by).await.is_err() {
                 break;
             }
         }
@@ -182,8 +183,8 @@ impl Registry {
 
         // Otherwise, new hosts would run these subscriptions.
         let lost = self.pauses.lock().lost(&stored);
-        for (subscription, revision) in lost {
-            if cluster.restore_pause(&subscription, revision).await? {
+        for (subscription, pause) in lost {
+            if cluster.restore_pause(&subscription, pause.revision, pause.by).await? {
                 tracing::warn!(subscription, "lost pause restored in the shared store");
             }
         }
@@ -283,22 +284,37 @@ impl Subscriptions for Registry {
         depths::unread_queues(&self.active())
     }
 
-    fn set_paused<'a>(&'a self, name: &'a str, is_paused: bool) -> StoreResult<'a, ()> {
+    fn set_paused<'a>(
+        &'a self,
+        name: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, bool> {
         Box::pin(async move {
-            // Don't wait for the store, because it may be slow or away.
             {
                 let mut pauses = self.pauses.lock();
-                pauses.set_locally(name, is_paused);
-                self.set_paused_here(name, is_paused);
+                if pauses.forbids(name, by) {
+                    pauses.forget_unsaved_of_tenant(name);
+                    return Ok(false);
+                }
+                // Don't wait for the store, because it may be slow or away. A tenant's resume must
+                // wait, because the operator may just have paused on another host.
+                if is_paused || by == Actor::Operator {
+                    pauses.set_locally(name, is_paused, by);
+                    self.set_paused_here(name, is_paused);
+                }
             }
 
-            let written = self.stored_pauses.set(name, is_paused).await;
+            let written = self.stored_pauses.set(name, is_paused, by).await;
             let mut pauses = self.pauses.lock();
-            // A later command may have replaced this one.
-            if written.is_err() && pauses.is_paused(name) == is_paused {
-                pauses.record_failed_write(name, is_paused);
+            // In both cases, a later command may have replaced this one.
+            if pauses.forbids(name, by) {
+                return Ok(false);
             }
-            let revision = written?;
+            if written.is_err() && pauses.is_paused(name) == is_paused {
+                pauses.record_failed_write(name, is_paused, by);
+            }
+            let Some(revision) = written? else { return Ok(false) };
 
             // An older pause, resume or hold from the store may have been applied meanwhile.
             if pauses.is_paused(name) != is_paused {
@@ -306,8 +322,8 @@ impl Subscriptions for Registry {
             } else if !is_paused && let Some(pump) = self.get(name).and_then(|state| state.pump()) {
                 pump.end_hold();
             }
-            pauses.record_own_write(name, is_paused, revision);
-            Ok(())
+            pauses.record_own_write(name, StoredPause { is_paused, by, revision });
+            Ok(true)
         })
     }
 }

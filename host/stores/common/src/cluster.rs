@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::ports::Actor;
 use pumphouse_contract::store::StoreResult;
 
 use crate::dead_letters::Jobs;
@@ -42,7 +43,12 @@ pub trait Cluster: Send + Sync {
 
     /// Writes a pause that a failover or a restore has lost, with its original revision. Returns
     /// false if the store already has that revision or a later one.
-    fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool>;
+    fn restore_pause<'a>(
+        &'a self,
+        subscription: &'a str,
+        revision: u64,
+        by: Actor,
+    ) -> StoreResult<'a, bool>;
 
     /// The dead-letter jobs of all hosts.
     fn jobs(&self) -> &dyn Jobs;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use pumphouse_contract::ports::Actor;
 use pumphouse_contract::store::StoreResult;
 
 /// Whether a subscription may call its handler.
@@ -9,8 +10,10 @@ use pumphouse_contract::store::StoreResult;
 pub struct PauseState {
     /// The subscription's name.
     pub subscription: String,
-    /// Whether an operator has paused it.
+    /// Whether somebody has paused it.
     pub is_paused: bool,
+    /// Who has last paused or resumed it.
+    pub by: Actor,
     /// Increases with each pause and each resume.
     pub revision: u64,
     /// The rest of its [hold](crate::cluster::Cluster::hold). Zero if it has none.
@@ -24,5 +27,12 @@ pub trait Pauses: Send + Sync {
 
     /// Pauses or resumes a subscription, and returns its new revision. Resuming ends a hold. The
     /// name must come from a configuration, which allows only safe file names.
-    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64>;
+    ///
+    /// A tenant can't change the operator's pause. The result is then `None`.
+    fn set<'a>(
+        &'a self,
+        subscription: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, Option<u64>>;
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use pumphouse_contract::ports::Actor;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::cluster::{Cluster, HOST_TIMEOUT, Heartbeat, SILENT_HOST_RETENTION};
 use pumphouse_store::dead_letters::Jobs;
@@ -12,6 +13,7 @@ use pumphouse_store::tokens::SignInCodes;
 
 use crate::database::{Database, Result, Row};
 use crate::jobs::PostgresJobs;
+use crate::parameter::Parameter;
 use crate::sign_in_codes::PostgresSignInCodes;
 
 /// Keeps the old value of an unchanged report, so that a large one isn't written again.
@@ -42,21 +44,23 @@ const HOLD: &str = "
     SET held_until = greatest(pauses.held_until, excluded.held_until)";
 
 const SELECT_PAUSES: &str = "
-    SELECT subscription, is_paused, revision,
+    SELECT subscription, is_paused, revision, is_by_operator,
         coalesce(date_part('epoch', held_until - now()), 0) AS held_for
     FROM pumphouse.pauses";
 
 const SET_PAUSED: &str = "
-    INSERT INTO pumphouse.pauses VALUES ($1, $2, date_part('epoch', now()) * 1000000)
+    INSERT INTO pumphouse.pauses VALUES ($1, $2, date_part('epoch', now()) * 1000000, $3)
     ON CONFLICT (subscription) DO UPDATE
     SET is_paused = $2,
+        is_by_operator = $3,
         revision = greatest(pauses.revision + 1, excluded.revision),
         held_until = CASE WHEN $2 THEN pauses.held_until END
+    WHERE $3 OR NOT (pauses.is_paused AND pauses.is_by_operator)
     RETURNING revision";
 
 const RESTORE_PAUSE: &str = "
-    INSERT INTO pumphouse.pauses VALUES ($1, true, $2)
-    ON CONFLICT (subscription) DO UPDATE SET is_paused = true, revision = $2
+    INSERT INTO pumphouse.pauses VALUES ($1, true, $2, $3)
+    ON CONFLICT (subscription) DO UPDATE SET is_paused = true, revision = $2, is_by_operator = $3
     WHERE pauses.revision < $2
     RETURNING 1";
 
@@ -116,10 +120,16 @@ impl Cluster for PostgresCluster {
         })
     }
 
-    fn restore_pause<'a>(&'a self, subscription: &'a str, revision: u64) -> StoreResult<'a, bool> {
+    fn restore_pause<'a>(
+        &'a self,
+        subscription: &'a str,
+        revision: u64,
+        by: Actor,
+    ) -> StoreResult<'a, bool> {
         Box::pin(async move {
-            let revision = revision.cast_signed();
-            Ok(!self.database.query(RESTORE_PAUSE, &[&subscription, &revision]).await?.is_empty())
+            let (revision, is_by_operator) = (revision.cast_signed(), by == Actor::Operator);
+            let parameters: [Parameter<'_>; _] = [&subscription, &revision, &is_by_operator];
+            Ok(!self.database.query(RESTORE_PAUSE, &parameters).await?.is_empty())
         })
     }
 
@@ -144,10 +154,17 @@ impl Pauses for PostgresCluster {
         })
     }
 
-    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64> {
+    fn set<'a>(
+        &'a self,
+        subscription: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, Option<u64>> {
         Box::pin(async move {
-            let row = self.database.query_one(SET_PAUSED, &[&subscription, &is_paused]).await?;
-            row.unsigned("revision")
+            let is_by_operator = by == Actor::Operator;
+            let parameters: [Parameter<'_>; _] = [&subscription, &is_paused, &is_by_operator];
+            let row = self.database.query(SET_PAUSED, &parameters).await?.pop();
+            row.map(|row| row.unsigned("revision")).transpose()
         })
     }
 }
@@ -156,6 +173,7 @@ fn read_pause(row: &Row<'_>) -> Result<PauseState> {
     Ok(PauseState {
         subscription: row.get("subscription")?,
         is_paused: row.get("is_paused")?,
+        by: if row.get("is_by_operator")? { Actor::Operator } else { Actor::Tenant },
         revision: row.unsigned("revision")?,
         held_for: read_seconds(row, "held_for")?,
     })

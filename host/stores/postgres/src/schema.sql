@@ -29,6 +29,8 @@ CREATE TABLE pumphouse.pauses (
     -- Microseconds since 1970 at the last pause or resume. Unlike a counter, it still increases
     -- after a backup was restored.
     revision bigint NOT NULL DEFAULT 0,
+    -- False if a tenant made that change. A tenant can't change the operator's pause.
+    is_by_operator boolean NOT NULL DEFAULT true,
     held_until timestamptz
 );
 

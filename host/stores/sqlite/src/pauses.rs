@@ -1,26 +1,29 @@
-//! The pauses of a single host. Each is an empty file, so it also applies while the database is
-//! damaged.
+//! The pauses of a single host. Each is a file, so it also applies while the database is damaged.
+//! The operator's is empty, so it needs no space on the disk.
 
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use pumphouse_contract::ports::Actor;
 use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::pauses::{PauseState, Pauses};
 
 pub(crate) const DIRECTORY: &str = "paused";
+/// The content of a tenant's pause.
+const BY_TENANT: &str = "tenant";
 
 pub(crate) struct PauseFiles {
     directory: PathBuf,
-    /// Needn't outlast the process, because no other host compares it.
-    revision: AtomicU64,
+    /// Needn't outlast the process, because no other host compares it. Locked during a change.
+    revision: Mutex<u64>,
 }
 
 impl PauseFiles {
     pub(crate) fn new(state: &Path) -> Self {
-        Self { directory: state.join(DIRECTORY), revision: AtomicU64::new(0) }
+        Self { directory: state.join(DIRECTORY), revision: Mutex::new(0) }
     }
 
     fn read(&self) -> io::Result<Vec<PauseState>> {
@@ -32,21 +35,28 @@ impl PauseFiles {
         let to_pause = |file: fs::DirEntry| PauseState {
             subscription: file.file_name().to_string_lossy().into_owned(),
             is_paused: true,
-            revision: self.revision.load(Ordering::Relaxed),
+            by: owner_of(&file.path()),
+            revision: *self.revision.lock(),
             held_for: Duration::ZERO,
         };
         files.map(|file| file.map(to_pause)).collect()
     }
 
-    fn write(&self, subscription: &str, is_paused: bool) -> io::Result<u64> {
-        let file = self.directory.join(subscription);
+    fn write(&self, subscription: &str, is_paused: bool, by: Actor) -> io::Result<Option<u64>> {
+        let (file, mut revision) = (self.directory.join(subscription), self.revision.lock());
+        let was_paused = file.try_exists()?;
+        if was_paused && by == Actor::Tenant && owner_of(&file) == Actor::Operator {
+            return Ok(None);
+        }
+
         if is_paused {
             fs::create_dir_all(&self.directory)?;
-            fs::write(file, "")?;
-        } else if file.try_exists()? {
+            fs::write(file, if by == Actor::Tenant { BY_TENANT } else { "" })?;
+        } else if was_paused {
             fs::remove_file(file)?;
         }
-        Ok(self.revision.fetch_add(1, Ordering::Relaxed) + 1)
+        *revision += 1;
+        Ok(Some(*revision))
     }
 
     fn describe(&self, error: &io::Error) -> StoreError {
@@ -54,14 +64,25 @@ impl PauseFiles {
     }
 }
 
+/// A file that can't be read counts as the operator's.
+fn owner_of(file: &Path) -> Actor {
+    let is_by_tenant = fs::read_to_string(file).is_ok_and(|text| text == BY_TENANT);
+    if is_by_tenant { Actor::Tenant } else { Actor::Operator }
+}
+
 impl Pauses for PauseFiles {
     fn list(&self) -> StoreResult<'_, Vec<PauseState>> {
         Box::pin(async { self.read().map_err(|error| self.describe(&error)) })
     }
 
-    fn set<'a>(&'a self, subscription: &'a str, is_paused: bool) -> StoreResult<'a, u64> {
+    fn set<'a>(
+        &'a self,
+        subscription: &'a str,
+        is_paused: bool,
+        by: Actor,
+    ) -> StoreResult<'a, Option<u64>> {
         Box::pin(async move {
-            self.write(subscription, is_paused).map_err(|error| self.describe(&error))
+            self.write(subscription, is_paused, by).map_err(|error| self.describe(&error))
         })
     }
 }

@@ -120,13 +120,13 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Skips the subscriptions that an operator has paused or resumed in the shared store, because that
+/// Skips the subscriptions that were paused or resumed in the shared store, because that
 /// happened later.
 async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreError> {
     let known = shared.list().await?;
     for pause in PauseFiles::new(directory).list().await? {
         if !known.iter().any(|it| it.subscription == pause.subscription && it.revision > 0) {
-            shared.set(&pause.subscription, true).await?;
+            shared.set(&pause.subscription, true, pause.by).await?;
         }
     }
     Ok(())

@@ -13,6 +13,7 @@ pumphouse_e2e::tests! {
     another_tenant_learns_and_changes_nothing_with_any_operation,
     a_tenant_redrives_its_own_dead_letters_but_not_those_in_a_shared_destination,
     a_role_includes_only_the_roles_before_it,
+    a_tenant_cannot_lift_the_operators_pause,
     revoking_a_token_ends_its_open_requests,
     a_token_stops_working_when_it_expires,
     a_token_in_the_environment_goes_to_no_other_host,
@@ -349,6 +350,7 @@ fn a_token_in_the_environment_goes_to_no_other_host() {
     // This works with the operator's token, which the command finds in the host's folder.
     let _ = pause(&["--url", &env.admin()], "https://example.com:9180").ok();
     assert!(!host.log.text().contains("token other/ci"));
+    let _ = env.command("resume", &["work"]).ok();
     let _ = as_tenant(&env, &token, &["resume", "work", "--url", &env.admin()]).ok();
     assert!(host.log.text().contains("token other/ci"));
 
@@ -380,4 +382,30 @@ fn a_tenant_with_too_many_open_requests_does_not_affect_others() {
 
     let status = |token: String| get_with_token(&(env.admin() + "/status"), &token).unwrap().status;
     assert_eq!(tokens.map(status), [429, 200]);
+}
+
+fn a_tenant_cannot_lift_the_operators_pause() {
+    let env = TestEnv::new(TENANTS);
+    let host = env.start();
+    let token = create_token(&env, "other/on-call", "operate");
+    let tenant = |command| as_tenant(&env, &token, &[command, "work"]);
+    let is_paused = |host: &Host| host.status_of("subscriptions", "work")["condition"] == "paused";
+
+    let _ = tenant("pause").ok();
+    let _ = env.command("pause", &["work"]).ok();
+    assert_eq!(host.stop(), 0);
+
+    // If the tenant could pause it again, that pause would be its own.
+    let host = env.start();
+    for command in ["pause", "resume"] {
+        let output = tenant(command);
+        assert!(output.code == 1 && output.stderr.contains("only the operator"), "{output:#?}");
+    }
+    assert!(is_paused(&host));
+
+    let _ = env.command("resume", &["work"]).ok();
+    let _ = tenant("pause").ok();
+    assert!(is_paused(&host));
+    let _ = tenant("resume").ok();
+    assert!(!is_paused(&host));
 }

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use pumphouse_contract::ports::Actor::Operator;
 use pumphouse_contract::routing::BindingState::Done;
 use pumphouse_contract::store::{Change, CommitResult};
 use pumphouse_store::Store;
@@ -96,7 +97,7 @@ async fn the_longest_hold_applies_until_a_resume() {
     let held = orders().await;
     assert!(!held.is_paused && held.held_for > HOUR / 2, "{held:?}");
 
-    hosts.b.pauses.set("orders", false).await.unwrap();
+    hosts.b.pauses.set("orders", false, Operator).await.unwrap();
     assert_eq!(orders().await.held_for, Duration::ZERO);
 }
 
@@ -104,8 +105,9 @@ async fn the_longest_hold_applies_until_a_resume() {
 async fn a_lost_pause_is_restored_unless_it_was_resumed_later() {
     let (url, _server) = database().await;
     let store = open(&url).await;
-    let paused = store.pauses.set("orders", true).await.unwrap();
-    let restore = || store.cluster.as_ref().unwrap().restore_pause("orders", paused);
+    let paused = store.pauses.set("orders", true, Operator).await.unwrap();
+    let restore =
+        || store.cluster.as_ref().unwrap().restore_pause("orders", paused.unwrap(), Operator);
     let is_paused = async || store.pauses.list().await.unwrap().pop().unwrap().is_paused;
 
     let older_row = "UPDATE pumphouse.pauses SET is_paused = false, revision = 1";
@@ -114,7 +116,7 @@ async fn a_lost_pause_is_restored_unless_it_was_resumed_later() {
         assert!(restore().await.unwrap() && is_paused().await, "{backup}");
     }
 
-    store.pauses.set("orders", false).await.unwrap();
+    store.pauses.set("orders", false, Operator).await.unwrap();
     assert!(!restore().await.unwrap() && !is_paused().await);
 }
 
@@ -310,7 +312,7 @@ async fn a_newer_schema_is_refused_by_new_and_running_hosts() {
         assert!(error.contains("schema version 99") && error.contains("upgrade"), "{error}");
     }
 
-    assert!(running.pauses.set("orders", true).await.is_err());
+    assert!(running.pauses.set("orders", true, Operator).await.is_err());
     assert_eq!(count(&url, "pumphouse.pauses").await, 0);
 }
 

@@ -1,6 +1,7 @@
 //! Going from one host to several.
 
 use futures_util::future::join_all;
+use pumphouse_contract::ports::Actor::Operator;
 use pumphouse_contract::routing::BindingState::Done;
 use pumphouse_contract::store::Change;
 use pumphouse_store::Store;
@@ -22,8 +23,8 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     let keys: Vec<_> = (0..1_500).map(|n| key(n.to_string())).collect();
     join_all(keys.iter().map(|key| commit(&single, key, Change::Mark(HOUR)))).await;
     commit(&single, &suspect("m"), Change::UnfinishedCalls(2)).await;
-    single.pauses.set("orders", true).await.unwrap();
-    single.pauses.set("resumed-since", true).await.unwrap();
+    single.pauses.set("orders", true, Operator).await.unwrap();
+    single.pauses.set("resumed-since", true, Operator).await.unwrap();
     single.tokens.add(&token("acme/ci", Role::Deploy)).await.unwrap();
     single.tenants.record_reset("acme".into()).await.unwrap();
     let tenants = single.tenants.list().await;
@@ -31,7 +32,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
 
     let hosts = Hosts::on_postgres().await;
     let Hosts { a, b, .. } = &hosts;
-    b.pauses.set("resumed-since", false).await.unwrap();
+    b.pauses.set("resumed-since", false, Operator).await.unwrap();
     commit(b, &key("7"), Change::Mark(HOUR)).await;
     pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
 
@@ -42,7 +43,7 @@ async fn the_state_of_a_single_host_moves_to_the_shared_store_once() {
     assert_eq!(b.tokens.list().await.unwrap(), [token("acme/ci", Role::Deploy)]);
     assert_eq!(b.tenants.list().await, tenants);
 
-    b.pauses.set("orders", false).await.unwrap();
+    b.pauses.set("orders", false, Operator).await.unwrap();
     pumphouse_sqlite::move_to(directory.path(), a).await.unwrap();
     assert!(paused(b).await.is_empty(), "the next start moves nothing");
 }
