@@ -7,7 +7,7 @@ use pumphouse_admin::TlsError;
 use pumphouse_broker_common::OpenError;
 use pumphouse_config::{Diagnostics, SecretError, Subscription};
 use pumphouse_contract::store::StoreError;
-use pumphouse_sandbox::{DeployError, SandboxError};
+use pumphouse_sandbox::SandboxError;
 use pumphouse_sqlite::StoreOpenError;
 
 /// The result of starting or reloading a host.
@@ -80,9 +80,6 @@ pub enum Error {
     /// The sandbox can't be created.
     #[error("the sandbox can't start")]
     Sandbox(#[from] SandboxError),
-    /// A handler's limits exceed those of the host.
-    #[error(transparent)]
-    Handler(#[from] DeployError),
     /// The embedded broker can't be opened. For other brokers, only their subscriptions wait.
     #[error(transparent)]
     Embedded(#[from] OpenError),

@@ -24,7 +24,7 @@ pub(crate) async fn load_component(
     spec: HandlerSpec,
     host: Option<&Host>,
 ) -> Result<(Sandbox, Arc<LoadedHandler>)> {
-    let sandbox = create_sandbox(sandbox_settings(spec.limits.memory, host), None)?;
+    let sandbox = create_sandbox(sandbox_settings(host), None)?;
     let handler = load_into(&sandbox, component, spec).await?;
     Ok((sandbox, handler))
 }
@@ -44,7 +44,7 @@ pub(crate) async fn load_into(
     Ok(handler)
 }
 
-pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxSettings {
+pub(crate) fn sandbox_settings(host: Option<&Host>) -> SandboxSettings {
     // The compiler's limits protect other tenants. Here there are none, and the user can press
     // Ctrl-C.
     let day = Duration::from_secs(86_400);
@@ -63,8 +63,6 @@ pub(crate) fn sandbox_settings(max_memory: u64, host: Option<&Host>) -> SandboxS
         google_iam: brokers::google_iam(),
         max_instances: 2,
         max_heavy_instances: 2,
-        // A pool that is too small for the component would hide what the component needs.
-        max_memory: max_memory.max(SandboxSettings::default().max_memory),
         // The user runs their own handler here, so a machine without seccomp is no reason to refuse.
         workers: (isolation == Isolation::Process && has_seccomp()).then(host::worker_program),
         compile_worker: Some(worker),

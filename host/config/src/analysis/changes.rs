@@ -37,8 +37,7 @@ pub struct Changes {
     /// The tenants that were added or removed, or whose shared limits changed. This restarts
     /// subscriptions only if `messages_rate` changed, or if `concurrency` was added or removed.
     pub tenants: Vec<String>,
-    /// The changed keys that take effect only when the process restarts. `limits.memory` is one of
-    /// them if a handler now needs more memory than the pool's slots have.
+    /// The changed keys that take effect only when the process restarts.
     pub at_restart: Vec<&'static str>,
 }
 
@@ -62,7 +61,6 @@ impl Config {
         tenants.sort();
         let mut keys = old.host.compare(&new.host);
         keys.push(("embedded.mode", embedded(old) != embedded(new)));
-        keys.push(("limits.memory", new.max_memory() > old.max_memory()));
         keys.retain(|(_, is_changed)| *is_changed);
         Changes {
             subscriptions: diff(&index_subscriptions(old), &index_subscriptions(new)),

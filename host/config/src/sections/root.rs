@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use pumphouse_broker_common::{Brokers, ConnectionConfig};
-use pumphouse_contract::settings::Limits;
 use pumphouse_reader::Table;
 use pumphouse_reader::parser::string;
 
@@ -90,14 +89,6 @@ impl Config {
     pub fn is_volatile(&self) -> bool {
         !self.connections.is_empty()
             && self.connections.iter().all(|connection| connection.section.is_volatile)
-    }
-
-    /// The size of the instance pool's slots in bytes: the highest memory limit, but at least the
-    /// default limit.
-    #[must_use]
-    pub fn max_memory(&self) -> u64 {
-        let limits = self.handlers.values().map(|handler| handler.limits.memory);
-        limits.fold(Limits::default().memory, u64::max)
     }
 }
 

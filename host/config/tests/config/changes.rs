@@ -99,18 +99,7 @@ fn keys_that_need_a_restart_are_listed() {
     );
     assert_eq!(at_restart("[host]\nstore.env = \"URL\"\n"), ["host.store"]);
     assert_eq!(at_restart("[embedded]\nmode = \"memory\"\n"), ["embedded.mode"]);
-    assert_eq!(at_restart("[tenants.acme]\nlimits = { memory = \"65MiB\" }\n"), ["limits.memory"]);
-    assert!(at_restart("[tenants.acme]\nlimits = { memory = \"1MiB\" }\n").is_empty());
-}
-
-/// The pool's slots always have room for the default limit.
-#[test]
-fn a_memory_limit_up_to_the_default_needs_no_restart() {
-    let with = |memory: &str| {
-        with_subscription(&format!("[tenants.acme]\nlimits = {{ memory = \"{memory}\" }}\n"))
-    };
-    assert!(changes(&with("1MiB"), &with("64MiB")).at_restart.is_empty());
-    assert_eq!(changes(&with("1MiB"), &with("65MiB")).at_restart, ["limits.memory"]);
+    assert!(at_restart("[tenants.acme]\nlimits = { memory = \"4GiB\" }\n").is_empty());
 }
 
 #[test]

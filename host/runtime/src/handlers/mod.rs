@@ -59,7 +59,6 @@ pub(crate) fn sandbox_settings(config: &Config, worker: Option<WorkerProgram>) -
         admin_addresses: config.host.listen_addresses(),
         max_instances: config.host.max_instances,
         max_heavy_instances: config.host.max_heavy_instances(),
-        max_memory: config.max_memory(),
         ..SandboxSettings::default()
     }
 }
@@ -164,7 +163,7 @@ impl HandlerLoader {
         let data = self.tenant_data.of(&config.name);
         let settings = data.desired.as_ref().map(|it| it.settings.clone()).unwrap_or_default();
         let grants = add_tenant_values(operator.to_grants(config), config, &settings, &data);
-        let loaded = self.sandbox.create(spec_with(config, grants))?;
+        let loaded = self.sandbox.create(spec_with(config, grants));
         let activator = Arc::new(Activator::new(
             loaded.clone(),
             config.clone(),

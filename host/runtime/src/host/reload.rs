@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_config::{Changes, Code, Config, Delta, Loaded, Subscription};
+use pumphouse_config::{Changes, Code, Config, Delta, HandlerConfig, Loaded, Subscription};
 use pumphouse_contract::Rule;
 use tokio::time::timeout;
 
@@ -162,6 +162,7 @@ fn apply(
     changes.subscriptions.stopped.iter().for_each(|name| registry.remove(name));
     let old = registry.active();
     old.connections.release_unused(&new.connections);
+    log_grant_changes(&changes.handlers, &old.config, &new.config);
     registry.set_active(new);
     // Secrets may have changed while the new handlers were loaded.
     services.update_handlers();
@@ -170,6 +171,16 @@ fn apply(
     outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();
     log_changes(changes);
+}
+
+fn log_grant_changes(handlers: &Delta, old: &Config, new: &Config) {
+    for handler in handlers.started.iter().chain(&handlers.restarted).chain(&handlers.stopped) {
+        let (before, after) = (old.handlers.get(handler), new.handlers.get(handler));
+        for (change, grant) in HandlerConfig::compare_grants(before, after) {
+            let change = change.label();
+            tracing::info!(target: "pumphouse::audit", handler, change, grant, "grant changed");
+        }
+    }
 }
 
 fn log_changes(changes: &Changes) {

@@ -87,8 +87,6 @@ pub struct PoolSizes {
     pub lean_instances: usize,
     /// The number of slots for [`Profile::Heavy`].
     pub heavy_instances: usize,
-    /// The linear memory of one instance, in bytes.
-    pub max_memory: u64,
 }
 
 impl PoolSizes {

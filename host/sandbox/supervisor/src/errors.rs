@@ -6,7 +6,7 @@ use std::{fmt, io};
 
 use pumphouse_contract::isolation::Shortage;
 use pumphouse_contract::{Fault, TextError};
-use pumphouse_protocol::common::{ThreadError, escape, format_size};
+use pumphouse_protocol::common::{ThreadError, escape};
 use pumphouse_protocol::compile::CompileError;
 use pumphouse_protocol::{LoadError, MAX_LINE_BYTES};
 
@@ -18,15 +18,13 @@ pub enum SandboxError {
     /// The machine can't provide the memory for the pool, or a setting exceeds what the engine
     /// supports.
     #[error(
-        "can't reserve a pool of {instances} instances with {memory} bytes of memory each: {reason}; \
+        "can't reserve a pool of {instances} instances: {reason}; \
          each instance needs about 12 GiB of address space, or 68 GiB if composed, and some ARM64 kernels allow only 512 GiB; \
-         lower `host.max_instances` or the largest `limits.memory`, or raise the limit on address space (`ulimit -v`)"
+         lower `host.max_instances`, or raise the limit on address space (`ulimit -v`)"
     )]
     Pool {
         /// The requested number of instances.
         instances: usize,
-        /// The memory of each instance, in bytes.
-        memory: u64,
         /// The engine's error message.
         reason: String,
     },
@@ -143,14 +141,6 @@ pub enum ComponentError {
     /// The pool for this kind of component can't be reserved.
     #[error("can't be loaded: {0}")]
     NoPool(SandboxError),
-    /// The handler's memory limit exceeds this number of bytes, which the host reserved at its
-    /// start.
-    #[error(
-        "can't be loaded: `limits.memory` exceeds the {} that the host reserved for each instance; \
-         restart the host to raise it",
-        format_size(*.0)
-    )]
-    MemoryLimitTooHigh(u64),
     /// The sandbox was shut down during the deployment.
     #[error("can't be loaded: the sandbox was shut down")]
     ShutDown,
@@ -183,7 +173,6 @@ impl ComponentError {
             | Self::CompilerBusy(_)
             | Self::MissingGrants(_)
             | Self::NoPool(_)
-            | Self::MemoryLimitTooHigh(_)
             | Self::ShutDown
             | Self::Host(_) => false,
         }

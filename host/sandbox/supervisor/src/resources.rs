@@ -176,19 +176,13 @@ fn try_pool(
     worker: &dyn LinkedWorker,
 ) -> Result<(), SandboxError> {
     let sizes = settings.pool_sizes();
-    let (instances, memory) = (sizes.instances(profile), sizes.max_memory);
-    worker.try_pool(profile, sizes).map_err(|reason| SandboxError::Pool {
-        instances,
-        memory,
-        reason,
-    })
+    let instances = sizes.instances(profile);
+    worker.try_pool(profile, sizes).map_err(|reason| SandboxError::Pool { instances, reason })
 }
 
 fn validate(settings: &SandboxSettings, worker: &dyn LinkedWorker) -> Result<(), &'static str> {
     if settings.max_instances == 0 || settings.max_heavy_instances == 0 {
         Err("`host.max_instances` must be at least 1")
-    } else if !(1..=4 << 30).contains(&settings.max_memory) {
-        Err("`limits.memory` must be between 1 byte and 4 GiB")
     } else if settings.guest_threads == Some(0) {
         Err("`guest_threads` must be at least 1")
     } else if settings.workers.is_some() && !Isolation::IS_SUPPORTED {
@@ -239,8 +233,6 @@ mod tests {
         for (settings, key) in [
             (SandboxSettings { max_instances: 0, ..ok.clone() }, "host.max_instances"),
             (SandboxSettings { max_heavy_instances: 0, ..ok.clone() }, "host.max_instances"),
-            (SandboxSettings { max_memory: 0, ..ok.clone() }, "limits.memory"),
-            (SandboxSettings { max_memory: 5 << 30, ..ok.clone() }, "limits.memory"),
             (SandboxSettings { guest_threads: Some(0), ..ok.clone() }, "guest_threads"),
             (SandboxSettings { requires_seccomp: true, ..ok.clone() }, "host.isolation"),
         ] {

@@ -72,10 +72,9 @@ impl Sandbox {
     /// is loaded at its first call. Dropping the future cancels the compilation.
     ///
     /// # Errors
-    /// The file can't be read, isn't a component, or is incompatible with this host; or a limit
-    /// exceeds the host's own.
+    /// The file can't be read, isn't a component, or is incompatible with this host.
     pub async fn load(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
-        let handler = self.create(spec)?;
+        let handler = self.create(spec);
         if let Some(path) = handler.component_file() {
             let version = handler.prepare_without_start(path).await;
             let result = version.and_then(|version| handler.set_first_version(version));
@@ -88,13 +87,9 @@ impl Sandbox {
     }
 
     /// Creates a handler that has no version and isn't listed yet. See [`LoadedHandler::prepare`].
-    ///
-    /// # Errors
-    /// A limit exceeds the host's own.
-    pub fn create(&self, spec: HandlerSpec) -> Result<Arc<LoadedHandler>, DeployError> {
-        let path = spec.component.clone().unwrap_or_default();
+    #[must_use]
+    pub fn create(&self, spec: HandlerSpec) -> Arc<LoadedHandler> {
         LoadedHandler::new(self.shared.resources.clone(), spec)
-            .map_err(|error| error.with_path(path))
     }
 
     /// Lists a handler until its last reference is dropped or [`LoadedHandler::unload`] is called.

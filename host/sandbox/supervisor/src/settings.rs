@@ -61,8 +61,6 @@ pub struct SandboxSettings {
     pub max_heavy_instances: usize,
     /// How long an instance that is reused waits for its next message.
     pub idle_timeout: Duration,
-    /// Maximum linear memory of one instance, in bytes. [`Limits::memory`] can't exceed it.
-    pub max_memory: u64,
     /// Maximum size of a component's file, in bytes.
     pub max_component_bytes: u64,
     /// How often the host drops expired instances and connections.
@@ -97,7 +95,6 @@ impl Default for SandboxSettings {
             max_instances: 512,
             max_heavy_instances: 512,
             idle_timeout: Duration::from_secs(300),
-            max_memory: 64 * MIB,
             max_component_bytes: 128 * MIB,
             cleanup_interval: Duration::from_secs(1),
             http_ca_files: Vec::new(),
@@ -112,11 +109,7 @@ impl Default for SandboxSettings {
 
 impl SandboxSettings {
     pub(crate) fn pool_sizes(&self) -> PoolSizes {
-        PoolSizes {
-            lean_instances: self.max_instances,
-            heavy_instances: self.max_heavy_instances,
-            max_memory: self.max_memory,
-        }
+        PoolSizes { lean_instances: self.max_instances, heavy_instances: self.max_heavy_instances }
     }
 
     pub(crate) fn threads(&self) -> usize {

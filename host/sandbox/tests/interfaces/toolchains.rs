@@ -101,7 +101,7 @@ async fn an_unsupported_proposal_is_named_with_advice() {
 
 #[tokio::test]
 async fn an_async_component_is_refused_with_advice() {
-    let uploads = common::shared().create(common::uploads("async")).unwrap();
+    let uploads = common::shared().create(common::uploads("async"));
     for fields in ["(type (func async))", r#"(import "wasi:random/random@0.3.0" (instance))"#] {
         let file = component(&handler_with(&(module("", "") + fields)));
         let checked = check_component(&file, u64::MAX).unwrap_err();

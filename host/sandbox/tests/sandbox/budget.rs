@@ -151,7 +151,7 @@ async fn idle_instances_make_room_for_another_handler() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_that_can_never_fit_is_the_hosts_fault_and_names_the_cause() {
-    let settings = SandboxSettings { max_memory: 1024 * MIB, ..settings(1024) };
+    let settings = settings(1024);
     let sandbox = pumphouse_sandbox::start(settings).unwrap();
     let limits = Limits { memory: 1024 * MIB, ..no_deadline() };
     let handler = load(&sandbox, "acme/grow", "conformance", limits).await;

@@ -233,7 +233,7 @@ fn is_gone(pid: &str) -> bool {
 
 /// Creates a handler, and deploys its file in the background.
 fn start_deploying(sandbox: &Sandbox, spec: HandlerSpec) -> Arc<LoadedHandler> {
-    let handler = sandbox.create(spec).unwrap();
+    let handler = sandbox.create(spec);
     let task = handler.clone();
     tokio::spawn(async move { task.activate(task.prepare(task.component_file().unwrap()).await?) });
     handler
@@ -300,7 +300,7 @@ async fn a_tenant_with_many_components_does_not_delay_others() {
 #[tokio::test]
 async fn cancelling_a_preparation_kills_its_worker() {
     let (paused, path) = (Paused::new(), heavy(500));
-    let handler = paused.sandbox.create(common::spec("outdated", &path)).unwrap();
+    let handler = paused.sandbox.create(common::spec("outdated", &path));
     tokio::select! {
         result = handler.prepare(&path) => panic!("{result:?}"),
         () = eventually("a worker", || paused.workers().len() == 1) => {}
@@ -458,7 +458,7 @@ async fn handlers_that_load_concurrently_compile_their_interpreter_once_for_each
     };
     let sandbox = pumphouse_sandbox::start(settings).unwrap();
     let compile = async |name: &str, path: &Path| {
-        let handler = sandbox.create(HandlerSpec::new(name, path)).unwrap();
+        let handler = sandbox.create(HandlerSpec::new(name, path));
         handler.prepare_without_start(path).await.unwrap();
     };
 

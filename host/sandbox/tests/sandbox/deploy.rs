@@ -149,19 +149,12 @@ async fn the_compilers_error_has_no_control_characters() {
     assert!(!error.contains(char::is_control), "{error:?}");
 }
 
-/// A limit that the pool can't provide must be rejected, not ignored.
+/// Otherwise a new tenant could need a restart.
 #[tokio::test]
-async fn a_memory_limit_above_the_pools_is_rejected() {
-    let limits = Limits { memory: 65 << 20, ..Limits::default() };
-    let error = common::load("large", &guest("bench"), limits).await.unwrap_err();
-    assert!(matches!(error.cause, ComponentError::MemoryLimitTooHigh(_)), "{error}");
-    assert!(error.to_string().contains("restart the host"), "{error}");
-    let settings =
-        SandboxSettings { max_memory: 128 << 20, max_instances: 4, ..common::settings() };
-    let large = pumphouse_sandbox::start(settings).unwrap();
+async fn a_running_sandbox_accepts_a_memory_limit_above_all_earlier_ones() {
     let limits = Limits { memory: 100 << 20, ..Limits::default() };
     let spec = HandlerSpec { limits, ..common::spec("large", &guest("hostile")) };
-    let report = call(&large.load(spec).await.unwrap(), "memory").await;
+    let report = call(&common::shared().load(spec).await.unwrap(), "memory").await;
     assert!(report.usage.memory_peak > 64 << 20, "{report:?}");
 }
 

@@ -19,7 +19,7 @@ async fn a_prepared_version_is_used_only_after_it_is_activated() {
     assert_eq!(prepared.digest(), sha256(&version(1)));
     assert!(!handler.is_callable());
 
-    let reloaded = common::shared().create(uploads("uploaded")).unwrap();
+    let reloaded = common::shared().create(uploads("uploaded"));
     assert!(!reloaded.activate(prepared.clone()).unwrap_err().is_permanent());
 
     handler.set_problem(Some("the store is unavailable".into()));
@@ -75,8 +75,8 @@ async fn a_component_is_not_blamed_for_secrets_that_the_host_cannot_read() {
 #[tokio::test]
 async fn a_tenant_with_many_deployments_does_not_delay_the_reads_of_others() {
     let (sandbox, upload) = (common::small(), file(&version(1)));
-    let busy = sandbox.create(HandlerSpec::new("busy/handler", &*upload)).unwrap();
-    let other = sandbox.create(HandlerSpec::new("other/handler", &*upload)).unwrap();
+    let busy = sandbox.create(HandlerSpec::new("busy/handler", &*upload));
+    let other = sandbox.create(HandlerSpec::new("other/handler", &*upload));
 
     let reads = (0..100).map(|_| Box::pin(busy.read_digest(&upload)));
     let (_, _, _waiting) = select_all(reads).await;

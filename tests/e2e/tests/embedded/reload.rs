@@ -9,6 +9,7 @@ pumphouse_e2e::tests! {
     an_invalid_configuration_changes_nothing,
     sighup_reloads_the_configuration,
     a_change_during_the_start_is_applied,
+    a_reload_adds_a_large_tenant_and_logs_each_changed_grant,
     a_reload_neither_aborts_a_long_call_nor_waits_for_it,
 }
 
@@ -162,4 +163,38 @@ fn a_reload_neither_aborts_a_long_call_nor_waits_for_it() {
     let aborted = env.logs()[0].with_message("call aborted; the message will be delivered again");
     assert_eq!(aborted.len(), 1);
     assert_eq!(aborted[0].field("message_id"), long[0]);
+}
+
+fn a_reload_adds_a_large_tenant_and_logs_each_changed_grant() {
+    let with_grants = |grants: &str| {
+        let added = "[tenants.large.handlers.work]\ncomponent = '{guests}/conformance.wasm'";
+        let own = subscription("large").replace("acme", "large");
+        format!("{}{added}\nlimits.memory = '256MiB'\n{grants}\n{own}", configuration(&["one"]))
+    };
+    let env = TestEnv::new(&configuration(&["one"]));
+    let host = env.start();
+
+    env.configure(&with_grants("grants.settings = { OLD = '', PASSWORD = 'first-value' }"));
+    host.wait_until(TIMEOUT, "the new tenant", || running(&host) == ["large", "one"]);
+    host.wait_until_done(TIMEOUT, &[env.publish("large", &done())]);
+
+    env.configure(&with_grants("grants.settings.PASSWORD = 'second-value'\ngrants.tcp = ['*:25']"));
+    host.wait_until(TIMEOUT, "the reload", || {
+        host.log.with_message("configuration reloaded").len() == 2
+    });
+
+    let lines = host.log.with_message("grant changed");
+    let fields = ["handler", "change", "grant"];
+    assert_eq!(
+        Vec::from_iter(lines.iter().map(|line| fields.map(|name| line.field(name)).join(" "))),
+        [
+            "large/work added logging",
+            "large/work added settings.OLD",
+            "large/work added settings.PASSWORD",
+            "large/work removed settings.OLD",
+            "large/work added tcp *:25 (up to 48 connections from each host)",
+            "large/work changed settings.PASSWORD",
+        ]
+    );
+    assert!(!host.log.text().contains("-value"));
 }

@@ -55,7 +55,7 @@ impl Runner {
             google_iam: Some(Arc::new(ExampleKeys)),
             // The mock is in this process. Building the project has already run its code.
             workers: None,
-            ..sandbox_settings(spec.limits.memory, host)
+            ..sandbox_settings(host)
         };
         let sandbox = create_sandbox(settings, Some(responses.clone()))?;
         Ok(Self { sandbox, component, spec, is_configured: handler.is_some(), responses, effects })

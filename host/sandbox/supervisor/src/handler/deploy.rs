@@ -268,7 +268,7 @@ mod tests {
             ("greedy/a", Priority::Urgent, true),
         ] {
             let handler =
-                LoadedHandler::new(resources.clone(), HandlerSpec::new(name, file.path())).unwrap();
+                LoadedHandler::new(resources.clone(), HandlerSpec::new(name, file.path()));
             let has_low_priority = read_in_turn(&handler.context, file.path(), priority, |_, _| {
                 Ok(thread::current().name() == Some("pumphouse-read"))
             });

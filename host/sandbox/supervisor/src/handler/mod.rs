@@ -70,20 +70,13 @@ struct GrantsState {
 
 impl LoadedHandler {
     /// Creates a handler without a version.
-    pub(crate) fn new(
-        resources: Arc<Resources>,
-        spec: HandlerSpec,
-    ) -> Result<Arc<Self>, ComponentError> {
-        if spec.limits.memory > resources.settings.max_memory {
-            return Err(ComponentError::MemoryLimitTooHigh(resources.settings.max_memory));
-        }
-
+    pub(crate) fn new(resources: Arc<Resources>, spec: HandlerSpec) -> Arc<Self> {
         let owner = resources.tenants.owner(&spec.name);
         let call_limit = Arc::new(Semaphore::new(max_concurrency(&spec)));
         let identity =
             Identity::start(&spec, &resources.settings, &resources.call_runtime).map(Arc::new);
         let spec = Arc::new(spec);
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             grants: Mutex::new(GrantsState { spec: spec.clone(), problem: None, canary: None }),
             context: Arc::new(HandlerContext {
                 resources,
@@ -99,7 +92,7 @@ impl LoadedHandler {
             canary: ArcSwapOption::empty(),
             is_unloaded: AtomicBool::new(false),
             problem: Mutex::default(),
-        }))
+        })
     }
 
     /// Waits for the first attempt to get the handler's cloud credentials, if it needs any.

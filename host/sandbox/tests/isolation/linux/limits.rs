@@ -164,7 +164,6 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
 async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
     let host = Host::with(SandboxSettings {
         machine_memory: Some(1_000 << 20),
-        max_memory: 640 << 20,
         ..settings(&[])
     });
     let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 3200))))

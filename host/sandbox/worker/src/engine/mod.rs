@@ -22,6 +22,9 @@ pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.
 const HOST_STACK_BYTES: usize = 1024 * 1024;
+/// The highest `limits.memory`. A slot reserves this much address space in any case, so one size
+/// fits every handler. Each instance's limiter enforces its own limit.
+const MAX_MEMORY_BYTES: u64 = 4 << 30;
 /// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
 const MAX_MEMORIES: u32 = 20_000;
 /// The engine's own state for one instance. Each function of a Go program takes 32 bytes, so the
@@ -91,24 +94,19 @@ fn compiler_config() -> Config {
 /// Creates an engine with an instance pool.
 pub(crate) fn with_pool(profile: Profile, sizes: PoolSizes) -> Result<Engine, String> {
     let instances = sizes.instances(profile);
-    let memory = sizes.max_memory;
     let mut config = compiler_config();
     config
         .max_wasm_stack(GUEST_STACK_BYTES)
         .async_stack_size(GUEST_STACK_BYTES + HOST_STACK_BYTES)
         .wasm_backtrace_max_frames(NonZeroUsize::new(MAX_BACKTRACE_FRAMES));
 
-    pool_config(profile, instances, memory)
+    pool_config(profile, instances)
         .map(InstanceAllocationStrategy::Pooling)
         .and_then(|pool| Engine::new(config.allocation_strategy(pool)))
         .map_err(|error| format!("{error:#}"))
 }
 
-fn pool_config(
-    profile: Profile,
-    size: usize,
-    max_memory: u64,
-) -> wasmtime::Result<PoolingAllocationConfig> {
+fn pool_config(profile: Profile, size: usize) -> wasmtime::Result<PoolingAllocationConfig> {
     let size = u32::try_from(size)?;
     let limits = profile.limits();
     let can_scan = PoolingAllocationConfig::is_pagemap_scan_available();
@@ -128,7 +126,7 @@ fn pool_config(
     pool.pagemap_scan(if can_scan { Enabled::Yes } else { Enabled::No })
         .linear_memory_keep_resident(resident)
         .table_keep_resident(resident)
-        .max_memory_size(max_memory.try_into()?)
+        .max_memory_size(MAX_MEMORY_BYTES.try_into()?)
         .table_elements(limits.table_elements.try_into()?)
         .max_memories_per_component(limits.memories)
         .max_tables_per_component(limits.tables)
@@ -151,7 +149,7 @@ mod tests {
     /// A global takes 16 bytes, and compiles much faster than a function.
     #[test]
     fn the_state_of_an_instance_may_have_two_mebibytes() {
-        let sizes = PoolSizes { lean_instances: 1, heavy_instances: 1, max_memory: 1 << 20 };
+        let sizes = PoolSizes { lean_instances: 1, heavy_instances: 1 };
         let engine = with_pool(Profile::Heavy, sizes).unwrap();
         let fits = |globals: usize| {
             let globals = "(global (mut i32) (i32.const 0))".repeat(globals);
@@ -170,7 +168,7 @@ mod tests {
             engine.precompile_compatibility_hash().hash(&mut hasher);
             hasher.finish()
         };
-        let sizes = PoolSizes { lean_instances: 512, heavy_instances: 512, max_memory: 64 << 20 };
+        let sizes = PoolSizes { lean_instances: 512, heavy_instances: 512 };
         let pooled = |profile| with_pool(profile, sizes).unwrap();
         let compiler = hash(without_pool(0, None).unwrap());
         assert_eq!(hash(pooled(Profile::Lean)), compiler);
