@@ -20,3 +20,6 @@ configMapGenerator:
   - name: pumphouse
     files:
       - pumphouse.toml
+    # With the same name, a changed file reaches the running pods, and their hosts reload it.
+    options:
+      disableNameSuffixHash: true

@@ -32,6 +32,7 @@ fn send(address: &OsStr, readiness: Readiness) -> io::Result<()> {
         // An empty status removes the previous one.
         Readiness::Ready => "READY=1\nSTATUS=",
         Readiness::Starting => "STATUS=loading the handlers",
+        Readiness::SubscriptionsFailed => "STATUS=no subscription can start; see the log",
         Readiness::Stopping => "STATUS=stopping",
         Readiness::StoreFailed => "STATUS=the store can't be read or written; see the log",
         Readiness::EmbeddedBrokerFailed => "STATUS=the embedded broker has failed; see the log",

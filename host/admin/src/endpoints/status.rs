@@ -36,6 +36,7 @@ pub(crate) async fn readiness(Extension(check): Extension<ReadinessCheck>) -> Re
     let code = match status {
         Readiness::Ready => StatusCode::OK,
         Readiness::Starting
+        | Readiness::SubscriptionsFailed
         | Readiness::Stopping
         | Readiness::StoreFailed
         | Readiness::EmbeddedBrokerFailed => StatusCode::SERVICE_UNAVAILABLE,

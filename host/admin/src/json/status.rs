@@ -9,14 +9,17 @@ use super::bindings::BindingCounts;
 use super::last_error::LastError;
 use super::workers::WorkerReport;
 
-/// Whether the host can work. No broken subscription, handler or reload affects it.
+/// Whether the host can work. Once it has been ready, no broken subscription, handler or reload
+/// affects that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Readiness {
     /// The host has started, and its state store and embedded broker work.
     Ready,
-    /// The host is still loading its handlers for the first time.
+    /// The host is still loading its handlers, or reaching its brokers, for the first time.
     Starting,
+    /// Since the host's start, every subscription that should run has failed to start.
+    SubscriptionsFailed,
     /// The host is shutting down.
     Stopping,
     /// The state store can't be read or written.

@@ -1,15 +1,17 @@
 //! Decides whether this host can work, for `/readyz` and `Host::readiness`.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::join;
 use parking_lot::Mutex;
 use pumphouse_admin::{Readiness, ReadinessCheck};
-use pumphouse_contract::ports::KeyStore;
+use pumphouse_contract::ports::{Condition, KeyStore};
 use tokio::time::Instant;
 
-use crate::handlers::ManagedHandler;
 use crate::services::Services;
+use crate::subscriptions::subscription::SubscriptionState;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Keeps a tenant from blocking a rolling update. Kubernetes reports one as failed after twice this.
@@ -18,11 +20,12 @@ const MAX_START_TIME: Duration = Duration::from_mins(5);
 /// Returns a function that reports the readiness without touching the disk, because anyone may ask.
 pub(crate) fn watch(services: Services) -> ReadinessCheck {
     let Services { store, registry, .. } = &services;
-    let first_loads = FirstLoads {
-        pending: Mutex::new(registry.active().handlers.keys().cloned().collect()),
+    let start = Arc::new(Start {
+        loading: Mutex::new(registry.active().handlers.keys().cloned().collect()),
         deadline: Instant::now() + MAX_START_TIME,
-    };
-    let checks = check_store(store.keys.clone());
+        has_worked: AtomicBool::new(false),
+    });
+    let checks = join(check_store(store.keys.clone()), start.clone().follow(services.clone()));
     tokio::spawn(registry.closing.clone().run_until_cancelled_owned(checks));
 
     Arc::new(move || {
@@ -32,10 +35,8 @@ pub(crate) fn watch(services: Services) -> ReadinessCheck {
             Readiness::StoreFailed
         } else if services.registry.active().connections.has_embedded_failed() {
             Readiness::EmbeddedBrokerFailed
-        } else if first_loads.is_waiting(&services) {
-            Readiness::Starting
         } else {
-            Readiness::Ready
+            start.readiness(&services)
         }
     })
 }
@@ -48,27 +49,70 @@ fn has_store_failed(services: &Services) -> bool {
     }
 }
 
-/// The handlers that a starting host waits for. Otherwise a rolling update could stop all old hosts
-/// while the new ones compile.
-struct FirstLoads {
-    /// Only shrinks, so no later deployment makes a ready host unready.
-    pending: Mutex<Vec<String>>,
+/// What a starting host waits for. Otherwise a rolling update could stop all old hosts while the new
+/// ones compile, or although the new ones can do nothing.
+struct Start {
+    /// The handlers that haven't been loaded yet. It only shrinks, so no later deployment makes a
+    /// ready host unready.
+    loading: Mutex<Vec<String>>,
+    /// After this time, the host no longer waits for what is only slow.
     deadline: Instant,
+    /// Never cleared, because an outage of a broker would make all hosts unready together.
+    has_worked: AtomicBool,
 }
 
-impl FirstLoads {
-    fn is_waiting(&self, services: &Services) -> bool {
-        let (active, mut pending) = (services.registry.active(), self.pending.lock());
-        pending.retain(|name| active.handlers.get(name).is_some_and(|it| is_loading(it)));
-        !pending.is_empty() && Instant::now() < self.deadline
+/// How far a subscription has come since the host's start, from worst to best.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Progress {
+    Failed,
+    Pending,
+    Started,
+}
+
+impl Start {
+    /// Notices a subscription that works even while nobody asks for the readiness.
+    async fn follow(self: Arc<Self>, services: Services) {
+        while self.readiness(&services) != Readiness::Ready {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    fn readiness(&self, services: &Services) -> Readiness {
+        let is_patient = Instant::now() < self.deadline;
+        if !self.has_worked.load(Ordering::Relaxed) {
+            let subscriptions = services.registry.all();
+            match subscriptions.iter().filter_map(|it| progress_of(it, services)).max() {
+                Some(Progress::Failed) => return Readiness::SubscriptionsFailed,
+                Some(Progress::Pending) if is_patient => return Readiness::Starting,
+                _ => self.has_worked.store(true, Ordering::Relaxed),
+            }
+        }
+
+        let mut loading = self.loading.lock();
+        loading.retain(|name| services.handler(name).is_some_and(|it| it.is_loading()));
+        if is_patient && !loading.is_empty() { Readiness::Starting } else { Readiness::Ready }
     }
 }
 
-fn is_loading(handler: &ManagedHandler) -> bool {
-    let status = handler.loaded.status();
-    status.digest.is_empty()
-        && (status.compiling.is_some() || status.problem.is_none())
-        && !handler.is_undeployed()
+/// `None` if the subscription shouldn't run: it is paused, its tenant is suspended, or it waits for a
+/// first deployment.
+fn progress_of(subscription: &SubscriptionState, services: &Services) -> Option<Progress> {
+    let config = &subscription.config;
+    let handlers = Vec::from_iter(config.handlers().filter_map(|name| services.handler(name)));
+    if subscription.is_paused()
+        || services.tenant_data.records.suspension(&config.tenant).is_some()
+        || handlers.iter().any(|handler| handler.is_undeployed())
+    {
+        return None;
+    }
+
+    // A handler that is still being loaded is only slow.
+    Some(match subscription.status().condition {
+        Condition::Starting => Progress::Pending,
+        Condition::Waiting if subscription.waits_for_loading() => Progress::Pending,
+        Condition::Waiting => Progress::Failed,
+        _ => Progress::Started,
+    })
 }
 
 /// A check writes to the disk, so it runs only at the start and while the store fails.

@@ -42,6 +42,14 @@ impl ManagedHandler {
         self.uploads.as_ref().is_some_and(|uploads| uploads.is_undeployed())
     }
 
+    /// Whether the handler's first version is on its way: it is being compiled, or hasn't failed.
+    pub(crate) fn is_loading(&self) -> bool {
+        let status = self.loaded.status();
+        status.digest.is_empty()
+            && (status.compiling.is_some() || status.problem.is_none())
+            && !self.is_undeployed()
+    }
+
     /// Stops changing and listing the handler. It can still be called.
     pub(crate) fn unload(&self) {
         if let Some(task) = &self.task {

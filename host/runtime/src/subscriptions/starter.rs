@@ -192,6 +192,7 @@ impl Starter {
     async fn wait_for_handlers(&self) -> Option<()> {
         loop {
             let (mut undeployed, mut problems) = (Vec::new(), Vec::new());
+            let mut has_failed = false;
             for name in self.state.config.handlers() {
                 let handler = self.active.handlers.get(name)?;
                 if handler.loaded.is_callable() {
@@ -202,6 +203,7 @@ impl Starter {
                 if problem.is_none() && handler.is_undeployed() {
                     undeployed.push(name.as_str());
                 } else {
+                    has_failed |= problem.is_some() && !handler.is_loading();
                     let problem =
                         problem.as_deref().unwrap_or("its component is still being loaded");
                     problems.push(format!("handler {name} can't be called: {problem}"));
@@ -211,6 +213,7 @@ impl Starter {
             if undeployed.is_empty() && problems.is_empty() {
                 return Some(());
             }
+            self.state.set_waits_for_loading(!has_failed);
             self.report_handlers(&undeployed, &problems);
             self.sleep(POLL_INTERVAL).await?;
         }

@@ -35,6 +35,8 @@ pub(crate) struct SubscriptionState {
     source_depth: Mutex<Option<u64>>,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
+    /// Whether its problem before the start is only that its handlers are still being loaded.
+    waits_for_loading: AtomicBool,
     /// The end of a hold from the shared store.
     held_until: Mutex<Option<Instant>>,
     /// Cancelled when the subscription stops.
@@ -61,6 +63,7 @@ impl SubscriptionState {
             warnings: Mutex::default(),
             source_depth: Mutex::default(),
             is_paused: AtomicBool::new(false),
+            waits_for_loading: AtomicBool::new(false),
             held_until: Mutex::default(),
             stopping: CancellationToken::new(),
         }
@@ -91,6 +94,14 @@ impl SubscriptionState {
             *phase = Phase::Undeployed;
         }
         is_new
+    }
+
+    pub(crate) fn waits_for_loading(&self) -> bool {
+        self.waits_for_loading.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_waits_for_loading(&self, is_waiting: bool) {
+        self.waits_for_loading.store(is_waiting, Ordering::Relaxed);
     }
 
     /// Records the result of checking the source and destinations again. Returns whether it has

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use pumphouse_config::Config;
 use pumphouse_contract::Outgoing;
-use pumphouse_runtime::{Brokers, EmbeddedBroker, Host};
+use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, Readiness};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -38,6 +38,7 @@ fn configure(directory: &Path) -> std::io::Result<(Config, SocketAddr)> {
         handler = "shop/orders"
         "#
     );
+    fs::write(directory.join("p.toml"), &text)?;
     let brokers = Brokers::new().with(EmbeddedBroker::default());
     let loaded = pumphouse_config::parse(&text, &directory.join("p.toml"), &brokers);
     Ok((loaded.unwrap().config, address))
@@ -75,7 +76,7 @@ async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Bo
     let (config, address) = configure(directory.path())?;
     let store = EmbeddedBroker::directory(&config.host.state).join("broker.sqlite");
 
-    let host = Host::builder(config).start().await?;
+    let host = Host::builder(config).paused(true).start().await?;
     let response = get_readiness(address).await?;
     assert!(response.starts_with("HTTP/1.1 200"), "{response}");
 
@@ -85,6 +86,47 @@ async fn a_host_whose_embedded_broker_has_failed_is_not_ready() -> Result<(), Bo
     let response = get_readiness(address).await?;
     assert!(response.starts_with("HTTP/1.1 503"), "{response}");
     assert!(response.contains(r#""embedded-broker-failed""#), "{response}");
+
+    host.stop().await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_host_is_ready_once_any_subscription_has_worked() -> Result<(), Box<dyn Error>> {
+    let directory = tempfile::tempdir()?;
+    let (config, address) = configure(directory.path())?;
+    let file = directory.path().join("orders.wasm");
+    fs::write(&file, common::starting_with("unreachable"))?;
+
+    let host = Host::builder(config).start().await?;
+    common::eventually("the failure", || host.readiness() == Readiness::SubscriptionsFailed).await;
+    let response = get_readiness(address).await?;
+    assert!(response.starts_with("HTTP/1.1 503"), "{response}");
+
+    // Waiting doesn't make a failure acceptable.
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_mins(5)).await;
+    tokio::time::resume();
+    assert_ne!(host.readiness(), Readiness::Ready);
+
+    fs::write(&file, common::version(1))?;
+    common::eventually("the start", || host.readiness() == Readiness::Ready).await;
+
+    // A reload that stops the only subscription leaves the host ready.
+    let path = directory.path().join("p.toml");
+    let text = fs::read_to_string(&path)?;
+    fs::write(&file, "broken")?;
+    fs::write(
+        &path,
+        text.replace(
+            "orders.wasm\"",
+            "orders.wasm\"\ntenants.shop.handlers.orders.grants.logging = false",
+        ),
+    )?;
+    host.reload(&path).await?;
+    let condition = || host.subscriptions().list()[0].condition.label();
+    common::eventually("the messages wait", || condition() == "waiting").await;
+    assert_eq!(host.readiness(), Readiness::Ready);
 
     host.stop().await;
     Ok(())
