@@ -93,7 +93,8 @@ pub trait Handler: Send + Sync {
     /// number doesn't matter now. A pump calls this before each receive, so that it receives less
     /// if the tenant's calls wait too long (C-18).
     ///
-    /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed.
+    /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed or
+    /// its instances don't start.
     /// Reserves nothing. Cancel-safe.
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(std::future::ready(None))
@@ -118,6 +119,15 @@ pub trait Version: Send + Sync {
     /// dropped. The first fault of each kind may always be logged.
     fn may_log_fault(&self, _kind: FaultKind, _text_bytes: usize) -> bool {
         true
+    }
+
+    /// Whether new instances of this version fail before they get a message, for example because a
+    /// server refuses their login. A pump asks after a call has failed. If so, the message isn't to
+    /// blame, and [`Handler::wait_for_room`] waits until an instance starts again.
+    ///
+    /// It may start an instance to find out, which takes up to the handler's deadline. Cancel-safe.
+    fn fails_to_start(&self) -> BoxFuture<'_, bool> {
+        Box::pin(std::future::ready(false))
     }
 
     /// Waits for a free instance. The call's deadline hasn't started yet. Cancel-safe.

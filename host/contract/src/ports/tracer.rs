@@ -58,6 +58,8 @@ pub enum RetryCause {
     Outage,
     /// The host aborted the call, because its tenant lacked memory or connections.
     Shortage,
+    /// The handler's instances didn't start.
+    NotStarted,
 }
 
 /// How a delivery ended.

@@ -173,7 +173,13 @@ impl Caller {
                 tell_other_hosts(hold);
             }
         }
-        Ok(end)
+
+        match end {
+            CallEnd::Finished(call) if call.fault().is_some_and(|it| !it.kind.is_host_fault()) => {
+                Ok(Box::pin(self.examine_fault(call, attempt)).await)
+            }
+            end => Ok(end),
+        }
     }
 
     /// Runs one call of one version, with its commit and its publishing.
@@ -199,6 +205,20 @@ impl Caller {
         let Some(effects) = prepared.effects else { return Ok(CallEnd::Finished(call)) };
         let is_canary = matches!(prepared.role, Role::Canary(_));
         Box::pin(self.committer.commit_and_publish(*effects, call, is_canary, attempt)).await
+    }
+
+    /// Finds out whether a failed call has failed because of its message. A redriven message stays a
+    /// dead letter in any case.
+    async fn examine_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> CallEnd {
+        if let Some(version) = attempt.record.version.clone()
+            && !attempt.incoming.is_redriven()
+            && !attempt.record.has_committed
+            // After a recall, the fault counts as usual.
+            && attempt.waiter.work(version.fails_to_start()).await.unwrap_or(false)
+        {
+            return CallEnd::NotStarted(call);
+        }
+        CallEnd::Finished(call)
     }
 
     fn invocation(&self, record: &AttemptRecord<'_>, effects: Option<&CallEffects>) -> Invocation {
@@ -250,7 +270,10 @@ impl Caller {
                 return Ok(CallEnd::Unpublished(why));
             }
             // That says nothing about the canary. The next try goes to the active version.
-            end @ (CallEnd::Interrupted(..) | CallEnd::Aborted(_) | CallEnd::NoCall(_)) => {
+            end @ (CallEnd::Interrupted(..)
+            | CallEnd::Aborted(_)
+            | CallEnd::NotStarted(_)
+            | CallEnd::NoCall(_)) => {
                 return Ok(end);
             }
         };

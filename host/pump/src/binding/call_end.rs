@@ -15,6 +15,8 @@ pub(super) enum CallEnd {
     /// The host has aborted the call or its publishing, because the tenant lacked memory or
     /// connections.
     Aborted(TimedReport),
+    /// The call has failed, but so does an instance that gets no message.
+    NotStarted(TimedReport),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublished(TextError),
     NoCall(NoCall),

@@ -141,6 +141,7 @@ impl Binding {
                 attempt.record.aborted_at_size = Some(call.report.usage.memory_peak);
                 self.decide_aborted(call, attempt)
             }
+            CallEnd::NotStarted(call) => Box::pin(self.wait_for_start(call, attempt)).await?,
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
@@ -251,6 +252,21 @@ impl Binding {
         attempt.aborts += 1;
         self.recorder.retry_after_abort(&mut attempt.record, call);
         TryResult::TryAgain
+    }
+
+    /// Keeps a message in the host until its handler's instances start again, or the handler is
+    /// replaced. So a handler that can't start costs no deliveries.
+    async fn wait_for_start(
+        &self,
+        call: TimedReport,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<TryResult, Recalled> {
+        self.recorder.retry_after_failed_start(&mut attempt.record, call);
+        // The message keeps no lock meanwhile.
+        attempt.key_lock = None;
+        attempt.unblock_duplicates();
+        attempt.waiter.idle(Until::PauseOrDrain, self.settings.handler.wait_for_room()).await?;
+        Ok(TryResult::TryAgain)
     }
 
     async fn decide_without_call(

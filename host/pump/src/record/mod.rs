@@ -182,6 +182,16 @@ impl Recorder {
         self.retry(record, call, RetryCause::Shortage, Duration::ZERO);
     }
 
+    /// Reports a call that will be repeated when the handler's instances start again. The sandbox
+    /// logs why they don't.
+    pub(crate) fn retry_after_failed_start(
+        &self,
+        record: &mut AttemptRecord<'_>,
+        call: TimedReport,
+    ) {
+        self.retry(record, call, RetryCause::NotStarted, Duration::ZERO);
+    }
+
     fn retry(
         &self,
         record: &mut AttemptRecord<'_>,

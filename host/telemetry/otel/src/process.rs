@@ -113,6 +113,7 @@ impl ProcessSpan for Delivery {
             RetryCause::Conflict => "conflict",
             RetryCause::Outage => "outage",
             RetryCause::Shortage => "shortage",
+            RetryCause::NotStarted => "not-started",
         };
         let attributes = vec![KeyValue::new("pumphouse.retry.cause", cause), version(digest)];
         self.span.lock().add_event("pumphouse.retry", attributes);

@@ -15,6 +15,7 @@ pumphouse_e2e::tests! {
     a_setting_that_keeps_the_handler_from_starting_is_refused,
     a_rollback_works_in_an_outage_and_names_what_has_gone,
     a_file_and_its_configuration_become_active_together,
+    a_handler_that_cannot_start_costs_no_delivery,
 }
 
 const HANDLER: &str = "acme/orders";
@@ -231,4 +232,33 @@ fn a_file_and_its_configuration_become_active_together() {
     setup.publish();
     setup.env.deploy("orders.wasm", &setup.env.path("NEW.wasm"));
     setup.assert_all_handled();
+}
+
+fn a_handler_that_cannot_start_costs_no_delivery() {
+    let (server, address, grant) = start_server();
+    let setup = Setup::new(&grant);
+    setup.run_all(&["settings set OLD 1", &format!("settings set SERVER {address}")]);
+    setup.deploy("OLD");
+    let publish_until_it_waits = |problem: &str| {
+        (0..16).for_each(|_| drop(setup.publish()));
+        setup.host.wait_until(TIMEOUT, problem, || {
+            setup.host.status_of("handlers", HANDLER)["problem"].to_string().contains(problem)
+        });
+    };
+
+    drop(server);
+    publish_until_it_waits("new instances don't start: can't log in");
+    let _server = TcpListener::bind(&address).unwrap();
+    setup.assert_all_handled();
+
+    // The messages also go on if the handler changes.
+    setup.run_all(&["settings set CHECK_AT_START yes", "settings unset OLD --force"]);
+    publish_until_it_waits("OLD is missing");
+    setup.run_all(&["settings set OLD 2"]);
+    setup.assert_all_handled();
+
+    // If an instance starts, a failure is still the message's.
+    setup.run_all(&["settings unset CHECK_AT_START", "settings unset OLD"]);
+    setup.publish();
+    setup.host.wait_until(TIMEOUT, "the dead letter", || setup.env.peek("dead").len() == 1);
 }

@@ -12,6 +12,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument;
 
 use super::component::LazyComponent;
+use super::start::StartMonitor;
 use crate::abort::AbortSignal;
 use crate::errors::ComponentError;
 use crate::pool::{InstanceSlot, WarmPool};
@@ -28,6 +29,7 @@ pub(super) struct VersionContext {
     pub(super) spec: Arc<HandlerSpec>,
     pub(super) log: Arc<VersionLog>,
     pub(super) remote: RemoteVersion,
+    pub(super) starts: StartMonitor,
 }
 
 impl VersionContext {
@@ -46,6 +48,7 @@ impl VersionContext {
         {
             messages.count_in(memory);
         }
+        let is_first_call = reused.is_none() && call.purpose != Purpose::CheckStart;
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
         if let Some(identity) = &self.remote.identity
@@ -68,6 +71,9 @@ impl VersionContext {
             // cached an outage's error.
             drop(kept);
         } else {
+            if is_first_call && finished.report.result.is_err() {
+                self.starts.record_failed_call();
+            }
             if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
                 memory.record_call(finished.report.usage.memory_peak, &outbox);
             }

@@ -3,6 +3,7 @@
 mod call;
 mod component;
 mod deploy;
+mod start;
 mod version;
 
 use std::fmt;
@@ -323,6 +324,7 @@ impl LoadedHandler {
         let current = self.current();
         let compiling = self.context.compiling.lock().clone();
         let problem = self.problem.lock().clone().or_else(|| self.grants_problem());
+        let problem = problem.or_else(|| current.as_ref()?.context.starts.problem());
 
         HandlerStatus {
             name: self.context.spec.name.clone(),
@@ -440,7 +442,7 @@ impl Handler for LoadedHandler {
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(async {
             // Without secrets, code or keys, every call would fail and cost its message a delivery.
-            while self.is_blocked() {
+            while self.is_blocked() || self.current().is_some_and(|it| it.is_waiting_for_start()) {
                 sleep(BLOCKED_INTERVAL).await;
             }
             while let Some(version) = self.current()

@@ -10,8 +10,9 @@ use pumphouse_contract::ports::{self, BoxFuture, Version};
 use pumphouse_contract::{Fault, FaultKind};
 use pumphouse_protocol::{VersionSpec, can_be_variable};
 
-use super::call::{Call, VersionContext};
+use super::call::{Call, VersionContext, check_start};
 use super::component::{HandlerContext, LazyComponent};
+use super::start::StartMonitor;
 use crate::budget::VersionBudget;
 use crate::errors::ComponentError;
 use crate::pool::WarmPool;
@@ -90,6 +91,7 @@ impl LoadedVersion {
             log: Arc::new(VersionLog::new(spec.clone(), digest, owner.clone())),
             spec: spec.clone(),
             remote,
+            starts: StartMonitor::default(),
             component,
         });
         Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
@@ -99,6 +101,20 @@ impl LoadedVersion {
     #[must_use]
     pub fn to_prepared(&self) -> PreparedVersion {
         PreparedVersion(self.component().clone())
+    }
+
+    /// Whether its instances are known not to start. If so, it checks that again from time to time,
+    /// in the background.
+    pub(super) fn is_waiting_for_start(&self) -> bool {
+        if let Some(guard) = self.context.starts.begin_retry() {
+            let context = self.context.clone();
+            self.component().handler.resources.call_runtime.spawn(async move {
+                let result = check_start(context.clone()).await;
+                context.starts.record(&context.spec.name, result);
+                drop(guard);
+            });
+        }
+        self.context.starts.problem().is_some()
     }
 
     pub(super) fn component(&self) -> &Arc<LazyComponent> {
@@ -144,6 +160,11 @@ impl Version for LoadedVersion {
             owner.record(|usage| usage.record_dropped_line());
         }
         allowed
+    }
+
+    fn fails_to_start(&self) -> BoxFuture<'_, bool> {
+        let check = check_start(self.context.clone());
+        Box::pin(self.context.starts.check_if_in_doubt(self.name(), check))
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {
