@@ -30,6 +30,7 @@ use wit_bindgen as _;
 use bindings::pumphouse::requests::client;
 use protocol::{
     Body, Call, FIRST_BROKEN_VERSION, Failure, PERMANENT, TEMPORARY, Until, VERSION_MARKER,
+    setting_of,
 };
 
 pumphouse_sdk::handler!(handle);
@@ -152,6 +153,7 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
         is_redriven,
         secret_length: secrets::get("OPERATOR_SECRET").unwrap_or_default().len(),
         has_tenant_secret: secrets::get("TENANT_SECRET").is_some(),
+        has_own_setting: env::var(setting_of(version)).is_ok(),
         failure,
     })
 }

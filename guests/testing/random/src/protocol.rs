@@ -13,6 +13,11 @@ pub(crate) const FIRST_BROKEN_VERSION: u32 = 9_000;
 pub(crate) const TEMPORARY: &str = "temporary error";
 pub(crate) const PERMANENT: &str = "permanent error";
 
+/// The tenant sets this before it uploads a version, and unsets it when another version is active.
+pub(crate) fn setting_of(version: u32) -> String {
+    format!("FOR_VERSION_{version}")
+}
+
 /// The body of a message.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Body {
@@ -68,5 +73,7 @@ pub(crate) struct Call {
     /// The length of the operator's secret, because the log would hide the value.
     pub(crate) secret_length: usize,
     pub(crate) has_tenant_secret: bool,
+    /// Whether it has the setting that [`setting_of`] names for its version.
+    pub(crate) has_own_setting: bool,
     pub(crate) failure: Option<Failure>,
 }

@@ -162,10 +162,7 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
 /// It stays below its own limit, and below the one at which the host would kill it anyway. The
 /// neighbour asks for 200 MiB, but doesn't touch them. This process may have up to 190 MiB.
 async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
-    let host = Host::with(SandboxSettings {
-        machine_memory: Some(1_000 << 20),
-        ..settings(&[])
-    });
+    let host = Host::with(SandboxSettings { machine_memory: Some(1_000 << 20), ..settings(&[]) });
     let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 3200))))
         (start $grow)) (core instance (instantiate $grows))";
     let load = async |name: &str, more: &str| {

@@ -14,6 +14,9 @@ pub(super) fn check(checker: &mut Checker<'_>) {
         let changes: Vec<&HandlerChange> = changes.collect();
         for call in &history.calls {
             a_replaced_version_gets_no_new_messages(checker, &changes, call);
+            if !call.has_own_setting {
+                checker.fail_call("a version ran without its setting", call);
+            }
         }
     }
 }

@@ -15,7 +15,7 @@ use super::component;
 use crate::common::{RECOVERY_TIMEOUT, happens_within, one_of, sleep_ms, write_atomically};
 use crate::journal::{Effect, HandlerChange, Period, Promise};
 use crate::machine::Machine;
-use crate::protocol::FIRST_BROKEN_VERSION;
+use crate::protocol::{FIRST_BROKEN_VERSION, setting_of};
 use crate::run::Run;
 
 const CANARY: [&str; 8] =
@@ -96,8 +96,17 @@ impl<'a> Tenant<'a> {
         run_within(RECOVERY_TIMEOUT, command.args(["--handler", &name]), input)
     }
 
-    /// Runs a command that should activate this version, and records the result.
+    /// Runs a command that should activate this version, and records the result. An upload gets its
+    /// own setting, and then removes those of all other versions. So a rollback must restore them.
     fn change(&self, version: &Version, arguments: &[&str]) -> Output {
+        let (is_upload, setting) = (arguments[0] == "deploy", setting_of(version.number));
+        if is_upload {
+            // This host may still be compiling the version of an interrupted deployment.
+            self.retry_until_success(|| {
+                self.command(&["settings", "set", &setting, "", "--force"], "")
+            });
+        }
+
         let began = Timestamp::now();
         let output = self.command(arguments, "");
         self.record(Some(version.number), began, output.code == 0);
@@ -114,7 +123,19 @@ impl<'a> Tenant<'a> {
                 );
             }
         }
+
+        if is_upload && output.code == 0 {
+            self.unset_all_but(&setting);
+        }
         output
+    }
+
+    /// A command may fail during a fault. The next upload then tries again.
+    fn unset_all_but(&self, kept: &str) {
+        let history = self.history();
+        for name in history["settings"].as_object().unwrap().keys().filter(|name| *name != kept) {
+            let _ = self.command(&["settings", "unset", name], "");
+        }
     }
 
     fn record(&self, version: Option<u32>, began: Timestamp, is_confirmed: bool) {
