@@ -95,6 +95,11 @@ impl Subscriptions for TenantView {
         Vec::new()
     }
 
+    fn is_paused_by_operator(&self, subscription: &str) -> bool {
+        self.all.subscriptions.is_paused_by_operator(subscription)
+            && self.subscription_names().contains(subscription)
+    }
+
     fn set_paused<'a>(
         &'a self,
         subscription: &'a str,

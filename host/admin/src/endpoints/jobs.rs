@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use pumphouse_contract::ports::SubscriptionStatus;
 use pumphouse_store::dead_letters::{Filter, JobRequest, JobStatus, Operation, Redrive};
 use pumphouse_store::tokens::Role;
 use serde::Deserialize;
@@ -96,6 +97,10 @@ pub(crate) async fn redrive(
         return Err(ApiError(StatusCode::NOT_FOUND, error));
     }
 
+    if !caller.is_operator() && !dry_run {
+        refuse_paused_targets(ports, to.as_ref().or(filter.subscription.as_ref()))?;
+    }
+
     let body = body_base64.map(|text| STANDARD.decode(text)).transpose();
     let body =
         body.map_err(|error| invalid(format!("body_base64 is not valid base64: {error}")))?;
@@ -109,6 +114,23 @@ pub(crate) async fn redrive(
         force,
     });
     start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
+}
+
+/// A redrive ignores pauses, so a tenant could use it to run a handler that the operator has stopped.
+/// Without a `target`, it may reach any of the tenant's subscriptions.
+fn refuse_paused_targets(ports: &AdminPorts, target: Option<&String>) -> ApiResult<()> {
+    for SubscriptionStatus { name, .. } in ports.subscriptions.list() {
+        if target.is_none_or(|target| *target == name)
+            && ports.subscriptions.is_paused_by_operator(&name)
+        {
+            let error = format!(
+                "the operator has paused {name}, so only the operator can redrive to it; select \
+                 another subscription with --subscription"
+            );
+            return Err(ApiError(StatusCode::CONFLICT, error));
+        }
+    }
+    Ok(())
 }
 
 /// Removes dead letters permanently

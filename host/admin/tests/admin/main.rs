@@ -88,6 +88,10 @@ impl Subscriptions for FakeHost {
         Box::pin(async { [("orders".to_owned(), 12)].into() })
     }
 
+    fn is_paused_by_operator(&self, _: &str) -> bool {
+        false
+    }
+
     fn set_paused<'a>(&'a self, _: &'a str, _: bool, _: Actor) -> StoreResult<'a, bool> {
         Box::pin(async { Ok(true) })
     }

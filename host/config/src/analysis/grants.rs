@@ -1,6 +1,6 @@
 //! Lists a handler's grants, and compares them across a reload.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::sections::tenant::HandlerConfig;
 
@@ -55,6 +55,45 @@ impl HandlerConfig {
             names.push(format!("google_service_account {account}"));
         }
         names
+    }
+
+    /// What the grants allow, in parts that don't overlap and without their limits. So a grant that
+    /// is widened keeps all its texts.
+    #[must_use]
+    pub fn list_permissions(&self) -> BTreeSet<String> {
+        let grants = &self.grants;
+        let mut names = BTreeSet::new();
+        names.extend(grants.config.keys().map(|name| format!("settings.{name}")));
+        names.extend(grants.secrets.keys().map(|name| format!("secrets.{name}")));
+        names.extend(grants.publish.keys().map(|name| format!("publish.{name}")));
+        names.extend(grants.database.iter().map(|_| "database".to_owned()));
+        names.extend(grants.aws_role.iter().map(|arn| format!("aws_role {arn}")));
+        let accounts = grants.google_service_account.iter();
+        names.extend(accounts.map(|account| format!("google_service_account {account}")));
+
+        let mut add_server = |name: String, allows_private: bool| {
+            names.extend(allows_private.then(|| format!("{name} (private addresses)")));
+            names.insert(name);
+        };
+        for rule in &grants.http {
+            for method in &rule.methods {
+                add_server(format!("http {method} {}", rule.origin()), rule.allows_private());
+            }
+        }
+        for rule in &grants.tcp {
+            add_server(format!("tcp {}", rule.server()), rule.allows_private());
+        }
+        names
+    }
+
+    /// Whether code that was written for `old` finds everything that it had there: each permission,
+    /// the same values, and the same kind of events and transactions. Limits don't count.
+    #[must_use]
+    pub fn keeps_everything_of(&self, old: &Self) -> bool {
+        self.list_permissions().is_superset(&old.list_permissions())
+            && changed_values(old, self).is_empty()
+            && self.lambda_trigger == old.lambda_trigger
+            && self.has_manual_transactions() == old.has_manual_transactions()
     }
 
     /// The grants that differ, named as in [`Self::list_grants`]. `None` stands for a handler that

@@ -158,6 +158,9 @@ pub trait Subscriptions: Send + Sync {
         is_paused: bool,
         by: Actor,
     ) -> StoreResult<'a, bool>;
+
+    /// Whether the operator has paused a subscription, as far as this host knows.
+    fn is_paused_by_operator(&self, subscription: &str) -> bool;
 }
 
 /// The status of a handler.

@@ -34,6 +34,8 @@ pub(crate) struct Attempt<'a> {
     pub(super) outages: u8,
     /// How many of its calls were repeated, because the host had aborted them.
     pub(super) aborts: u8,
+    /// How many of its calls were repeated, because the handler's instances didn't start.
+    pub(super) failed_starts: u8,
     /// Describes the last outage. The status shows the text while this `Arc` is alive.
     pub(super) transaction_problem: Option<Arc<String>>,
 }
@@ -52,6 +54,7 @@ impl<'a> Attempt<'a> {
             conflicts: 0,
             outages: 0,
             aborts: 0,
+            failed_starts: 0,
             transaction_problem: None,
         }
     }

@@ -29,6 +29,11 @@ use crate::waiter::{Recalled, Until, Waiter};
 /// duplicate.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
+/// How often one delivery waits for instances to start again. An outage is one wait, however long it
+/// lasts. But a bad message could loop forever if each of its calls made the next start fail, for
+/// example because a server limits the rate of logins.
+const MAX_FAILED_STARTS: u8 = 3;
+
 /// A call that can start immediately.
 pub(super) struct PreparedCall {
     /// A free instance, or why the handler can't be called.
@@ -213,9 +218,11 @@ impl Caller {
         if let Some(version) = attempt.record.version.clone()
             && !attempt.incoming.is_redriven()
             && !attempt.record.has_committed
+            && attempt.failed_starts < MAX_FAILED_STARTS
             // After a recall, the fault counts as usual.
             && attempt.waiter.work(version.fails_to_start()).await.unwrap_or(false)
         {
+            attempt.failed_starts += 1;
             return CallEnd::NotStarted(call);
         }
         CallEnd::Finished(call)

@@ -1,29 +1,36 @@
 //! Deploys, rolls back and changes settings for the admin API. This host first tries the code with
-//! the settings that it would have. Only then does the change reach the store, and so all hosts.
+//! the settings that it would have. Only then does the change reach the store, and so all hosts. A
+//! rollback can't be refused for that reason, so it is tried afterwards.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_admin::{
     Author, DeploymentError, DeploymentResult, Deployments, RollbackResult, Upload, ValueChange,
 };
+use pumphouse_contract::Timestamp;
 use pumphouse_contract::canary::CanaryPlan;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::Version;
 use pumphouse_sandbox::{ComponentError, PreparedVersion, SandboxSettings};
 use pumphouse_store::versions::{
     CHUNK_BYTES, ChangeError, ChangeRequest, Digest, HandlerChange, History, HistoryEntry, Quota,
+    Settings,
 };
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
 
 use super::limiter::DeploymentLimiter;
 use crate::handlers::{Code, Component, ManagedHandler, UploadFollower};
 use crate::services::Services;
-use crate::services::changes::{check_canary_is_safe, commit};
+use crate::services::changes::{check_canary_is_safe, store_change};
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
 /// An upload goes to the disk and to the store in chunks. A few copies of one are in memory.
 const UPLOAD_BUFFER_BYTES: u64 = 3 * CHUNK_BYTES as u64;
+/// How long the answer to a rollback waits to learn whether the version starts.
+const ROLLBACK_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct Deployer {
     services: Services,
@@ -39,8 +46,6 @@ struct Proposal {
     author: Author,
     /// The history that the checks have seen. The change fails if the store has another one.
     before: History,
-    /// The code that the handler would run. `None` if there is nothing to check.
-    version: Option<PreparedVersion>,
     /// `None` for a setting.
     file: Option<Candidate>,
 }
@@ -97,23 +102,26 @@ impl Deployer {
 
         let change = HandlerChange::Setting(name.clone(), value.clone());
         let (request, author) = (request_for(&handler, change, None, author), author.clone());
-        let version = running.map(|running| running.to_prepared());
-        let proposal = Proposal { handler, request, author, before, version, file: None };
-        self.apply(proposal).await.map(drop)
+        let proposal = Proposal { handler, request, author, before, file: None };
+        if let Some(running) = running {
+            proposal.check_setting(&running.to_prepared()).await?;
+        }
+        self.store(proposal).await.map(drop)
     }
 
-    /// Compiles a version. `expected` is the number of the history's latest entry when the request
+    /// Compiles a version. `latest_entry` is the number of the history's latest entry when the request
     /// began. Settings and secrets may change meanwhile.
     async fn propose_version(
         &self,
         name: &str,
-        expected: u64,
+        latest_entry: u64,
         file: Candidate,
         (change, quota): (HandlerChange, Option<Quota>),
         author: Author,
-    ) -> Result<Proposal> {
+    ) -> Result<(Proposal, PreparedVersion)> {
         let handler = self.find(name)?;
-        let (activator, is_rollback) = (handler.activator.clone(), quota.is_none());
+        let activator = handler.activator.clone();
+        let is_rollback = matches!(change, HandlerChange::Rollback(_));
 
         // Goes on if the client disconnects. If a proxy gives up on a long compilation, the next
         // attempt then finds the result in the cache.
@@ -129,80 +137,81 @@ impl Deployer {
         // The version may need a secret that was set through another host a moment ago.
         let _ = self.services.tenant_data.refresh().await;
         let before = self.read_history(name).await?;
-        if before.desired.number != expected {
+        if before.desired.number != latest_entry {
             return Err(ChangeError::Conflict.into());
         }
 
         let request = request_for(&handler, change, quota, &author);
-        Ok(Proposal { handler, request, author, before, version: Some(version), file: Some(file) })
+        Ok((Proposal { handler, request, author, before, file: Some(file) }, version))
     }
 
-    /// Checks a change, and writes it to the store. Returns the new history, and the warnings.
-    async fn apply(&self, proposal: Proposal) -> Result<(History, Vec<String>)> {
-        let mut after = proposal.before.clone();
-        proposal.request.apply(&mut after, self.services.clock.wall())?;
-        let warnings = proposal.check(&after).await?;
-
-        // Goes on if the client disconnects, so that every change is logged. A tenant could also
-        // fill the store otherwise, because only a change removes components that no history names.
+    /// Writes a change to the store, and returns the new history.
+    ///
+    /// Goes on if the client disconnects, so that every change is logged. A tenant could also fill
+    /// the store otherwise, because only a change removes the components that no history names.
+    async fn store(&self, proposal: Proposal) -> Result<History> {
         let services = self.services.clone();
-        let history = run_to_end(async move { proposal.commit(&services).await }).await?;
-        Ok((history, warnings))
+        run_to_end(async move {
+            // The proposal keeps its file on the disk until this host's handler has taken it over.
+            let Proposal { handler, request, author, before, file } = &proposal;
+            if let Some(upload) = file
+                && !matches!(request.change, HandlerChange::Rollback(_))
+            {
+                let _memory = handler.loaded.reserve_memory(UPLOAD_BUFFER_BYTES).await;
+                upload.component.copy_to_store().await?;
+            }
+
+            let (name, revision) = (handler.loaded.name(), before.desired.revision);
+            match store_change(&services, name, revision, request, author).await {
+                Err(ChangeError::Store(error)) => Err(DeploymentError::Unconfirmed(error)),
+                result => Ok(result?),
+            }
+        })
+        .await
     }
 }
 
 impl Proposal {
-    /// Starts one instance with the settings in `after`. Returns the warnings.
-    async fn check(&self, after: &History) -> Result<Vec<String>> {
-        let Some(version) = &self.version else { return Ok(Vec::new()) };
-        let activator = &self.handler.activator;
-        let result = activator.check_start(version, &after.settings).await;
+    /// Refuses a setting if the version in use starts without the change, but not with it.
+    async fn check_setting(&self, version: &PreparedVersion) -> Result<()> {
+        let (activator, mut after) = (&self.handler.activator, self.before.clone());
+        self.request.apply(&mut after, Timestamp(0))?;
 
-        match (&self.request.change, result) {
-            // A rollback must work during an outage, when no version starts.
-            (HandlerChange::Rollback(digest), result) => {
-                let failure = result.err().map(|error| {
-                    format!("its messages wait for now, because the component {error}")
-                });
-                Ok(failure.into_iter().chain(self.losses_of(digest)).collect())
-            }
-            (_, Ok(())) => Ok(Vec::new()),
+        match activator.check_start(version, &after.settings).await {
             // The missing values may be those that the tenant is setting.
-            (HandlerChange::Setting(..), Err(ComponentError::MissingGrants(_))) => Ok(Vec::new()),
-            (HandlerChange::Setting(..), Err(error @ ComponentError::NotStarted(_))) => {
+            Ok(()) | Err(ComponentError::MissingGrants(_)) => Ok(()),
+            Err(error @ ComponentError::NotStarted(_)) => {
                 // If it doesn't start now either, the change may be the first step of a repair.
                 match activator.check_start(version, &self.before.settings).await {
-                    Err(ComponentError::NotStarted(_)) => Ok(Vec::new()),
+                    Err(ComponentError::NotStarted(_)) => Ok(()),
                     _ => Err(DeploymentError::SettingRefused(error.to_string())),
                 }
             }
-            (_, Err(error)) => Err(describe(&error)),
+            Err(error) => Err(describe(&error)),
         }
     }
 
-    /// What an earlier version had, but doesn't get back.
+    /// A warning for each thing that an earlier version had, but doesn't get back.
     fn losses_of(&self, digest: &Digest) -> Vec<String> {
         let Some(last_run) = self.before.last_runs.get(digest) else { return Vec::new() };
         let losses = self.request.permissions.lost_since(&last_run.permissions).into_iter();
         losses.map(|loss| format!("since this version last ran, {loss}")).collect()
     }
+}
 
-    /// Keeps the file until this host's handler has taken it over.
-    async fn commit(self, services: &Services) -> Result<History> {
-        let Self { handler, request, author, before, file, .. } = &self;
-        if let Some(upload) = file
-            && request.quota.is_some()
-        {
-            let _memory = handler.loaded.reserve_memory(UPLOAD_BUFFER_BYTES).await;
-            upload.component.copy_to_store().await?;
-        }
-
-        match commit(services, handler.loaded.name(), before.desired.revision, request, author)
-            .await
-        {
-            Err(ChangeError::Store(error)) => Err(DeploymentError::Unconfirmed(error)),
-            result => Ok(result?),
-        }
+/// A warning, unless the version that a rollback has activated starts.
+async fn check_rollback(
+    handler: &ManagedHandler,
+    version: &PreparedVersion,
+    settings: &Settings,
+) -> Option<String> {
+    match timeout(ROLLBACK_CHECK_TIMEOUT, handler.activator.check_start(version, settings)).await {
+        Ok(Ok(())) => None,
+        Ok(Err(error)) => Some(format!("its messages wait for now, because the component {error}")),
+        Err(_) => Some(format!(
+            "the component hasn't started within {} s; `pumphouse status` shows whether it handles messages",
+            ROLLBACK_CHECK_TIMEOUT.as_secs()
+        )),
     }
 }
 
@@ -257,10 +266,11 @@ impl Deployments for Deployer {
             file.component.receive(&mut upload).await?;
             drop(memory);
 
-            let proposal =
+            let (proposal, version) =
                 self.propose_version(name, expected, file, (change, Some(quota)), author).await?;
-            let (mut history, _) = self.apply(proposal).await?;
-            latest_entry(&mut history)
+            let check = proposal.handler.activator.check_start(&version, &proposal.before.settings);
+            check.await.map_err(|error| describe(&error))?;
+            take_new_entry(&mut self.store(proposal).await?)
         })
     }
 
@@ -287,11 +297,14 @@ impl Deployments for Deployer {
             }
 
             let file = Candidate { component: uploads.component(&digest), _permit: permit };
-            let change = (HandlerChange::Rollback(digest), None);
-            let proposal = self.propose_version(name, expected, file, change, author).await?;
-            let (mut history, warnings) = self.apply(proposal).await?;
+            let change = (HandlerChange::Rollback(digest.clone()), None);
+            let (proposal, version) =
+                self.propose_version(name, expected, file, change, author).await?;
+            let (handler, mut warnings) = (proposal.handler.clone(), proposal.losses_of(&digest));
+            let mut history = self.store(proposal).await?;
+            warnings.extend(check_rollback(&handler, &version, &history.settings).await);
 
-            let entry = latest_entry(&mut history)?;
+            let entry = take_new_entry(&mut history)?;
             let value_of = |name: &String| history.settings.get(name).map(|it| it.value.clone());
             let settings = entry.restored_settings.iter().map(|it| (it.clone(), value_of(it)));
             Ok(RollbackResult { settings: settings.collect(), entry, warnings })
@@ -309,8 +322,8 @@ fn request_for(
     ChangeRequest { change, author: author.token.clone(), permissions, quota }
 }
 
-/// A deployment or a rollback has just added it.
-fn latest_entry(history: &mut History) -> Result<HistoryEntry> {
+/// The entry that a deployment or a rollback has just added.
+fn take_new_entry(history: &mut History) -> Result<HistoryEntry> {
     Ok(history.entries.pop().ok_or(ChangeError::Conflict)?)
 }
 

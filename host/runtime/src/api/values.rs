@@ -97,7 +97,7 @@ impl ValuesApi {
         let ValueChange { handler, kind, name, value, author, .. } = change;
         let data = &self.services.tenant_data;
         // Restores a lost document first. A new one would lack the other secrets.
-        data.refresh_access().await?;
+        data.refresh_records_and_secrets().await?;
 
         if let Some(value) = value {
             let (active, id) = (self.services.registry.active(), SecretId { handler, name });
@@ -122,7 +122,7 @@ impl ValuesApi {
         log_value_change(handler, kind.label(), name, value.is_some(), author);
 
         // After a failure, the next poll applies it.
-        let _ = data.refresh_access().await;
+        let _ = data.refresh_records_and_secrets().await;
         self.services.update_handlers();
         Ok(())
     }

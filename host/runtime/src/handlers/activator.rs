@@ -1,9 +1,12 @@
 //! The one way to change a handler.
 //!
-//! A deployment, a rollback, a replaced file and a reload all end in [`Activator::reconcile`]. It
-//! prepares the code, checks that it starts, and activates it. A changed setting or secret needs
-//! only the last step, [`Activator::activate`], and nothing else changes what a handler runs. The
+//! A deployment, a rollback, a replaced file and a reload all end in [`Activator::change`]. It
+//! prepares the code, checks that it starts, and activates it. A changed setting or secret needs only
+//! the last step, [`Activator::activate`]. Nothing else changes the active version or its values. The
 //! admin API takes the first two steps in advance, so that it can refuse a change.
+//!
+//! Callers name the code that they want with [`Activator::reconcile`]. Until that code runs, older
+//! code may run as a *stand-in*, so that messages needn't wait.
 //!
 //! **The tenant's settings belong to the code.** While new code is compiled, the old code keeps its
 //! old settings. **Secrets, grants and limits don't wait**, because a change may be a revocation.
@@ -15,7 +18,7 @@ use std::time::Duration;
 
 use futures_util::future::{Either, select};
 use parking_lot::Mutex;
-use pumphouse_config::{GrantChange, HandlerConfig};
+use pumphouse_config::HandlerConfig;
 use pumphouse_contract::ports::Version;
 use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion, PreparedVersion};
 use pumphouse_store::versions::{Permissions, Settings};
@@ -23,7 +26,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::folder::Component;
-use super::grants::{OperatorValues, add_tenant_values, has_files};
+use super::grants::{OperatorValues, add_tenant_values, defines, has_files};
 use crate::tenant_data::{HandlerData, TenantData};
 use crate::watch::config::ConfigFile;
 
@@ -39,10 +42,19 @@ pub(crate) enum Code<'a> {
     File(&'a Path),
     /// An upload. It is fetched from the store unless this host's disk has it.
     Upload(&'a Component),
-    /// The same, but it goes ahead of deployments.
+    /// An upload that a rollback has chosen. The host reads it before any waiting deployment.
     Rollback(&'a Component),
     /// The version that the handler ran before a reload.
-    Running(&'a LoadedVersion),
+    BeforeReload(&'a LoadedVersion),
+}
+
+/// Why code is activated.
+pub(super) enum Purpose {
+    /// The file or the history names it. It gets the tenant's current settings.
+    Wanted,
+    /// It only stands in for the wanted code, so it never replaces a version. If the tenant's current
+    /// settings belong to other code, it gets these.
+    StandIn(Arc<Settings>),
 }
 
 /// Changes the code and the values of one handler in the sandbox.
@@ -64,7 +76,8 @@ struct Values {
     operator: OperatorValues,
     /// The tenant's settings for the code that runs.
     settings: Arc<Settings>,
-    /// That of the tenants' data. `None` if the handler doesn't have these values yet.
+    /// The [generation](TenantData::generation) that was last applied. `None` if the operator's values
+    /// haven't been applied yet.
     generation: Option<u64>,
 }
 
@@ -73,9 +86,8 @@ struct Values {
 pub(super) struct Predecessor {
     version: Arc<LoadedVersion>,
     settings: Arc<Settings>,
-    has_same_path: bool,
-    /// Whether the reload has removed or changed one of its grants, which it may need.
-    has_lost_grants: bool,
+    /// The configuration that it last ran with.
+    config: Arc<HandlerConfig>,
 }
 
 impl Activator {
@@ -103,27 +115,40 @@ impl Activator {
     pub(super) async fn reconcile(&self, code: Code<'_>, digest: Option<&str>) -> Result<()> {
         if let Some(current) = self.loaded.current() {
             let is_running = Some(current.digest()) == digest;
-            return if is_running { Ok(()) } else { self.change(code, None).await };
+            return if is_running { Ok(()) } else { self.change(code, Purpose::Wanted).await };
         }
 
         let predecessor = self.predecessor.lock().clone();
         match predecessor {
-            Some(old) if old.has_same_path && Some(old.version.digest()) == digest => {
-                match self.keep_predecessor().await {
+            Some(old)
+                if old.config.component == self.config.component
+                    && Some(old.version.digest()) == digest =>
+            {
+                match self.start_predecessor().await {
                     // The host may have lost the compiled code, but the file is still there.
-                    Err(ComponentError::Host(_)) => self.change(code, None).await,
+                    Err(ComponentError::Host(_)) => self.change(code, Purpose::Wanted).await,
                     result => result,
                 }
             }
-            Some(old) if !old.has_lost_grants => self.change_with_stand_in(code).await,
+            Some(old) if self.can_stand_in(&old) => self.change_with_stand_in(code).await,
             // The old code may fail every message without its grants, so the messages wait.
-            Some(_) | None => self.change(code, None).await,
+            Some(_) | None => self.change(code, Purpose::Wanted).await,
         }
+    }
+
+    /// Whether the reload has taken nothing from the predecessor. A new value of the operator's would
+    /// hide the tenant's value with the same name.
+    fn can_stand_in(&self, old: &Predecessor) -> bool {
+        let secrets = self.data().secrets;
+        let is_hidden = |name: &String| defines(&self.config, name) && !defines(&old.config, name);
+        self.config.keeps_everything_of(&old.config)
+            && !old.settings.keys().chain(secrets.names()).any(is_hidden)
     }
 
     /// Lets the predecessor run while the new code is prepared, and if that is refused.
     async fn change_with_stand_in(&self, code: Code<'_>) -> Result<()> {
-        match select(pin!(self.change(code, None)), pin!(self.keep_predecessor())).await {
+        match select(pin!(self.change(code, Purpose::Wanted)), pin!(self.start_predecessor())).await
+        {
             Either::Left((Ok(()), _)) => Ok(()),
             Either::Left((Err(error), stand_in)) => {
                 let _ = stand_in.await;
@@ -134,35 +159,28 @@ impl Activator {
     }
 
     /// Runs the version from before the reload, unless the handler already has one.
-    pub(super) async fn keep_predecessor(&self) -> Result<()> {
+    pub(super) async fn start_predecessor(&self) -> Result<()> {
         let Some(old) = self.predecessor.lock().clone() else { return Ok(()) };
-        self.change(Code::Running(&old.version), Some(old.settings)).await
+        self.change(Code::BeforeReload(&old.version), Purpose::StandIn(old.settings)).await
     }
 
-    /// Prepares, checks and activates code. Code that only stands in for the wanted code has its own
-    /// `stand_in_settings`, and never replaces a version.
-    pub(super) async fn change(
-        &self,
-        code: Code<'_>,
-        stand_in_settings: Option<Arc<Settings>>,
-    ) -> Result<()> {
+    /// Prepares, checks and activates code.
+    pub(super) async fn change(&self, code: Code<'_>, purpose: Purpose) -> Result<()> {
+        let is_replacement = self.loaded.current().is_some();
         let version = self.prepare(code).await?;
 
         // If the configuration was replaced together with the file, its reload replaces this handler.
-        if let (Code::File(_), Some(config_file)) = (code, &self.config_file)
-            && self.loaded.current().is_some()
-        {
+        if is_replacement && let (Code::File(_), Some(config_file)) = (code, &self.config_file) {
             config_file.wait_for_reload().await;
         }
 
         // The host that took an upload has just started it. If the other hosts did that too, an
         // outage would leave them on different versions.
-        if self.config.component.is_some() || self.loaded.current().is_none() {
-            let settings = self.settings_for(Some(version.digest()), &self.data());
-            let settings = settings.or_else(|| stand_in_settings.clone()).unwrap_or_default();
+        if self.runs_file() || self.loaded.current().is_none() {
+            let settings = self.settings_of_new(&version, &purpose, &self.data())?;
             self.check_start(&version, &settings).await?;
         }
-        self.activate(&mut self.values.lock(), Some(version), stand_in_settings)
+        self.activate(&mut self.values.lock(), Some((version, purpose)))
     }
 
     /// Compiles the code, unless the cache has it. Runs none of it.
@@ -177,7 +195,7 @@ impl Activator {
                 component.fetch().await?;
                 self.loaded.prepare_rollback(component.path()).await
             }
-            Code::Running(version) => self.loaded.prepare_again(version).await,
+            Code::BeforeReload(version) => self.loaded.prepare_again(version).await,
         }
     }
 
@@ -194,24 +212,18 @@ impl Activator {
 
     /// Gives later calls this version, its settings and the latest secrets, in one step. Without a
     /// version, the code stays.
-    fn activate(
-        &self,
-        values: &mut Values,
-        version: Option<PreparedVersion>,
-        stand_in_settings: Option<Arc<Settings>>,
-    ) -> Result<()> {
+    fn activate(&self, values: &mut Values, new: Option<(PreparedVersion, Purpose)>) -> Result<()> {
         let (generation, data) = (self.tenant_data.generation(), self.data());
         let current = self.loaded.current();
-        if stand_in_settings.is_some() && current.is_some() {
-            return Ok(());
-        }
-
-        let settings = if let Some(new) = &version {
-            let settings = self.settings_for(Some(new.digest()), &data).or(stand_in_settings);
-            settings.ok_or_else(|| ComponentError::Host("a later change has replaced it".into()))?
-        } else {
-            let settings = self.settings_for(current.as_deref().map(Version::digest), &data);
-            settings.unwrap_or_else(|| values.settings.clone())
+        let (settings, version) = match new {
+            Some((_, Purpose::StandIn(_))) if current.is_some() => return Ok(()),
+            Some((version, purpose)) => {
+                (self.settings_of_new(&version, &purpose, &data)?, Some(version))
+            }
+            None => {
+                let settings = self.settings_for(current.as_deref().map(Version::digest), &data);
+                (settings.unwrap_or_else(|| values.settings.clone()), None)
+            }
         };
 
         let grants = values.operator.to_grants(&self.config);
@@ -227,13 +239,29 @@ impl Activator {
         Ok(())
     }
 
+    /// Fails if the history has meanwhile named other code than the wanted version.
+    fn settings_of_new(
+        &self,
+        version: &PreparedVersion,
+        purpose: &Purpose,
+        data: &HandlerData,
+    ) -> Result<Arc<Settings>> {
+        match (self.settings_for(Some(version.digest()), data), purpose) {
+            (Some(settings), _) => Ok(settings),
+            (None, Purpose::StandIn(settings)) => Ok(settings.clone()),
+            (None, Purpose::Wanted) => {
+                Err(ComponentError::Host("a later change has replaced it".into()))
+            }
+        }
+    }
+
     /// The tenant's current settings. `None` if they belong to other code than this.
     fn settings_for(&self, digest: Option<&str>, data: &HandlerData) -> Option<Arc<Settings>> {
-        // Without the store, only handlers that had no settings can be called.
+        // The store hasn't answered yet. If the handler has settings, `data` blocks its calls.
         let Ok(desired) = &data.desired else { return Some(Arc::default()) };
 
         let active = desired.state.active.as_ref().map(|active| active.as_str());
-        let is_other_code = self.config.component.is_none()
+        let is_other_code = !self.runs_file()
             && active.zip(digest).is_some_and(|(active, digest)| active != digest);
         (!is_other_code).then(|| desired.settings.clone())
     }
@@ -242,7 +270,7 @@ impl Activator {
     pub(super) fn update_values(&self) {
         let mut values = self.values.lock();
         if values.generation != Some(self.tenant_data.generation()) {
-            let failure = self.activate(&mut values, None, None).err();
+            let failure = self.activate(&mut values, None).err();
             let failure =
                 failure.map(|error| format!("with its new values, the component {error}"));
             let unreadable = values.operator.error().map(|error| error.to_string());
@@ -288,25 +316,28 @@ impl Activator {
     /// What this handler leaves to its replacement, which has this configuration.
     pub(super) fn to_predecessor(&self, next: &HandlerConfig) -> Option<Predecessor> {
         // An upload never stands in for a file, nor a file for an upload.
-        if self.config.component.is_some() != next.component.is_some() {
+        if self.runs_file() != next.component.is_some() {
             return None;
         }
 
-        let changes = HandlerConfig::compare_grants(Some(&self.config), Some(next));
         let values = self.values.lock();
-        Some(Predecessor {
-            version: self.loaded.current()?,
-            settings: values.settings.clone(),
-            has_same_path: self.config.component == next.component,
-            has_lost_grants: changes.iter().any(|(change, _)| *change != GrantChange::Added),
-        })
+        let Some(version) = self.loaded.current() else {
+            // A later reload may undo the one that has stopped the predecessor.
+            return self.predecessor.lock().clone();
+        };
+        let (settings, config) = (values.settings.clone(), Arc::new(self.config.clone()));
+        Some(Predecessor { version, settings, config })
+    }
+
+    fn runs_file(&self) -> bool {
+        self.config.component.is_some()
     }
 
     /// What the handler may use now.
     pub(crate) fn permissions(&self) -> Permissions {
         Permissions {
             secrets: self.data().secrets.names().cloned().collect(),
-            grants: self.config.list_grants().into_iter().collect(),
+            grants: self.config.list_permissions(),
             limits: self.config.limits,
         }
     }

@@ -14,7 +14,7 @@ use pumphouse_store::versions::{DesiredState, Digest};
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use super::activator::{Activator, Code};
+use super::activator::{Activator, Code, Purpose};
 use super::folder::{Component, Folder};
 
 /// After this many attempts, the host reports the rollout as failed, but keeps trying.
@@ -182,7 +182,7 @@ impl Task {
             folder.forget_last_run();
         }
         let Some(Component { digest, .. }) = &wanted.active else {
-            let _ = activator.keep_predecessor().await;
+            let _ = activator.start_predecessor().await;
             let is_lost = handler.current().is_some() || folder.last_run().is_some();
             return handler.set_problem(is_lost.then(|| LOST_HISTORY.to_owned()));
         };
@@ -250,7 +250,10 @@ impl Task {
             && let Some(settings) = folder.last_settings_of(&last_run).await
         {
             let component = folder.component(&last_run);
-            match activator.change(Code::Upload(&component), Some(Arc::new(settings))).await {
+            match activator
+                .change(Code::Upload(&component), Purpose::StandIn(Arc::new(settings)))
+                .await
+            {
                 Ok(()) => self.keep_file(component).await,
                 Err(error) => {
                     let handler = activator.loaded.name();

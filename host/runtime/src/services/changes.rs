@@ -6,16 +6,16 @@ use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Histo
 
 use super::Services;
 
-/// Changes a history that has the revision `expected`, and returns the new one. This host applies
+/// Changes a history if it still has this revision, and returns the new one. This host applies
 /// the change immediately, and the others within a second.
-pub(crate) async fn commit(
+pub(crate) async fn store_change(
     services: &Services,
     handler: &str,
-    expected: u64,
+    revision: u64,
     request: &ChangeRequest,
     author: &Author,
 ) -> Result<History, ChangeError> {
-    let history = services.store.versions.change(handler, expected, request).await?;
+    let history = services.store.versions.change(handler, revision, request).await?;
 
     if let HandlerChange::Setting(name, value) = &request.change {
         log_value_change(handler, "setting", name, value.is_some(), author);

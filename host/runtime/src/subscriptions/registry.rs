@@ -284,6 +284,10 @@ impl Subscriptions for Registry {
         depths::unread_queues(&self.active())
     }
 
+    fn is_paused_by_operator(&self, name: &str) -> bool {
+        self.pauses.lock().forbids(name, Actor::Tenant)
+    }
+
     fn set_paused<'a>(
         &'a self,
         name: &'a str,

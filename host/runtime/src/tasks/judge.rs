@@ -9,7 +9,7 @@ use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Snaps
 use tokio::time::sleep;
 
 use crate::handlers::ManagedHandler;
-use crate::services::changes::{check_canary_is_safe, commit};
+use crate::services::changes::{check_canary_is_safe, store_change};
 use crate::services::{Services, report};
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ async fn end_canary(
     let request = ChangeRequest { change, author: AUTHOR.to_owned(), permissions, quota: None };
 
     let handler = handler.loaded.name();
-    match commit(services, handler, revision, &request, &author).await {
+    match store_change(services, handler, revision, &request, &author).await {
         // After a conflict, another host or a user came first.
         Ok(_) | Err(ChangeError::Conflict) => {}
         Err(error) => tracing::warn!(handler, %error, "canary not ended; trying again"),

@@ -69,7 +69,7 @@ impl TenantRemoval {
         let configured: Names = registry.active().config.tenants.keys().cloned().collect();
         let mut own = self.last_known.read(|known| known.own_tenants.clone());
         if own != configured {
-            tenant_data.refresh_access().await?;
+            tenant_data.refresh_records_and_secrets().await?;
         }
 
         tenant_data.records.apply_resets(sandbox).await;
@@ -203,7 +203,7 @@ impl TenantLifecycle for TenantRemoval {
 
     fn restore<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a> {
         Box::pin(async move {
-            self.services.tenant_data.refresh_access().await?;
+            self.services.tenant_data.refresh_records_and_secrets().await?;
             if self.is_suspended(tenant) {
                 tracing::info!(target: "pumphouse::audit", caller, tenant, "tenant restored");
                 self.end_suspension(tenant).await?;

@@ -6,17 +6,20 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::store::StoreError;
-use pumphouse_store::versions::{DesiredState, History, Settings, Versions};
+use pumphouse_store::versions::{DesiredState, History, Settings, Snapshot, Versions};
 
 use super::Generation;
 use super::missing::Missing;
 use crate::state_folder::last_known::LastKnownFile;
 
-/// The part of a handler's history that applies now. Both fields come from the same revision.
+/// The part of a handler's history that applies now. The state and the settings come from the same
+/// write.
 #[derive(Default)]
-pub(crate) struct Desired {
+pub(crate) struct Revision {
     pub(crate) state: DesiredState,
     pub(crate) settings: Arc<Settings>,
+    /// Why the settings are missing.
+    problem: Option<String>,
 }
 
 pub(crate) struct KnownHistories {
@@ -29,7 +32,7 @@ pub(crate) struct KnownHistories {
 }
 
 struct Known {
-    handlers: BTreeMap<String, Arc<Desired>>,
+    handlers: BTreeMap<String, Arc<Revision>>,
     missing: Missing,
 }
 
@@ -50,18 +53,20 @@ impl KnownHistories {
     }
 
     /// What a handler should have, and why it must wait for its settings.
-    pub(super) fn of(&self, handler: &str) -> (Result<Arc<Desired>, StoreError>, Option<String>) {
+    pub(super) fn of(&self, handler: &str) -> (Result<Arc<Revision>, StoreError>, Option<String>) {
         let known = self.known.lock();
-        let desired = match known.missing.unread_because() {
+        let desired = match known.missing.first_read_error() {
             Some(error) => Err(error.clone()),
             None => Ok(known.handlers.get(handler).cloned().unwrap_or_default()),
         };
-        (desired, known.missing.problem_of(handler))
+        let unreadable = desired.as_ref().ok().and_then(|revision| revision.problem.clone());
+        (desired, unreadable.or_else(|| known.missing.problem_of(handler)))
     }
 
     pub(super) fn handlers_with_settings(&self) -> BTreeSet<String> {
         let known = self.known.lock();
-        let with_settings = known.handlers.iter().filter(|(_, it)| !it.settings.is_empty());
+        let with_settings =
+            known.handlers.iter().filter(|(_, it)| it.state.settings_digest.is_some());
         with_settings.map(|(name, _)| name).chain(known.missing.handlers()).cloned().collect()
     }
 
@@ -94,7 +99,7 @@ impl KnownHistories {
     }
 
     /// Keeps the known entry of each handler that hasn't changed.
-    async fn read_all(&self) -> Result<BTreeMap<String, Arc<Desired>>, StoreError> {
+    async fn read_all(&self) -> Result<BTreeMap<String, Arc<Revision>>, StoreError> {
         let states = self.store.list().await?.value;
         let known = self.known.lock().handlers.clone();
 
@@ -106,25 +111,43 @@ impl KnownHistories {
             }
         }
         for (name, state) in states {
-            let desired = match known.get(&name) {
-                Some(old) if old.state == state => old.clone(),
-                _ => Arc::new(self.add_settings(&name, state).await?),
+            let revision = match known.get(&name) {
+                Some(old) if old.state == state && old.problem.is_none() => old.clone(),
+                old => self.read_revision(&name, state, old).await?,
             };
-            handlers.insert(name, desired);
+            handlers.insert(name, revision);
         }
         Ok(handlers)
     }
 
-    async fn add_settings(
+    /// Reads the settings that belong to a new state. If only this handler's history can't be read,
+    /// the handler keeps its old revision, or else waits. Fails if the whole store does.
+    async fn read_revision(
         &self,
         handler: &str,
         state: DesiredState,
-    ) -> Result<Desired, StoreError> {
+        old: Option<&Arc<Revision>>,
+    ) -> Result<Arc<Revision>, StoreError> {
         if state.settings_digest.is_none() {
-            return Ok(Desired { state, settings: Arc::default() });
+            return Ok(Arc::new(Revision { state, ..Revision::default() }));
         }
-        let history = self.store.history(handler).await?.value;
-        Ok(Desired { state: history.desired, settings: Arc::new(history.settings) })
+
+        let error = match self.store.history(handler).await {
+            Ok(Snapshot { value: History { desired: state, settings, .. }, .. }) => {
+                return Ok(Arc::new(Revision {
+                    state,
+                    settings: Arc::new(settings),
+                    problem: None,
+                }));
+            }
+            Err(error) => error,
+        };
+        self.store.list().await?;
+
+        let problem = Some(format!("can't read the tenant's settings: {}", error.text));
+        Ok(old
+            .cloned()
+            .unwrap_or_else(|| Arc::new(Revision { state, problem, ..Revision::default() })))
     }
 
     /// Never replaces a history that another host has added meanwhile.
@@ -137,7 +160,8 @@ impl KnownHistories {
 
     /// Deletes a tenant's versions and settings. Returns whether there were any.
     pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
-        // Hosts wait for a lost history until the store has another one.
+        // If the store has lost a history, its handler stays blocked until the store has a new one. That
+        // must not affect a later tenant with the same name.
         let mut handlers = self.handlers_with_settings();
         handlers.retain(|handler| tenant_of(handler) == tenant);
         for handler in &handlers {
@@ -150,6 +174,6 @@ impl KnownHistories {
     }
 }
 
-fn is_same(a: &BTreeMap<String, Arc<Desired>>, b: &BTreeMap<String, Arc<Desired>>) -> bool {
+fn is_same(a: &BTreeMap<String, Arc<Revision>>, b: &BTreeMap<String, Arc<Revision>>) -> bool {
     a.keys().eq(b.keys()) && a.values().zip(b.values()).all(|(a, b)| Arc::ptr_eq(a, b))
 }

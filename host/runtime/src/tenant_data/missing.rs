@@ -28,7 +28,7 @@ impl Missing {
     }
 
     /// The store's error, if it has never answered.
-    pub(super) fn unread_because(&self) -> Option<&StoreError> {
+    pub(super) fn first_read_error(&self) -> Option<&StoreError> {
         if self.has_store_answered { None } else { self.first_error.as_ref() }
     }
 
@@ -53,7 +53,7 @@ impl Missing {
         if self.handlers.as_ref().is_some_and(|handlers| !handlers.contains(handler)) {
             return None;
         }
-        Some(match self.unread_because() {
+        Some(match self.first_read_error() {
             Some(error) => format!("{UNREAD}: {error}"),
             None => LOST.to_owned(),
         })

@@ -23,8 +23,8 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_store::Store;
 
 pub(crate) use self::document::{DecryptedSecrets, Document, Entry};
-pub(crate) use self::histories::Desired;
 use self::histories::KnownHistories;
+pub(crate) use self::histories::Revision;
 pub(crate) use self::key::SecretId;
 use self::key::SecretsKey;
 use self::records::KnownRecords;
@@ -42,7 +42,7 @@ pub(crate) struct TenantData {
 /// What a tenant has given one handler.
 pub(crate) struct HandlerData {
     /// The store's error, if it has never answered.
-    pub(crate) desired: Result<Arc<Desired>, StoreError>,
+    pub(crate) desired: Result<Arc<Revision>, StoreError>,
     pub(crate) secrets: Arc<DecryptedSecrets>,
     /// Why the handler must not be called: its tenant is suspended, or values are missing.
     pub(crate) blocked_by: Option<String>,
@@ -96,18 +96,19 @@ impl TenantData {
         HandlerData { desired, secrets, blocked_by }
     }
 
-    /// Reads everything that has changed. Damaged histories don't keep a secret from being revoked.
+    /// Reads everything that has changed. The secrets are read even if the histories can't be, so
+    /// that a revocation still applies.
     pub(crate) async fn refresh(&self) -> Result<(), StoreError> {
         // A version may need a secret that was set just before its deployment. So the secrets are
         // read once more before a changed history takes effect.
-        let before_changes = async || drop(self.refresh_access().await);
+        let before_changes = async || drop(self.refresh_records_and_secrets().await);
         let (histories, access) =
-            join(self.histories.refresh(before_changes), self.refresh_access()).await;
+            join(self.histories.refresh(before_changes), self.refresh_records_and_secrets()).await;
         access.and(histories)
     }
 
-    /// Reads the suspensions, the resets and the secrets.
-    pub(crate) async fn refresh_access(&self) -> Result<(), StoreError> {
+    /// Like [`Self::refresh`], but leaves out the histories.
+    pub(crate) async fn refresh_records_and_secrets(&self) -> Result<(), StoreError> {
         let refresh = async {
             self.records.refresh().await?;
             self.secrets.refresh().await

@@ -12,7 +12,8 @@ use super::Generation;
 use crate::error::run_blocking;
 use crate::state_folder::last_known::LastKnownFile;
 
-/// The tenants' records. They are small and not secret, so the copy is the one on the disk.
+/// The tenants' records. They are small and not secret, so this host keeps its whole copy in the
+/// [`LastKnownFile`].
 pub(crate) struct KnownRecords {
     store: Arc<dyn TenantRecords>,
     last_known: Arc<LastKnownFile>,

@@ -258,6 +258,13 @@ async fn a_file_that_does_not_start_keeps_the_old_version_unless_that_loses_a_gr
 
     fixture.reload("grants.settings = { first = '1', second = 'other' }").await;
     wait_for_status("").await;
+
+    // Undoing that brings the old version back. A wider grant takes nothing from it.
+    for methods in ["'GET'", "'GET', 'POST'"] {
+        let http = format!("grants.http = [{{ host = 'example.com', methods = [{methods}] }}]");
+        fixture.reload(&format!("grants.settings = {{ first = '1', second = '2' }}\n{http}")).await;
+        wait_for_status(&sha256(&version(1))).await;
+    }
 }
 
 #[tokio::test]

@@ -279,6 +279,11 @@ impl WarmPool {
         if let Some(slot) = self.take_idle(min_size) {
             return (slot, Duration::ZERO);
         }
+        self.acquire_new(min_size).await
+    }
+
+    /// Like [`Self::acquire`], but leaves the idle instances alone unless slots or memory are short.
+    pub(crate) async fn acquire_new(&self, min_size: u64) -> (InstanceSlot, Duration) {
         let mut slot = self.pool.acquire(&self.group).await;
         if slot.instance.is_none() || !slot.has_room_for(min_size) {
             (slot.instance, slot.memory) = (None, None);

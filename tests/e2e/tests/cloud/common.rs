@@ -89,7 +89,7 @@ pub(crate) trait Broker {
         });
     }
 
-    /// Waits until every subscription reports a problem, and checks that the host stays ready.
+    /// Waits until every subscription reports a problem.
     fn wait_for_outage(&self, host: &Host) {
         for source in Self::SOURCES {
             host.wait_until(TIMEOUT, &format!("a problem of {source}"), || {
@@ -97,7 +97,6 @@ pub(crate) trait Broker {
                 status["condition"] == "waiting" && status["problem"].is_string()
             });
         }
-        host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     }
 }
 

@@ -194,7 +194,11 @@ fn only_work_that_needs_postgres_waits_for_it() {
     host.kill();
     let restarted = a.spawn();
     wait_for_condition(&restarted, PLAIN, "paused");
-    assert_eq!(restarted.readiness(), 200);
+
+    // It isn't ready only because its other subscription needs the store.
+    restarted.wait_until(TIMEOUT, "the reason", || {
+        get(&format!("{}/readyz", a.admin())).unwrap().text.contains("subscriptions-failed")
+    });
 }
 
 fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {

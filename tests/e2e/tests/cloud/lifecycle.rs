@@ -106,12 +106,15 @@ pub(crate) fn the_host_waits_for_an_unavailable_broker<B: Broker>() {
     block_on(broker.network().take_down());
     let mut host = env.spawn_through(&["sh", "-c", "exec \"$@\" >stdout.txt", "sh"]);
     broker.wait_for_outage(&host);
+    assert_eq!(host.readiness(), 503, "it must not replace a working host");
     block_on(broker.network().restore());
     host.wait_ready();
+    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
     broker.assert_receiving(&host);
 
     block_on(broker.network().take_down());
     broker.wait_for_outage(&host);
+    assert_eq!(host.readiness(), 200);
     host.wait_for_line(RECEIVE_FAILED);
     let attempts = || host.metrics().sum("pumphouse_receive_errors_total", &[]) as usize;
     let lines = || host.log.with_message(RECEIVE_FAILED).len();
@@ -179,7 +182,7 @@ pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
             problem.as_str().is_some_and(|problem| problem.contains(&broker.queue(source)))
         });
     }
-    host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
+    assert_eq!(host.readiness(), 503);
 
     assert_eq!(broker.env().start().stop(), 0);
     host.wait_ready();

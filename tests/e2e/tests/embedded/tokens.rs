@@ -402,6 +402,8 @@ fn a_tenant_cannot_lift_the_operators_pause() {
         assert!(output.code == 1 && output.stderr.contains("only the operator"), "{output:#?}");
     }
     assert!(is_paused(&host));
+    let redrive = as_tenant(&env, &token, &["dead-letters", "redrive", "--all"]);
+    assert!(redrive.code == 1 && redrive.stderr.contains("only the operator"), "{redrive:#?}");
 
     let _ = env.command("resume", &["work"]).ok();
     let _ = tenant("pause").ok();

@@ -48,7 +48,8 @@ impl VersionContext {
         {
             messages.count_in(memory);
         }
-        let is_first_call = reused.is_none() && call.purpose != Purpose::CheckStart;
+        let (is_new_instance, has_message) =
+            (reused.is_none(), call.purpose != Purpose::CheckStart);
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
 
         if let Some(identity) = &self.remote.identity
@@ -71,8 +72,8 @@ impl VersionContext {
             // cached an outage's error.
             drop(kept);
         } else {
-            if is_first_call && finished.report.result.is_err() {
-                self.starts.record_failed_call();
+            if has_message && finished.report.result.is_err() {
+                self.starts.record_failed_call(is_new_instance);
             }
             if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
                 memory.record_call(finished.report.usage.memory_peak, &outbox);
@@ -89,7 +90,7 @@ impl VersionContext {
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.
     async fn start_instance(&self) -> Result<Outcome, Fault> {
         let loaded = self.component.get().await?;
-        let (slot, _) = self.instances.acquire(0).await;
+        let (slot, _) = self.instances.acquire_new(0).await;
         let invocation = &no_message();
         let log = Arc::new(CallLog::new(self.log.clone(), invocation));
         let (purpose, abort) = (Purpose::CheckStart, AbortSignal::for_deployment());

@@ -14,16 +14,20 @@ use crate::errors::ComponentError;
 
 /// The delay between two attempts doubles up to this. Many failed logins can lock an account.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
+/// An instance whose import has failed tries it again in its next call. So for this long after a
+/// failed start, a failure in any instance may be another one.
+const SUSPICION_TIME: Duration = Duration::from_mins(5);
 
 /// Whether the instances of one version start.
 #[derive(Default)]
 pub(super) struct StartMonitor {
-    /// Counts the calls that failed in a new instance.
+    /// Counts the failed calls whose instance may not have started.
     failed_calls: AtomicU64,
     /// The value of `failed_calls` when the latest check began. Locked during a check, so that one
     /// check serves all calls that failed before it.
     checked_calls: Arc<tokio::sync::Mutex<u64>>,
     failure: Mutex<Option<Failure>>,
+    last_failed_at: Mutex<Option<Instant>>,
 }
 
 /// The result of the latest check, if the instance didn't start.
@@ -34,8 +38,12 @@ struct Failure {
 }
 
 impl StartMonitor {
-    pub(super) fn record_failed_call(&self) {
-        self.failed_calls.fetch_add(1, Ordering::Relaxed);
+    pub(super) fn record_failed_call(&self, is_new_instance: bool) {
+        let has_failed_recently =
+            || self.last_failed_at.lock().is_some_and(|at| at.elapsed() < SUSPICION_TIME);
+        if is_new_instance || has_failed_recently() {
+            self.failed_calls.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Why instances don't start.
@@ -47,7 +55,7 @@ impl StartMonitor {
         ))
     }
 
-    /// Runs `check` if a new instance has failed its call since the latest check began. Returns
+    /// Runs `check` if [`Self::record_failed_call`] has counted a call since the latest check began. Returns
     /// whether instances fail to start. Cancel-safe.
     pub(super) async fn check_if_in_doubt(
         &self,
@@ -91,6 +99,7 @@ impl StartMonitor {
             }
             let retry_delay =
                 earlier_delay.map_or(Duration::from_secs(1), |it| MAX_RETRY_DELAY.min(it * 2));
+            *self.last_failed_at.lock() = Some(Instant::now());
             *failure = Some(Failure { detail: fault.detail, retry_delay, at: Instant::now() });
         } else if earlier_delay.is_some() && result.is_ok() {
             tracing::info!(handler, "instances start again");

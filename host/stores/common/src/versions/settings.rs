@@ -52,7 +52,7 @@ pub struct LastRun {
 pub struct Permissions {
     /// The names of the secrets that its tenant has set.
     pub secrets: BTreeSet<String>,
-    /// The operator's grants, as `pumphouse check` lists them.
+    /// What the operator's grants allow, such as `tcp db.internal:3306`.
     pub grants: BTreeSet<String>,
     /// The limits of each call.
     pub limits: Limits,
