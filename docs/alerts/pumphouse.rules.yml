@@ -85,13 +85,14 @@ groups:
           summary: "There are no metrics from any host"
           description: "The host is down, or its admin address can't be reached."
 
+      # The host decides what is healthy, so this agrees with `pumphouse status` and the web UI.
       - alert: PumphouseSubscriptionUnhealthy
         expr: min by (subscription) (pumphouse_subscription_healthy) == 0
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.subscription }} makes no progress, or a message is stuck"
+          summary: "The messages of {{ $labels.subscription }} fail or wait, or it has another problem"
           description: "`pumphouse status` says why."
 
       - alert: PumphouseBrokerUnreachable
@@ -173,15 +174,6 @@ groups:
         annotations:
           summary: "{{ $labels.handler }} fails on messages of {{ $labels.subscription }}: {{ $labels.kind }}"
           description: "The log has the handler's backtrace and its last lines."
-
-      - alert: PumphouseMostCallsFault
-        expr: sum by (subscription, handler) (rate(pumphouse_faults_total[10m])) > 0.5 * sum by (subscription, handler) (rate(messaging_process_duration_seconds_count[10m]))
-        for: 10m
-        labels:
-          severity: critical
-        annotations:
-          summary: "More than half of the calls of {{ $labels.handler }} for {{ $labels.subscription }} fail"
-          description: "Restore the last component file that worked."
 
       - alert: PumphouseHandlerUpdateRejected
         expr: max by (handler) (pumphouse_handler_update_rejected) == 1

@@ -14,12 +14,12 @@ use crate::limits::shared::SharedLimit;
 use crate::progress::Progress;
 use crate::record::activity::ActivityRecorder;
 use crate::record::oldest::OldestUnfinished;
-use crate::record::stall::StallDetector;
+use crate::record::removals::Removals;
 
 #[derive(Default)]
 pub(crate) struct Carryover {
     pub(crate) hold: Hold,
-    pub(crate) stalls: StallDetector,
+    pub(crate) removals: Removals,
     pub(crate) oldest_unfinished: OldestUnfinished,
     /// By ordering key.
     pub(crate) lanes: Lanes,

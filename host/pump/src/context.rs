@@ -19,7 +19,7 @@ use crate::limits::hold::Hold;
 use crate::progress::Progress;
 use crate::receive::open::Receives;
 use crate::record::Recorder;
-use crate::record::stall::StallDetector;
+use crate::record::removals::Removals;
 use crate::record::subscription::SubscriptionRecorder;
 use crate::settings::Subscription;
 use crate::signals::Signals;
@@ -86,8 +86,8 @@ impl Context {
         &self.carryover.hold
     }
 
-    pub(crate) fn stalls(&self) -> &StallDetector {
-        &self.carryover.stalls
+    pub(crate) fn removals(&self) -> &Removals {
+        &self.carryover.removals
     }
 
     pub(crate) fn capabilities(&self) -> &Capabilities {

@@ -86,9 +86,11 @@ impl Health {
         let state = self.state.lock();
         match state.condition {
             Condition::Starting | Condition::Undeployed | Condition::Waiting => false,
-            Condition::Running | Condition::Paused | Condition::Held | Condition::Stalled => {
-                state.outages.is_empty()
-            }
+            Condition::Running
+            | Condition::Paused
+            | Condition::Held
+            | Condition::Failing
+            | Condition::Stalled => state.outages.is_empty(),
             Condition::Draining | Condition::Stopped => true,
         }
     }

@@ -268,7 +268,7 @@ async fn handle(
             Err(RedriveError::Duplicate)
         }
         Decision::Ack => {
-            binding.recorder().confirmed(&decision);
+            binding.recorder().confirmed(message, &decision);
             Ok(())
         }
         // Only an acknowledgement is a success (D-4).

@@ -1,4 +1,7 @@
 //! Says whether a pump works, and why not.
+//!
+//! This is the only definition of health: `pumphouse status`, the web UI, the metric and its alert
+//! show the condition and the problem from here. `record/results.rs` judges each binding's messages.
 
 use std::time::Duration;
 
@@ -68,19 +71,20 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
         return (Condition::Waiting, Some(problem));
     }
 
+    let failing = context.bindings.iter().find_map(|binding| failing_messages(context, binding));
     let long_hold = context.hold().problem(context.carryover.totals().handled, context.now());
     if context.hold().is_active() {
-        return (Condition::Held, long_hold);
+        return (Condition::Held, long_hold.or(failing.map(|(_, problem)| problem)));
     }
 
-    let stuck = context.stalls().stuck_message(context.now());
+    let stuck = context.removals().stuck_message(context.now());
     let stuck = first_problem(Binding::crash_guard_problem).or(stuck);
     let stuck = first_problem(Binding::lock_problem).or(stuck);
     let stuck = stuck.or_else(|| missing_count(context));
-    let stall = long_hold.or_else(|| context.stalls().stall_reason(context.now()));
-    let (condition, problem) = match stall.or_else(|| blocked_reason(context)) {
+    let stall = || Some((Condition::Stalled, long_hold.or_else(|| blocked_reason(context))?));
+    let (condition, problem) = match failing.or_else(stall) {
         // A stuck message is the more specific cause.
-        Some(stall) => (Condition::Stalled, stuck.or(Some(stall))),
+        Some((condition, problem)) => (condition, stuck.or(Some(problem))),
         None => (Condition::Running, stuck),
     };
 
@@ -88,6 +92,13 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     let problems = problem.into_iter().chain(context.subscription.source.problem());
     let problems = problems.chain(context.limits.memory.problem());
     (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
+}
+
+fn failing_messages(context: &Context, binding: &Binding) -> Option<(Condition, String)> {
+    let version = binding.settings().handler.version();
+    let results = &binding.recorder().activity.results;
+    let (condition, problem) = results.problem(version.digest(), context.now())?;
+    Some((condition, context.subscription.about(binding.name(), &problem)))
 }
 
 fn missing_count(context: &Context) -> Option<String> {
@@ -98,7 +109,7 @@ fn missing_count(context: &Context) -> Option<String> {
 /// Why the pump settles or receives nothing at all, if it is blocked.
 fn blocked_reason(context: &Context) -> Option<String> {
     let max_wait = context.subscription.settings.lease.deadline.saturating_add(MAX_EXTRA_WAIT);
-    if context.now().since(context.stalls().last_removal()) <= max_wait {
+    if context.now().since(context.removals().last_removal()) <= max_wait {
         return None;
     }
 

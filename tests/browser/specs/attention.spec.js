@@ -5,28 +5,22 @@ import { expect, test } from "@playwright/test";
 
 // The page reads its address when its modules load.
 globalThis.location = { pathname: "/" };
-const { findAttention, subscriptionsToWatch, uncountedDestinations } =
+const { findAttention, uncountedDestinations } =
   await import("../../../host/admin/ui/lib/attention.js");
 
-test("rejections without dead letters and uncounted destinations are reported", () => {
-  const subscription = { name: "a", handler: "acme/a", healthy: true, condition: "running" };
-  const status = { handlers: [], subscriptions: [{ ...subscription, rejected: 9 }] };
-  const summary = { total: 0, groups: [], destinations: [] };
-  expect(subscriptionsToWatch(status.subscriptions)).toEqual(["a"]);
+test("a failing subscription is shown with its cause", () => {
+  const problem = "59 of the last 60 messages failed";
+  const subscriptions = [
+    { name: "a", handler: "acme/a", healthy: true, condition: "running", rejected: 9 },
+    { name: "b", handler: "acme/b", healthy: false, condition: "failing", problem },
+  ];
+  const found = findAttention({ handlers: [], subscriptions });
+  expect(found).toMatchObject([
+    { level: "error", subject: "b", text: "is failing", detail: problem },
+  ]);
+});
 
-  const hour = (last) => [...Array(60 - last.length).fill(0), ...last];
-  for (const [rejected, handled, items] of [
-    [[3, 0, 3, 3, 0], [], 1],
-    [[9], [], 0],
-    [[3, 3, 3, 0], [1], 0],
-    [[3, 3, 3], [5, 5, 5], 0],
-    [[3, 3, 3, ...Array(15).fill(0)], [], 0],
-  ]) {
-    const a = { rejected: hour(rejected), handled: hour(handled), waiting: hour([]) };
-    const found = findAttention(status, summary, { subscriptions: { a } });
-    expect(found, `${rejected} and ${handled}`).toHaveLength(items);
-  }
-
+test("uncounted destinations are reported", () => {
   const destinations = [
     { name: "empty", is_configured: true, depth: 0 },
     { name: "silent", is_configured: true, depth: null },

@@ -52,6 +52,7 @@ test("the views in the documentation", async ({ page, store, startHost }) => {
   });
   const stopTraffic = startTraffic(host);
   await addHistory(store);
+  await waitFor("billing has recovered", async () => (await host.subscription("billing")).healthy);
 
   await signIn(page, host, await host.createToken("acme/laptop", "operate"));
   await expect(heading(page)).toHaveText("3 things need attention");

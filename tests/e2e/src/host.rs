@@ -129,7 +129,8 @@ impl Host {
         get(&format!("{}/readyz", self.base)).map_or(0, |response| response.status)
     }
 
-    /// Whether every subscription receives or is paused, and no file was rejected.
+    /// Whether every subscription receives or is paused, and no file was rejected. Its messages may
+    /// fail.
     #[must_use]
     pub fn is_working(&self) -> bool {
         let status = self.status();
@@ -140,7 +141,7 @@ impl Host {
         };
 
         let works = |subscription: &Value| {
-            matches!(subscription["condition"].as_str(), Some("running" | "paused"))
+            matches!(subscription["condition"].as_str(), Some("running" | "failing" | "paused"))
         };
         subscriptions.iter().all(works)
             && handlers.iter().all(|handler| handler["problem"].is_null())

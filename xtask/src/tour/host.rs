@@ -112,7 +112,9 @@ impl Host {
             let status = host.status()?;
             let subscriptions = status["subscriptions"].as_array().cloned().unwrap_or_default();
             Ok(!subscriptions.is_empty()
-                && subscriptions.iter().all(|entry| entry["condition"] == "running"))
+                && subscriptions
+                    .iter()
+                    .all(|it| it["condition"] == "running" || it["condition"] == "failing"))
         })
     }
 

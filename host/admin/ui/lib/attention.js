@@ -12,10 +12,7 @@ const MIN_GROWTH = 100;
 /** A backlog must grow in two periods of this length in a row, so that a burst doesn't count. */
 const GROWTH_MINUTES = 3;
 
-/** Rejections must be the majority in this many minutes in a row. Idle minutes don't count. */
-const REJECTING_MINUTES = 3;
-
-/** Older rejections and failed workers don't count. */
+/** Older failures of workers don't count. */
 const RECENT_MINUTES = 15;
 
 /** A message that has been retried for this long needs attention. */
@@ -27,7 +24,6 @@ const MAX_SERIES = 100;
 const EXPLANATIONS = new Map([
   ["starting", "its broker hasn't answered yet"],
   ["held", "its handler has asked for a hold"],
-  ["stalled", "no message was completed for a minute"],
   ["waiting", "something that it needs is unavailable"],
   ["draining", "it finishes its last messages"],
 ]);
@@ -47,7 +43,6 @@ export function findAttention(status, summary, activity) {
     ...each(summary?.destinations, unknownItems),
     ...each(status.subscriptions, (it) => subscriptionItems(it, handlers)),
     ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
-    ...each(status.subscriptions, (it) => rejectionItems(it, seriesOf(activity, it.name), summary)),
     ...each(status.subscriptions, unfinishedItems),
     ...each(status.unread_queues, queueItems),
   ];
@@ -56,9 +51,8 @@ export function findAttention(status, summary, activity) {
 
 /** The subscriptions whose activity `findAttention` needs. */
 export function subscriptionsToWatch(subscriptions) {
-  const weight = ({ waiting, rejected }) => (waiting >= MIN_GROWTH ? waiting : 0) + rejected;
-  const candidates = subscriptions.filter((it) => weight(it) > 0 && isRunning(it));
-  const largest = candidates.sort((a, b) => weight(b) - weight(a)).slice(0, MAX_SERIES);
+  const candidates = subscriptions.filter((it) => it.waiting >= MIN_GROWTH && isRunning(it));
+  const largest = candidates.sort((a, b) => b.waiting - a.waiting).slice(0, MAX_SERIES);
   return largest.map((it) => it.name).sort();
 }
 
@@ -247,29 +241,6 @@ function* backlogItems(subscription, series) {
     const before = `${number(first)} about ${2 * GROWTH_MINUTES} minutes ago`;
     yield item("warning", "backlog", name, "has a growing backlog", {
       detail: `${number(waiting)} messages wait, up from ${before}`,
-      ...investigate(subscription),
-    });
-  }
-}
-
-/** Rejections leave no dead letters here if they have no destination, or one that tenants share. */
-function* rejectionItems(subscription, series, summary) {
-  if (!series || !summary) return;
-
-  const { name, handler } = subscription;
-  const owners = [handler, ...handlersOf(subscription)];
-  if (summary.groups.some((group) => owners.includes(group.handler))) return;
-
-  const minutes = series.rejected.map((rejected, at) => ({
-    rejected,
-    handled: series.handled[at],
-  }));
-  const active = minutes.slice(-RECENT_MINUTES).filter((it) => it.rejected + it.handled > 0);
-  const latest = active.slice(-REJECTING_MINUTES);
-  if (latest.filter((it) => it.rejected > it.handled).length === REJECTING_MINUTES) {
-    const rejected = number(sum(active.map((it) => it.rejected)));
-    yield item("warning", "rejections", name, "has rejected most of its latest messages", {
-      detail: `${rejected} in the last ${RECENT_MINUTES} minutes`,
       ...investigate(subscription),
     });
   }

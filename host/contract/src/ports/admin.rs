@@ -38,7 +38,9 @@ pub enum Condition {
     Held,
     /// None of its handlers has a version yet, so its messages wait for a deployment.
     Undeployed,
-    /// The broker answers, but no message has been removed for a minute although there are some.
+    /// Most of the recent messages of one of its handlers have failed.
+    Failing,
+    /// The broker answers, but messages have waited for a minute or more, and none has succeeded.
     Stalled,
     /// The last receive failed or timed out.
     Waiting,
@@ -58,6 +60,7 @@ impl Condition {
             Self::Paused => "paused",
             Self::Held => "held",
             Self::Undeployed => "undeployed",
+            Self::Failing => "failing",
             Self::Stalled => "stalled",
             Self::Waiting => "waiting",
             Self::Draining => "draining",
@@ -113,7 +116,7 @@ pub struct BindingStatus {
 }
 
 impl SubscriptionStatus {
-    /// Whether the subscription makes progress, has nothing to do, or is paused on purpose.
+    /// Whether the subscription handles its messages, has nothing to do, or is paused on purpose.
     #[must_use]
     pub fn is_healthy(&self) -> bool {
         matches!(

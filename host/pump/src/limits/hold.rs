@@ -6,7 +6,7 @@ use pumphouse_contract::Mono;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::record::stall::Streak;
+use crate::record::streak::Streak;
 
 /// Whether a subscription is held.
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl Hold {
             let end = now.plus(until - start);
 
             let earlier = latest.and_then(|latest| latest.streak_at(handled));
-            let streak = Streak::new(now, end, end).after(earlier);
+            let streak = Streak::extend(earlier, now, end);
             *latest = Some(Latest { until, streak, handled });
         });
     }
@@ -58,12 +58,10 @@ impl Hold {
     pub(crate) fn problem(&self, handled: u64, now: Mono) -> Option<String> {
         let streak = (*self.0.borrow())?.streak_at(handled)?;
 
-        streak.is_stall(now).then(|| {
-            format!(
-                "the handler has held the subscription for {} s without handling a message; `pumphouse resume` ends a hold",
-                streak.length(now).as_secs()
-            )
-        })
+        let seconds = streak.stalled_for(now)?.as_secs();
+        Some(format!(
+            "the handler has held the subscription for {seconds} s without handling a message; `pumphouse resume` ends a hold"
+        ))
     }
 
     fn active_until(&self) -> Option<Instant> {

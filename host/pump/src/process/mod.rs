@@ -179,9 +179,10 @@ impl Processor<'_> {
         let Attempt { record, waiter, .. } = &mut attempt;
         let action = self.end_attempt(binding.recorder(), record, &decision, waiter).await;
 
-        let is_removed = self.settle(action, record.span.context(), waiter).await;
+        let is_removed =
+            self.settle(action, Some(binding.recorder()), record.span.context(), waiter).await;
         if is_removed {
-            binding.recorder().confirmed(&decision);
+            binding.recorder().confirmed(self.leased.message(), &decision);
         }
         is_removed
     }
@@ -259,11 +260,12 @@ impl Processor<'_> {
         action
     }
 
-    /// Sends the action to the broker. Returns whether the broker has removed the message. `trace`
-    /// is for the log line about a failure.
+    /// Sends the action to the broker. Returns whether the broker has removed the message. A failed
+    /// removal counts against the binding that it was `decided_by`. `trace` is for its log line.
     async fn settle(
         &self,
         action: Action,
+        decided_by: Option<&Recorder>,
         trace: Option<TraceContext>,
         waiter: &mut Waiter<'_>,
     ) -> bool {
@@ -279,6 +281,11 @@ impl Processor<'_> {
             self.incoming.log_span(trace).in_scope(|| {
                 recorder.explain_unsettled(message, action, &error, self.leased.time_left());
             });
+            if action == Action::Remove
+                && let Some(binding) = decided_by
+            {
+                binding.not_removed(message, &error.text, self.leased.time_left());
+            }
 
             let was_draining = signals.drain.is_cancelled();
             let can_retry = action == Action::Remove && error.failure == SettleFailure::Retry;
@@ -333,7 +340,7 @@ impl Processor<'_> {
         self.count_release_without_outcome();
         self.undo_count();
         waiter.slot.free();
-        self.settle(Action::Release(delay), None, waiter).await;
+        self.settle(Action::Release(delay), None, None, waiter).await;
     }
 
     /// Counts the delivery once, although a recall reaches each of its bindings.
@@ -376,9 +383,9 @@ impl Processor<'_> {
         let mut record = AttemptRecord::new(&self.incoming);
         let action = self.end_attempt(recorder, &mut record, &decision, waiter).await;
 
-        let is_removed = self.settle(action, record.span.context(), waiter).await;
+        let is_removed = self.settle(action, None, record.span.context(), waiter).await;
         if is_removed {
-            recorder.confirmed(&decision);
+            recorder.confirmed(self.leased.message(), &decision);
         }
         is_removed
     }
@@ -414,11 +421,12 @@ impl Processor<'_> {
             Action::Remove => Action::Remove,
         };
 
-        let is_removed = self.settle(action, None, waiter).await;
+        let decided_by = last.as_ref().map(|(binding, _)| binding.recorder());
+        let is_removed = self.settle(action, decided_by, None, waiter).await;
         if is_removed {
             schedule.forget();
             if let Some((binding, decision)) = last {
-                binding.recorder().confirmed(&decision);
+                binding.recorder().confirmed(self.leased.message(), &decision);
             }
         }
         is_removed
@@ -468,7 +476,7 @@ impl Processor<'_> {
                 break;
             }
             if action == Action::Remove {
-                binding.recorder().confirmed(&decision);
+                binding.recorder().confirmed(self.leased.message(), &decision);
             }
         }
         None

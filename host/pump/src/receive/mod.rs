@@ -201,7 +201,7 @@ impl Receiver {
 
     /// While removals keep failing, the time until the pump may receive one more message.
     fn time_until_probe(&self) -> Option<Duration> {
-        self.context.stalls().receive_delay(self.context.now())
+        self.context.removals().receive_delay(self.context.now())
     }
 
     /// Waits until the next probe is due. Returns `None` unless the pump is slowed down.

@@ -8,6 +8,8 @@ use pumphouse_contract::activity::{Activity, RecentError};
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::{Decision, Fault, FaultKind, Timestamp};
 
+use super::results::RecentResults;
+
 /// How many different errors are counted. A new one replaces the least recent.
 const MAX_ERRORS: usize = 16;
 
@@ -30,6 +32,7 @@ pub(crate) struct ActivityRecorder {
     pub(crate) deferred: Counter,
     rejected: Counter,
     failed: Counter,
+    pub(crate) results: RecentResults,
     /// The counters at the last [`Self::take_counts`].
     taken: Mutex<Counts>,
     /// Pairs of a version's digest and an error, most recent first.

@@ -66,10 +66,6 @@ impl<'a> AttemptRecord<'a> {
         }
     }
 
-    pub(crate) fn fault(&self) -> Option<&Fault> {
-        self.call.as_ref()?.fault()
-    }
-
     /// Whether the handler has failed, or deferred without choosing a delay.
     pub(crate) fn uses_backoff(&self) -> bool {
         self.call.as_ref().is_some_and(|call| match &call.report.result {

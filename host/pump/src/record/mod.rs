@@ -1,7 +1,7 @@
 //! Tells operators what has happened to messages.
 //!
 //! Each attempt has one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the
-//! metrics, the log, the trace, `tail`, the stall detector, and the counts of `status` and of
+//! metrics, the log, the trace, `tail`, the binding's health, and the counts of `status` and of
 //! tenants. It does that at three moments, because an outage can put hours between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
@@ -15,8 +15,10 @@ pub(crate) mod activity;
 pub(crate) mod attempt;
 pub(crate) mod log;
 pub(crate) mod oldest;
+pub(crate) mod removals;
+pub(crate) mod results;
 mod spans;
-pub(crate) mod stall;
+pub(crate) mod streak;
 pub(crate) mod subscription;
 pub(crate) mod tail;
 
@@ -27,13 +29,16 @@ use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
-    Action, DeliveryResult, Event, Handler, Interruption, Observer, RetryCause, Version,
+    Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause, Version,
 };
-use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Mono, Outcome, Rejection};
+use pumphouse_contract::{
+    CallReport, Decision, Fault, FaultKind, Message, Mono, Outcome, Rejection,
+};
 
 use self::activity::ActivityRecorder;
 use self::attempt::{AttemptRecord, TimedReport};
 use self::log::{MAX_TEXT_BYTES, short_id};
+use self::results::Failure;
 use self::spans::DeliverySpan;
 use self::subscription::SubscriptionRecorder;
 use crate::settings::{BindingSettings, Subscription};
@@ -120,9 +125,14 @@ impl Recorder {
             self.count_without_call(record, decision);
         }
         if let Some(Action::Release(delay)) = action
-            && !self.is_for_unmatched()
+            && let Decision::Release { is_shortened: true, .. } = decision
         {
-            self.record_release(record, decision, delay);
+            self.observer.record(Event::DelayShortened);
+            self.parent.delay_shortened(record, delay);
+        }
+        // A dead letter that fails again says nothing about the source's messages.
+        if let Some(action) = action {
+            self.record_failed_attempt(record, decision, action);
         }
         self.end_span(record, decision);
 
@@ -140,8 +150,17 @@ impl Recorder {
     }
 
     /// Counts a message as handled or rejected. Before the confirmation, it may still come back.
-    pub(crate) fn confirmed(&self, decision: &Decision) {
+    pub(crate) fn confirmed(&self, message: &Message, decision: &Decision) {
         self.activity.record_done(decision);
+        if *decision == Decision::Ack && !self.is_for_unmatched() {
+            self.activity.results.record_success(&message.id, self.subscription().clock.mono());
+        }
+    }
+
+    /// Records that the broker didn't confirm a decision, so that the message comes back.
+    pub(crate) fn not_removed(&self, message: &Message, error: &str, retry_in: Duration) {
+        let cause = format!("the broker didn't remove a message: {error}");
+        self.record_failure(self.new_failure(message, &cause, Some(retry_in)), None);
     }
 
     /// Sends the recorded call to `tail` and the trace, and then clears it for the retry. A hold
@@ -246,19 +265,58 @@ impl Recorder {
         }
     }
 
-    fn record_release(&self, record: &AttemptRecord<'_>, decision: &Decision, delay: Duration) {
-        if let Decision::Release { is_shortened: true, .. } = decision {
-            self.observer.record(Event::DelayShortened);
-            self.parent.delay_shortened(record, delay);
-        }
-
-        let is_deferral = record.call.is_some() && record.fault().is_none();
-        let cause = match record.fault() {
-            Some(Fault { kind, detail, .. }) => format!("handler failed ({kind}): {detail}"),
-            None if is_deferral => "the handler deferred a message".to_owned(),
-            None => "a message was released without an answer from the handler".to_owned(),
+    /// Counts the attempt against the binding's health, unless the handler has acknowledged, or has
+    /// chosen a delay.
+    fn record_failed_attempt(
+        &self,
+        record: &AttemptRecord<'_>,
+        decision: &Decision,
+        action: Action,
+    ) {
+        let result = record.call.as_ref().map(|call| &call.report.result);
+        let (cause, is_counted) = match (decision, result) {
+            (Decision::Ack, _) | (Decision::Release { .. }, Some(Ok(Outcome::Defer(Some(_))))) => {
+                return;
+            }
+            (_, Some(Err(Fault { kind, detail, .. }))) => {
+                (format!("handler failed ({kind}): {detail}"), true)
+            }
+            (Decision::Reject(_, cause), _) => (format!("a message was rejected: {cause}"), true),
+            (_, Some(Ok(Outcome::Defer(None)))) => {
+                ("the handler deferred a message".to_owned(), true)
+            }
+            _ => ("a message was released without an answer from the handler".to_owned(), false),
         };
-        self.parent.released(&self.subscription().about(&self.name, &cause), delay, is_deferral);
+
+        let retry_in = if let Action::Release(delay) = action { Some(delay) } else { None };
+        let failure = self.new_failure(record.incoming.message, &cause, retry_in);
+        self.record_failure(Failure { is_counted, ..failure }, record.version.as_deref());
+    }
+
+    fn new_failure<'a>(
+        &self,
+        message: &'a Message,
+        cause: &str,
+        retry_in: Option<Duration>,
+    ) -> Failure<'a> {
+        let is_ordered = self.subscription().source.capabilities().ordering == Ordering::Key;
+        Failure {
+            message_id: &message.id,
+            blocks_others: is_ordered && message.ordering_key.is_some(),
+            is_counted: true,
+            retry_in,
+            cause: shorten(cause, MAX_TEXT_BYTES),
+        }
+    }
+
+    /// Ignores a failure of another version than the current one, such as a call that has outlasted
+    /// a rollback.
+    fn record_failure(&self, failure: Failure<'_>, called: Option<&dyn Version>) {
+        let Some(current) = self.handler.as_ref().map(|handler| handler.version()) else { return };
+        if called.is_none_or(|called| called.digest() == current.digest()) {
+            let now = self.subscription().clock.mono();
+            self.activity.results.record_failure(failure, current.digest(), now);
+        }
     }
 
     fn end_span(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {

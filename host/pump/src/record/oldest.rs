@@ -11,7 +11,7 @@ use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::UnfinishedMessage;
 use pumphouse_contract::{Message, Mono};
 
-use super::stall::FORGET_AFTER;
+use super::streak::FORGET_AFTER;
 
 /// Senders choose ids and keys, and each heartbeat has these two.
 const MAX_NAME_BYTES: usize = 100;

@@ -10,7 +10,6 @@ use pumphouse_contract::{Message, Mono};
 
 use super::attempt::AttemptRecord;
 use super::log::{self, FirstTime, MAX_TEXT_BYTES, short_id};
-use super::stall::Setback;
 use crate::carryover::Carryover;
 use crate::incoming::Incoming;
 use crate::leases::Unsettled;
@@ -90,11 +89,11 @@ impl SubscriptionRecorder {
 
         match (action, failure) {
             (Action::Remove, None) => {
-                self.carryover.stalls.record_removal(&message.id, now);
+                self.carryover.removals.record_removal(&message.id, now);
                 self.carryover.oldest_unfinished.record_removal(&message.id);
             }
             (Action::Remove, Some(SettleFailure::Gone)) | (Action::Release(_), _) => {}
-            (Action::Remove, Some(_)) => self.carryover.stalls.record_failed_removal(now),
+            (Action::Remove, Some(_)) => self.carryover.removals.record_failed_removal(now),
         }
     }
 
@@ -116,9 +115,6 @@ impl SubscriptionRecorder {
         log::unsettled(&self.subscription.name, message, action, *failure, text);
 
         let verb = if action == Action::Remove { "remove" } else { "release" };
-        let cause = format!("the broker didn't {verb} a message: {text}");
-        self.carryover.stalls.record_setback(self.setback(&cause, redelivery_in));
-
         if *failure == SettleFailure::Refused {
             self.stuck(message, &format!("the broker refuses to {verb} it: {text}"), redelivery_in);
         }
@@ -127,21 +123,13 @@ impl SubscriptionRecorder {
     /// Records that a message can't be removed until an operator acts.
     pub(crate) fn stuck(&self, message: &Message, cause: &str, redelivery_in: Duration) {
         let cause = format!("message {} is stuck: {cause}", short_id(message));
-        self.carryover.stalls.record_stuck(&message.id, self.setback(&cause, redelivery_in));
-    }
-
-    pub(super) fn released(&self, cause: &str, delay: Duration, is_deferral: bool) {
-        self.carryover.stalls.record_setback(Setback { is_deferral, ..self.setback(cause, delay) });
+        let due = self.subscription.clock.mono().plus(redelivery_in);
+        self.carryover.removals.record_stuck(&message.id, shorten(&cause, MAX_TEXT_BYTES), due);
     }
 
     pub(super) fn delay_shortened(&self, record: &AttemptRecord<'_>, delay: Duration) {
         if self.shortened_delay.is_first() {
             record.log_span().in_scope(|| log::delay_shortened(&self.subscription.name, delay));
         }
-    }
-
-    fn setback(&self, cause: &str, redelivery_in: Duration) -> Setback {
-        let at = self.subscription.clock.mono();
-        Setback { cause: shorten(cause, MAX_TEXT_BYTES), at, redelivery_in, is_deferral: false }
     }
 }

@@ -1,15 +1,17 @@
-//! A subscription that makes no progress never looks healthy. Runs on paused time.
+//! A subscription is unhealthy while its messages fail or wait, and only then. Runs on paused time.
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Condition, SettleFailure};
-use pumphouse_contract::{Budget, Fault, FaultKind, Outcome};
-use pumphouse_pump::{Pump, SharedLimit};
+use pumphouse_contract::ports::{BoxFuture, Call, Condition, Handler, SettleFailure, Version};
+use pumphouse_contract::{Budget, Fault, FaultKind, Message, Outcome, Reason, Rejection};
+use pumphouse_pump::{Pump, Recipients, SharedLimit};
 use tokio::time::sleep;
 
 use crate::common::{
-    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop,
+    CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, counting_concurrency, eventually, setup,
+    stop,
 };
 
 fn with_handler(handler: FakeHandler) -> Setup {
@@ -94,7 +96,7 @@ async fn a_pump_that_may_not_remove_messages_slows_down_and_counts_none_as_handl
     // More than the receives that are already open can take.
     (0..CONCURRENT + 5).for_each(|number| publish(format!("first {number}")));
     sleep(Duration::from_secs(30)).await;
-    assert_problem(&pump, Condition::Stalled, "refuses to remove it: scripted");
+    assert_problem(&pump, Condition::Failing, "refuses to remove it: scripted");
 
     let before = setup.handler.calls().len();
     (0..60).for_each(|number| publish(format!("second {number}")));
@@ -166,4 +168,240 @@ async fn a_failed_message_with_a_long_backoff_is_a_stall_before_its_retry() {
     setup.source.publish("bad", None);
     sleep(Duration::from_secs(70)).await;
     assert_problem(&pump, Condition::Stalled, "boom");
+}
+
+/// A handler that needs a service, except for messages called `good…`. Those called `bad…` always
+/// fail. The flag says whether the service is down.
+fn with_service(max_deliveries: u32) -> (Setup, Arc<AtomicBool>) {
+    let is_down = Arc::new(AtomicBool::new(false));
+    let flag = is_down.clone();
+    let mut setup = with_handler(FakeHandler::new(move |id, _| {
+        let needs_service = !id.starts_with("good");
+        let fails = id.starts_with("bad") || (needs_service && flag.load(Ordering::Relaxed));
+        let fault = Fault::new(FaultKind::Error, "connection refused");
+        std::future::ready(if fails { Err(fault) } else { Ok(Outcome::Ack) })
+    }));
+    setup.subscription.settings.policy.budget = Budget::Deliveries(max_deliveries);
+    (setup, is_down)
+}
+
+async fn publish(setup: &Setup, prefix: &str, count: usize, key: Option<&str>) {
+    (0..count).for_each(|number| setup.source.publish(&format!("{prefix} {number:04}"), key));
+    sleep(Duration::from_secs(1)).await;
+}
+
+/// Checks the health every second.
+async fn assert_stays(pump: &Pump, is_healthy: bool, seconds: u64) {
+    for second in 0..seconds {
+        let status = pump.status();
+        assert_eq!(status.is_healthy(), is_healthy, "after {second} s: {status:?}");
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+fn dead_letters(setup: &Setup) -> usize {
+    setup.dead_letter.copies.lock().unwrap().len()
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_outage_is_unhealthy_while_its_messages_die_and_until_others_succeed() {
+    for max_deliveries in [1, 3, 20] {
+        let (setup, is_down) = with_service(max_deliveries);
+        let pump = setup.start();
+        publish(&setup, "before", 500, None).await;
+        assert_stays(&pump, true, 120).await;
+
+        is_down.store(true, Ordering::Relaxed);
+        publish(&setup, "during", 59, None).await;
+        assert_stays(&pump, false, 30 * 60).await;
+        assert_eq!(dead_letters(&setup), 59);
+        let text = "59 of the last 59 messages failed; last cause: handler failed (error): conn";
+        assert_problem(&pump, Condition::Failing, text);
+
+        is_down.store(false, Ordering::Relaxed);
+        publish(&setup, "after", 10, None).await;
+        assert_stays(&pump, true, 120).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn occasional_successes_do_not_hide_an_outage_and_successful_retries_end_it() {
+    let (setup, is_down) = with_service(20);
+    is_down.store(true, Ordering::Relaxed);
+    let pump = setup.start();
+    publish(&setup, "during", 59, None).await;
+    for round in 0..30 {
+        publish(&setup, &format!("good {round}"), 1, None).await;
+        assert_stays(&pump, false, 19).await;
+    }
+
+    is_down.store(false, Ordering::Relaxed);
+    eventually("all handled", || setup.source.left() == 0).await;
+    assert_stays(&pump, true, 120).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_subscription_is_judged_by_its_share_of_failures_without_flickering() {
+    for (bad, is_healthy) in [(40, true), (60, false)] {
+        let (setup, _) = with_service(1);
+        let pump = setup.start();
+        for round in 0..45 {
+            publish(&setup, &format!("good {round}"), 100 - bad, None).await;
+            assert!(round < 5 || pump.status().is_healthy() == is_healthy, "{bad}, {round}");
+            publish(&setup, &format!("bad {round}"), bad, None).await;
+            assert_eq!(pump.status().is_healthy(), is_healthy, "{bad}, {round}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_bad_message_among_good_ones_is_healthy_although_most_calls_are_its_retries() {
+    let (setup, _) = with_service(20);
+    let pump = setup.start();
+    publish(&setup, "good", 2, None).await;
+    publish(&setup, "bad", 1, None).await;
+    assert_stays(&pump, true, 20 * 60).await;
+    assert_eq!((setup.handler.calls().len(), dead_letters(&setup)), (22, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_few_failing_messages_are_a_stall_that_their_rejection_does_not_end() {
+    // Two messages, and one that blocks the other messages with its key.
+    for (count, key) in [(2, None), (1, Some("key"))] {
+        let (setup, is_down) = with_service(10);
+        let pump = setup.start();
+        publish(&setup, "before", 100, None).await;
+        is_down.store(true, Ordering::Relaxed);
+        publish(&setup, "during", count, key).await;
+        assert_stays(&pump, true, 55).await;
+
+        sleep(Duration::from_secs(10)).await;
+        assert_problem(&pump, Condition::Stalled, "connection refused");
+        assert_stays(&pump, false, 30 * 60).await;
+        assert_eq!(dead_letters(&setup), count);
+        assert_problem(&pump, Condition::Failing, "connection refused");
+
+        publish(&setup, "good", 1, None).await;
+        assert!(pump.status().is_healthy());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn delays_that_the_handler_chooses_are_healthy_until_the_deliveries_run_out() {
+    let mut setup = with_handler(always(Outcome::Defer(Some(Duration::from_secs(30)))));
+    setup.subscription.settings.policy.budget = Budget::Deliveries(11);
+    let pump = setup.start();
+    publish(&setup, "later", 20, None).await;
+    assert_stays(&pump, true, 290).await;
+
+    eventually("all rejected", || dead_letters(&setup) == 20).await;
+    assert_problem(&pump, Condition::Failing, "max_deliveries reached");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shrinking_backlog_is_healthy() {
+    let setup = with_handler(counting_concurrency(Duration::from_secs(20)).0);
+    *setup.source.backlog_time.lock().unwrap() = Duration::from_hours(5);
+    let pump = setup.start();
+    publish(&setup, "old", 1000, None).await;
+    assert_stays(&pump, true, 15 * 60).await;
+    assert!((1..500).contains(&setup.source.left()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn rejections_are_reported_for_an_hour_if_no_message_follows() {
+    let rejection = Rejection { reason: Reason::None, description: "no database".into() };
+    let setup = with_handler(always(Outcome::Reject(rejection)));
+    let pump = setup.start();
+    publish(&setup, "m", 5, None).await;
+    sleep(Duration::from_mins(59)).await;
+    assert_problem(&pump, Condition::Failing, "a message was rejected: no database");
+
+    sleep(Duration::from_mins(2)).await;
+    publish(&setup, "next", 1, None).await;
+    assert!(pump.status().is_healthy());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redrive_can_show_a_recovery_but_not_a_failure() {
+    let (setup, is_down) = with_service(1);
+    let pump = setup.start();
+    let redrive = async |count| {
+        for number in 0..count {
+            let message = Message { id: format!("redriven {number}"), ..Message::default() };
+            let _ = pump.redrive(message, Recipients::Unfinished).await;
+        }
+    };
+    is_down.store(true, Ordering::Relaxed);
+    redrive(20).await;
+    sleep(Duration::from_secs(1)).await;
+    assert!(pump.status().is_healthy());
+
+    publish(&setup, "during", 8, None).await;
+    assert!(!pump.status().is_healthy());
+    is_down.store(false, Ordering::Relaxed);
+    redrive(8).await;
+    assert!(pump.status().is_healthy());
+}
+
+#[tokio::test(start_paused = true)]
+async fn working_handlers_do_not_hide_a_failing_one() {
+    let (mut setup, _) = with_service(1);
+    setup.subscription.routing.states = Some(Arc::new(crate::common::FakeBindingStates::default()));
+    for name in ["test/second", "test/third"] {
+        let mut binding = setup.binding().clone();
+        binding.handler = Arc::new(FakeHandler { name, ..always(Outcome::Ack) });
+        setup.subscription.bindings.push(binding);
+    }
+    let pump = setup.start();
+    publish(&setup, "bad", 10, None).await;
+    assert_problem(&pump, Condition::Failing, "test/native: 10 of the last 10 messages failed");
+}
+
+/// A handler whose version a test can replace.
+struct Deployed(Mutex<Arc<dyn Version>>);
+
+impl Handler for Deployed {
+    fn version(&self) -> Arc<dyn Version> {
+        self.0.lock().unwrap().clone()
+    }
+
+    fn max_calls(&self) -> Option<usize> {
+        None
+    }
+}
+
+struct Fixed(FakeHandler);
+
+impl Version for Fixed {
+    fn name(&self) -> &str {
+        self.0.name
+    }
+
+    fn digest(&self) -> &str {
+        "fedcba9876543210"
+    }
+
+    fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
+        self.0.ready()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_version_is_not_blamed_for_the_failures_of_the_old_one() {
+    let mut setup = with_handler(FakeHandler::new(|_, _| async {
+        sleep(Duration::from_secs(10)).await;
+        Err(Fault::new(FaultKind::Trap, "boom"))
+    }));
+    let handler = Arc::new(Deployed(Mutex::new(setup.handler.version())));
+    setup.binding().handler = handler.clone();
+    let pump = setup.start();
+    publish(&setup, "m", 10, None).await;
+    sleep(Duration::from_secs(15)).await;
+    assert_problem(&pump, Condition::Failing, "boom");
+
+    // The old version's second calls are still running.
+    *handler.0.lock().unwrap() = Arc::new(Fixed(always(Outcome::Ack)));
+    assert_stays(&pump, true, 20).await;
+    assert_eq!(pump.status().activity.counts.failed, 20);
 }

@@ -330,7 +330,7 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
 
     scrape.gauge(
         "pumphouse_subscription_healthy",
-        "1 if the subscription makes progress, has nothing to do or is paused, else 0",
+        "1 if the subscription handles its messages, has nothing to do or is paused, else 0",
         statuses.map(|status| f64::from(status.is_healthy())),
     );
 
