@@ -6,6 +6,9 @@ use std::time::Duration;
 use crate::outcome::Counts;
 use crate::{Count, FaultKind, Outcome, Timestamp};
 
+/// The maximum number of a handler's [`FailedRequest`]s that are kept.
+pub const MAX_FAILED_REQUESTS: usize = 16;
+
 /// What a subscription, or one of its bindings, has done since the host started it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Activity {
@@ -13,6 +16,21 @@ pub struct Activity {
     pub counts: Counts,
     /// The last fault of the handler's current version.
     pub last_error: Option<RecentError>,
+    /// Those of the handler's current version, in all its subscriptions. Only a binding has them.
+    pub failed_requests: Vec<FailedRequest>,
+}
+
+/// Recent requests of a handler that have failed in the same way, whatever their calls answered.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailedRequest {
+    /// Whether the handler lacks a grant. Otherwise, a server has failed.
+    pub is_denied: bool,
+    /// Names the server or the grant, and says what to change. Has no secrets.
+    pub detail: String,
+    /// How many requests failed this way.
+    pub times: u64,
+    /// The time of the last occurrence.
+    pub at: Timestamp,
 }
 
 /// A fault, and how often it occurred.

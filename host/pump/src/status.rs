@@ -42,7 +42,11 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
         oldest_in_progress: context.progress.oldest(context.now()),
         oldest_unfinished: context.carryover.oldest_unfinished.get(context.now()),
         handler,
-        activity: Activity { counts: context.carryover.totals(), last_error },
+        activity: Activity {
+            counts: context.carryover.totals(),
+            last_error,
+            ..Activity::default()
+        },
         bindings,
         unmatched: context.unmatched.activity.counts().total(),
     }
@@ -56,7 +60,12 @@ fn is_first_receive_delayed(context: &Context) -> bool {
 
 fn binding_status(binding: &Binding) -> BindingStatus {
     let version = binding.settings().handler.version();
-    let activity = binding.recorder().activity.snapshot(version.digest());
+    let recorded = &binding.recorder().activity;
+    let activity = Activity {
+        counts: recorded.counts(),
+        last_error: recorded.last_error(version.digest()),
+        failed_requests: version.failed_requests(),
+    };
     BindingStatus { handler: binding.name().to_owned(), activity }
 }
 
@@ -74,7 +83,8 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
     let failing = context.bindings.iter().find_map(|binding| failing_messages(context, binding));
     let long_hold = context.hold().problem(context.carryover.totals().handled, context.now());
     if context.hold().is_active() {
-        return (Condition::Held, long_hold.or(failing.map(|(_, problem)| problem)));
+        let problem = long_hold.or(failing.map(|(_, problem)| problem));
+        return (Condition::Held, problem.or_else(|| first_problem(missing_grant)));
     }
 
     let stuck = context.removals().stuck_message(context.now());
@@ -88,8 +98,9 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
         None => (Condition::Running, stuck),
     };
 
-    // Either may be the cause of the other, so the operator needs both.
-    let problems = problem.into_iter().chain(context.subscription.source.problem());
+    // Each may be the cause of another, so the operator needs all.
+    let problems = first_problem(missing_grant).into_iter().chain(problem);
+    let problems = problems.chain(context.subscription.source.problem());
     let problems = problems.chain(context.limits.memory.problem());
     (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
 }
@@ -99,6 +110,12 @@ fn failing_messages(context: &Context, binding: &Binding) -> Option<(Condition, 
     let results = &binding.recorder().activity.results;
     let (condition, problem) = results.problem(version.digest(), context.now())?;
     Some((condition, context.subscription.about(binding.name(), &problem)))
+}
+
+/// A denial is a problem even if all calls acknowledge, because many handlers only log errors.
+fn missing_grant(binding: &Binding) -> Option<String> {
+    let requests = binding.settings().handler.version().failed_requests();
+    requests.into_iter().find(|request| request.is_denied).map(|request| request.detail)
 }
 
 fn missing_count(context: &Context) -> Option<String> {

@@ -51,3 +51,16 @@ test("a message that stays unfinished needs attention, and is named with its key
   const found = findAttention({ handlers: [], subscriptions });
   expect(found).toMatchObject([{ subject: "after-250", detail: "m, with the key customer-7" }]);
 });
+
+test("a server that has just failed needs attention", () => {
+  const request = (detail, minutes, is_denied = false) => ({
+    detail,
+    is_denied,
+    times: 7,
+    at: new Date(Date.now() - minutes * 60_000).toISOString(),
+  });
+  const failed_requests = [request("denied", 0, true), request("old", 5), request("new", 1)];
+  const handlers = [{ name: "acme/a", failed_requests }];
+  const found = findAttention({ handlers, subscriptions: [] });
+  expect(found).toMatchObject([{ text: "had 7 requests that failed", detail: "new" }]);
+});

@@ -116,6 +116,7 @@ pub fn guests() -> PathBuf {
             "settings",
             "http",
             "sql",
+            "tcp",
             "hostile",
             "ledger",
             "random",

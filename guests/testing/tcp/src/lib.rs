@@ -4,6 +4,7 @@
 //! | step | what the handler does |
 //! |---|---|
 //! | `open HOST:PORT COUNT` | connects until it has that many connections, but never reconnects |
+//! | `retry HOST:PORT` | tries to connect until that works |
 //! | `close` | drops all connections |
 //! | `call NUMBER` | fails unless this is that call of the instance, counted from 1 |
 //! | `try HOST:PORT…` | rejects with the result of connecting to each server |
@@ -50,6 +51,11 @@ fn run(words: &[&str], streams: &mut Vec<TcpStream>) -> io::Result<()> {
         ["open", server, count] => {
             while streams.len() < count.parse::<usize>().map_err(io::Error::other)? {
                 streams.push(connect(server)?);
+            }
+        }
+        ["retry", server] => {
+            while connect(server).is_err() {
+                std::thread::sleep(std::time::Duration::from_millis(100));
             }
         }
         ["close"] => streams.clear(),

@@ -13,7 +13,9 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::routing::is_all_handlers;
 use serde::{Deserialize, Serialize};
 
-use crate::json::{BindingCounts, CanaryStatus, LastError, WorkerReport, last_error};
+use crate::json::{
+    BindingCounts, CanaryStatus, FailedRequest, LastError, WorkerReport, last_error,
+};
 
 /// A handler chooses the text of its errors, so it could make the report very large.
 const MAX_TEXT_BYTES: usize = 500;
@@ -91,6 +93,8 @@ pub struct HandlerReport {
     pub(crate) problem: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) last_error: Option<LastError>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) failed_requests: Vec<FailedRequest>,
     /// The number of the last change in the handler's history that the host couldn't follow.
     #[serde(skip_serializing_if = "is_default")]
     pub failed_change: Option<u64>,
@@ -120,13 +124,28 @@ impl HostReport {
     ) -> Self {
         let statuses = subscriptions.list();
         let mut last_errors = last_error::by_handler(&statuses);
+        // All subscriptions of a handler have the same list.
+        let bindings = statuses.iter().flat_map(|status| &status.bindings);
+        let mut requests: BTreeMap<_, Vec<_>> = bindings
+            .filter(|it| !it.activity.failed_requests.is_empty())
+            .map(|it| {
+                (it.handler.clone(), it.activity.failed_requests.iter().map(Into::into).collect())
+            })
+            .collect();
 
         let handlers = handlers.list().into_iter().map(|status| {
             let digest = short_digest(&status.digest).to_owned();
             let last_error = last_errors.remove(&status.name);
+            let failed_requests = requests.remove(&status.name).unwrap_or_default();
             let (problem, has_file) = (status.problem, !status.component.is_empty());
-            let report =
-                HandlerReport { digest, problem, last_error, has_file, ..HandlerReport::default() };
+            let report = HandlerReport {
+                digest,
+                problem,
+                last_error,
+                failed_requests,
+                has_file,
+                ..HandlerReport::default()
+            };
             (status.name, report)
         });
         let reports = statuses.into_iter().map(|it| (it.name.clone(), SubscriptionReport::new(it)));

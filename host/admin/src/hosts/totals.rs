@@ -10,7 +10,7 @@ use crate::hosts::report::{HostReport, SubscriptionReport};
 use crate::hosts::reports::{Reports, is_paused};
 use crate::json::{
     CanaryStatus, FailedWorker, Handler, Subscription, TenantShortage, WorkerReport, bindings,
-    last_error,
+    failed_requests, last_error,
 };
 
 /// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
@@ -105,6 +105,7 @@ pub(crate) fn handler(status: HandlerStatus, hosts: &[&HostReport]) -> Handler {
         component: status.component,
         problem: reports().find_map(|it| it.problem.clone()),
         last_error: last_error::combine(reports().filter_map(|it| it.last_error.as_ref())),
+        failed_requests: failed_requests::combine(reports().flat_map(|it| &it.failed_requests)),
         canary: latest.map(|latest| CanaryStatus {
             counts: canary_counts(name, latest.number, hosts),
             ..latest.clone()

@@ -8,6 +8,7 @@
 
 pub(crate) mod bindings;
 mod deliveries;
+pub(crate) mod failed_requests;
 mod jobs;
 pub(crate) mod last_error;
 mod message;
@@ -21,6 +22,7 @@ pub use bindings::BindingCounts;
 pub use deliveries::{
     CallResult, Delivery, DeliveryList, JsonFault, JsonOutcome, PublishedMessage,
 };
+pub use failed_requests::FailedRequest;
 pub use jobs::{DiscardRequest, JobList, RedriveRequest, RunningJob, ScanRequest};
 pub use last_error::LastError;
 pub use message::{InvalidMessage, JsonMessage, MessageId, MessageList};

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::bindings::BindingCounts;
+use super::failed_requests::FailedRequest;
 use super::last_error::LastError;
 use super::workers::WorkerReport;
 
@@ -95,6 +96,10 @@ pub struct Subscription {
 pub struct Handler {
     pub name: String,
     pub last_error: Option<LastError>,
+    /// What its version was denied in the last 15 minutes, and which of its servers failed. Missing
+    /// if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed_requests: Vec<FailedRequest>,
     pub digest: String,
     /// The digest of the next version.
     #[serde(skip_serializing_if = "Option::is_none")]

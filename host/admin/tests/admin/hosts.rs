@@ -55,7 +55,7 @@ impl FakeHosts {
 
 fn fake_host(problem: Option<String>) -> FakeHost {
     let activity =
-        Activity { counts: Counts { handled: 10, ..Counts::default() }, last_error: None };
+        Activity { counts: Counts { handled: 10, ..Counts::default() }, ..Activity::default() };
     let orders = SubscriptionStatus {
         name: "orders".into(),
         condition: Condition::Running,
@@ -135,7 +135,7 @@ async fn each_handlers_counts_add_up_while_hosts_have_different_handlers() {
     for orders in &mut *host.subscriptions.lock().unwrap() {
         let activity = Activity {
             counts: Counts { handled: 1, deferred: 2, failed: 3, rejected: 4 },
-            last_error: None,
+            ..Activity::default()
         };
         orders.bindings.insert(0, BindingStatus { handler: "t0000/c".into(), activity });
         orders.handler = "t0000/*".into();
@@ -193,6 +193,23 @@ async fn a_rejected_configuration_is_shown_with_its_host() {
     let status = status_with([Heartbeat { report, age: Duration::ZERO }]).await;
     let expected = "b: it has rejected its configuration file; `pumphouse status` there says why";
     assert_eq!(problems(&status), [expected]);
+}
+
+#[tokio::test]
+async fn the_failed_requests_of_all_hosts_add_up_in_a_bounded_list() {
+    let failing = |name: &str, at: &str| {
+        let mut requests = vec![json!({ "detail": "api:443 answered 503", "times": 5, "at": at })];
+        requests.extend((0..10).map(|it| json!({ "detail": format!("{name}{it}"), "times": 1 })));
+        requests.push(json!({ "detail": "denied", "is_denied": true, "times": 1 }));
+        other(name, |it| it["handlers"]["t0000/a"]["failed_requests"] = requests.into())
+    };
+
+    let status = status_with([failing("b", "2"), failing("c", "1")]).await;
+    let requests = status["handlers"][0]["failed_requests"].as_array().unwrap();
+    assert_eq!((requests.len(), &requests[0]["detail"]), (16, &json!("denied")));
+    let expected =
+        json!({ "is_denied": false, "detail": "api:443 answered 503", "times": 10, "at": "2" });
+    assert_eq!(requests[1], expected);
 }
 
 #[tokio::test]

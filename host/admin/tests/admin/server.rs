@@ -38,6 +38,7 @@ fn subscription(name: &str, condition: Condition, problem: Option<&str>) -> Subs
     let activity = Activity {
         counts: Counts { handled: 7, deferred: 6, failed: 5, rejected: 4 },
         last_error: Some(error),
+        failed_requests: Vec::new(),
     };
     SubscriptionStatus {
         name: name.into(),

@@ -13,7 +13,10 @@ const MIN_GROWTH = 100;
 const GROWTH_MINUTES = 3;
 
 /** Older failures of workers don't count. */
-const RECENT_MINUTES = 15;
+const WORKER_MINUTES = 15;
+
+/** Older failures of a handler's servers are only on its page. */
+const REQUEST_MINUTES = 2;
 
 /** A message that has been retried for this long needs attention. */
 const UNFINISHED_MINUTES = 3;
@@ -94,6 +97,10 @@ function item(level, kind, subject, text, rest) {
   return { key: `${kind} ${subject}`, level, subject, text, ...rest };
 }
 
+function isRecent(at, minutes) {
+  return Date.now() - Date.parse(at) <= minutes * 60_000;
+}
+
 function showHandler(name) {
   return { href: links.handler(name), label: "Show handler" };
 }
@@ -143,17 +150,24 @@ function* hostItems(host, { subscriptions, handlers }) {
   }
 }
 
-function* handlerItems({ name, problem, canary_error }) {
+function* handlerItems({ name, problem, canary_error, failed_requests = [] }) {
   const link = showHandler(name);
   if (problem) yield item("error", "handler", name, "has a problem", { detail: problem, link });
   if (canary_error) {
     const text = "had a canary that was rolled back";
     yield item("warning", "canary", name, text, { detail: canary_error, link });
   }
+
+  // A denial is a problem of the handler's subscriptions, which have their own items.
+  const request = failed_requests.find((it) => !it.is_denied && isRecent(it.at, REQUEST_MINUTES));
+  if (request) {
+    const text = `had ${count(request.times, "request")} that failed`;
+    yield item("warning", "requests", name, text, { detail: request.detail, link });
+  }
 }
 
 function* workerItems({ tenant, host, detail, at }) {
-  if (Date.now() - Date.parse(at) > RECENT_MINUTES * 60_000) return;
+  if (!isRecent(at, WORKER_MINUTES)) return;
 
   const subject = host ? `${tenant} on ${host}` : tenant;
   const action = { command: command("status") };

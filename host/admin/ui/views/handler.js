@@ -3,12 +3,23 @@
 import { handlersOf } from "../lib/bindings.js";
 import { html } from "../lib/html.js";
 import { links } from "../lib/router.js";
-import { Empty, Notice, PageHeader, Text, Version } from "../parts/basics.js";
+import { Card, Count, Empty, Notice, PageHeader, Text, Time, Version } from "../parts/basics.js";
+import { Table } from "../parts/table.js";
 import { HandlerState } from "./handlers.js";
 import { Logs } from "./logs.js";
 import { Subscriptions } from "./subscriptions.js";
 import { Usage } from "./usage.js";
 import { Versions } from "./versions.js";
+
+const REQUEST_COLUMNS = [
+  {
+    title: "Failure",
+    kind: "main long",
+    cell: (it) => html`<${Text} value=${it.detail} max=${600} />`,
+  },
+  { title: "Times", kind: "number", cell: (it) => html`<${Count} value=${it.times} />` },
+  { title: "Last", cell: (it) => html`<${Time} value=${it.at} />` },
+];
 
 export function Handler({ name, status }) {
   const handler = status.handlers.find((it) => it.name === name);
@@ -49,7 +60,7 @@ function Subtitle({ handler }) {
 }
 
 function Content({ handler, status }) {
-  const { name, component, problem, canary_error } = handler;
+  const { name, component, problem, canary_error, failed_requests } = handler;
   const subscriptions = status.subscriptions.filter((it) => handlersOf(it).includes(name));
 
   return html`
@@ -69,7 +80,19 @@ function Content({ handler, status }) {
         : html`<${Versions} name=${name} />`
     }
     ${subscriptions.length > 0 && html`<${Subscriptions} subscriptions=${subscriptions} />`}
+    ${failed_requests && html`<${FailedRequests} requests=${failed_requests} />`}
     <${Logs} handler=${handler} />
     <${Usage} name=${name} isShared=${status.hosts?.length > 1} />
   `;
+}
+
+function FailedRequests({ requests }) {
+  return html`<${Card} title="Failed requests">
+    <${Table}
+      label="Failed requests"
+      columns=${REQUEST_COLUMNS}
+      rows=${requests}
+      rowKey=${(it) => it.detail}
+    />
+  <//>`;
 }

@@ -350,6 +350,14 @@ fn show_failures(status: &Status) {
         Some(vec![escape(name), escape(&error.at), error.times.to_string(), escape(&error.detail)])
     });
 
+    let requests = status.handlers.iter().flat_map(|handler| {
+        handler.failed_requests.iter().map(move |request| (&handler.name, request))
+    });
+    let columns = [Left("HANDLER"), Left("LAST AT"), Right("TIMES"), Left("FAILED REQUEST")];
+    show_table(&columns, &Vec::from_iter(requests), |(name, it)| {
+        Some(vec![escape(name), escape(&it.at), it.times.to_string(), escape(&it.detail)])
+    });
+
     let columns = [Left("TENANT"), Left("WORKER FAILED AT"), Right("TIMES"), Left("REASON")];
     show_table(&columns, &status.workers.failures, |failure| {
         let tenant = match &failure.host {

@@ -5,6 +5,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use super::{ParentSpan, Queryable};
+use crate::activity::FailedRequest;
 use crate::canary::{CanaryRecorder, is_chosen};
 use crate::event_source::EventSource;
 use crate::future::BoxFuture;
@@ -49,6 +50,9 @@ impl fmt::Debug for Effects {
         f.debug_struct("Effects").finish_non_exhaustive()
     }
 }
+
+/// Follows the destination's name in an error of [`Outbox::add`], if the handler lacks its grant.
+pub const DESTINATION_NOT_GRANTED: &str = "isn't granted; `grants.publish` has";
 
 /// Collects the messages that a handler publishes during one call.
 pub trait Outbox: Send + Sync {
@@ -128,6 +132,11 @@ pub trait Version: Send + Sync {
     /// It may start an instance to find out, which takes up to the handler's deadline. Cancel-safe.
     fn fails_to_start(&self) -> BoxFuture<'_, bool> {
         Box::pin(std::future::ready(false))
+    }
+
+    /// Its recent requests that were denied, or that their servers failed. The latest comes first.
+    fn failed_requests(&self) -> Vec<FailedRequest> {
+        Vec::new()
     }
 
     /// Waits for a free instance. The call's deadline hasn't started yet. Cancel-safe.

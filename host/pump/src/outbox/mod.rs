@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::ports::{CallMemory, Outbox, Sink};
+use pumphouse_contract::ports::{CallMemory, DESTINATION_NOT_GRANTED, Outbox, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
@@ -177,7 +177,7 @@ impl CallOutbox {
         let name = shorten(name, MAX_NAME_BYTES);
         let granted: Vec<_> = destinations.keys().map(|name| format!("`{name}`")).collect();
         let granted = if granted.is_empty() { "none".to_owned() } else { granted.join(", ") };
-        Err(format!("destination `{name}` isn't granted; `grants.publish` has {granted}"))
+        Err(format!("destination `{name}` {DESTINATION_NOT_GRANTED} {granted}"))
     }
 
     /// The identity of a call's message (P-3). Changing this formula would make the repeats of

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use pumphouse_contract::activity::{Activity, RecentError};
+use pumphouse_contract::activity::RecentError;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::{Decision, Fault, FaultKind, Timestamp};
 
@@ -87,11 +87,9 @@ impl ActivityRecorder {
         }
     }
 
-    /// The counts, and the last error of the version with this digest.
-    pub(crate) fn snapshot(&self, digest: &str) -> Activity {
-        let errors = self.errors.lock();
-        let last_error = errors.iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone());
-        Activity { counts: self.counts(), last_error }
+    /// The last error of the version with this digest.
+    pub(crate) fn last_error(&self, digest: &str) -> Option<RecentError> {
+        self.errors.lock().iter().find(|(of, _)| of == digest).map(|(_, error)| error.clone())
     }
 }
 
@@ -112,7 +110,7 @@ mod tests {
             recorder.record_fault(&Fault::new(FaultKind::Deadline, text), digest, Timestamp(0))
         };
         assert_eq!([record("computed 1ms", "old"), record("computed 2ms", "old")], [1, 2]);
-        assert_eq!(recorder.snapshot("new").last_error, None);
+        assert_eq!(recorder.last_error("new"), None);
         assert_eq!(record("computed 2ms", "new"), 1);
     }
 }

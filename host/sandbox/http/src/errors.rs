@@ -6,7 +6,7 @@ use std::fmt;
 
 use pumphouse_contract::network::is_public;
 use pumphouse_net::Target;
-use pumphouse_protocol::network::{DialError, HttpGrant, HttpRule, Refusal};
+use pumphouse_protocol::network::{DialError, HttpGrant, HttpRule, Refusal, ServerFailure};
 use wasmtime_wasi_http::Error;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 
@@ -65,6 +65,26 @@ impl Failure {
             Self::Refused(refusal) => from_refusal(refusal),
             Self::Failed(error) => error,
         }
+    }
+
+    /// `None` if the guest or the host has caused the failure.
+    pub(crate) fn of_server(&self) -> Option<ServerFailure> {
+        let Self::Failed(error) = self else { return None };
+        Some(match error {
+            Error::DnsError { .. } | Error::DnsTimeout => ServerFailure::Lookup,
+            Error::ConnectionRefused => ServerFailure::Refused,
+            Error::DestinationUnavailable | Error::DestinationIpUnroutable => {
+                ServerFailure::Unreachable
+            }
+            Error::TlsCertificateError
+            | Error::TlsProtocolError
+            | Error::TlsAlertReceived { .. } => ServerFailure::Tls,
+            Error::ConnectionTerminated => ServerFailure::Closed,
+            Error::ConnectionTimeout
+            | Error::ConnectionReadTimeout
+            | Error::ConnectionWriteTimeout => ServerFailure::Timeout,
+            _ => return None,
+        })
     }
 
     /// The `error.type` of the request's span: one of the protocol's `FAILURE_KINDS`.

@@ -9,12 +9,13 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, EXPECT, HOST, HeaderMap, HeaderValue};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{Method, Request, Response, Uri};
+use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult};
+use pumphouse_contract::tcp_rule::join_host_port;
 use pumphouse_net::{Permit, Target, shorten_names};
-use pumphouse_protocol::network::{HttpRule, LoggedRequest, Refusal};
+use pumphouse_protocol::network::{HttpRule, LoggedRequest, Refusal, ServerFailure};
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
@@ -34,6 +35,9 @@ const MAX_INTERIM_RESPONSES: usize = 16;
 /// An early response stops waiting for an upload that has made no progress for this long. The server
 /// may not want the rest, or the guest may wait for the response before it writes more.
 const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(1);
+
+/// If a request is dropped after it has waited this long for a response, its server was too slow.
+const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;
@@ -90,6 +94,39 @@ fn log(
     call.log.log_request(LoggedRequest { method, host, outcome });
 }
 
+/// Reports the server of a request if it fails. Most timeouts aren't errors: the guest drops the
+/// request, or its call ends.
+struct ServerWatch<'a> {
+    call: &'a Call,
+    target: &'a Target,
+    waiting_since: Option<Instant>,
+}
+
+impl ServerWatch<'_> {
+    fn finish(mut self, result: Result<StatusCode, &Failure>) {
+        self.waiting_since = None;
+        let failure = result.map_or_else(Failure::of_server, |status| {
+            let has_failed = status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error();
+            has_failed.then_some(ServerFailure::Status(status.as_u16()))
+        });
+        if let Some(failure) = failure {
+            self.report(failure);
+        }
+    }
+
+    fn report(&self, failure: ServerFailure) {
+        self.call.log.log_failure(&join_host_port(&self.target.host, self.target.port), failure);
+    }
+}
+
+impl Drop for ServerWatch<'_> {
+    fn drop(&mut self) {
+        if self.waiting_since.is_some_and(|since| since.elapsed() >= MIN_TIMEOUT) {
+            self.report(ServerFailure::Timeout);
+        }
+    }
+}
+
 struct Exchange<'a> {
     call: &'a Arc<Call>,
     target: &'a Target,
@@ -141,7 +178,10 @@ impl Exchange<'_> {
         let permit = permit.ok().flatten().ok_or(Error::ConnectionLimitReached)?;
         // The connection drops the body when it has taken all of it.
         let unfinished_upload = body.progress().as_ref().map(Arc::downgrade);
-        let (response, connection) = self.send(Request::from_parts(head, body), rule).await?;
+        let server = ServerWatch { call, target, waiting_since: Some(Instant::now()) };
+        let sent = self.send(Request::from_parts(head, body), rule).await;
+        server.finish(sent.as_ref().map(|(response, _)| response.status()));
+        let (response, connection) = sent?;
 
         let (head, body) = response.into_parts();
         call.traffic.add_received(header_size(&head.headers));

@@ -1,6 +1,6 @@
 //! Where a call reports its requests.
 
-use pumphouse_protocol::network::LoggedRequest;
+use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
 
 /// The log of one call. `()` logs nothing.
 pub trait RequestLog: Send + Sync {
@@ -9,6 +9,10 @@ pub trait RequestLog: Send + Sync {
 
     /// Reports a request that isn't allowed. The text says what to change, and isn't redacted yet.
     fn log_refusal(&self, explanation: &str);
+
+    /// Reports a granted server that has failed. `server` is its name and port, and isn't redacted
+    /// yet.
+    fn log_failure(&self, server: &str, failure: ServerFailure);
 
     /// Whether [`Self::log_request`] has any effect.
     fn logs_requests(&self) -> bool;
@@ -23,6 +27,8 @@ impl RequestLog for () {
     }
 
     fn log_refusal(&self, _: &str) {}
+
+    fn log_failure(&self, _: &str, _: ServerFailure) {}
 
     fn logs_requests(&self) -> bool {
         false

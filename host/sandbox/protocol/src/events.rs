@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bounded::Bounded;
 use crate::frame::Id;
-use crate::network::{LoggedRequest, SocketRequest};
+use crate::network::{LoggedRequest, ServerFailure, SocketRequest};
 
 /// Maximum size of an event: a message or a statement of 10 MiB, and room for its other fields.
 pub const MAX_EVENT_BYTES: usize = 16 * 1024 * 1024;
@@ -290,13 +290,25 @@ pub enum LogEntry {
         /// The line itself.
         text: String,
     },
-    /// The guest has tried something that needs a grant. A version gets at most 16 such warnings.
+    /// The guest has tried something that needs a grant. A version gets at most 16 such warnings,
+    /// and its status shows the latest ones as a problem.
     MissingGrant(String),
     /// The guest has sent an HTTP request. Logged at debug level, within the tenant's rate limit.
     Request(LoggedRequest),
     /// The guest believes that it has committed some changes, although only an ack commits them. If
     /// the call is rolled back, the supervisor warns, once for each version.
     Commit,
+    /// The guest has asked for a setting or a secret that it doesn't have. It is only a warning,
+    /// because the value may be optional.
+    MissingValue(String),
+    /// A granted server has failed. The version's status shows the latest ones, so a compromised
+    /// worker can only mislead about its own tenant.
+    ServerFailed {
+        /// The server's name and port.
+        server: String,
+        /// What the worker claims to have seen.
+        failure: ServerFailure,
+    },
 }
 
 /// The levels of `wasi:logging`.

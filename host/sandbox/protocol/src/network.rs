@@ -107,6 +107,25 @@ pub enum Refusal {
     Proxy,
 }
 
+/// How a granted server has failed.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub enum ServerFailure {
+    /// Its name couldn't be looked up.
+    Lookup,
+    /// It refused the connection.
+    Refused,
+    /// Connecting failed for another reason.
+    Unreachable,
+    /// Its certificate isn't trusted, or TLS failed for another reason.
+    Tls,
+    /// It closed the connection before its response.
+    Closed,
+    /// It didn't accept the connection or didn't respond, until the host or the guest gave up.
+    Timeout,
+    /// It responded with 429, or with 500 to 599. The supervisor ignores any other status.
+    Status(u16),
+}
+
 /// A request, without secrets.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LoggedRequest {

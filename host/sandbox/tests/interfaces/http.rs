@@ -428,6 +428,51 @@ async fn a_secret_in_a_host_name_is_not_logged() {
     assert_eq!(log.lines_with("hidden-subdomain").len(), 0);
 }
 
+fn failed_requests(handler: &LoadedHandler) -> Vec<(String, u64)> {
+    handler.version().failed_requests().into_iter().map(|it| (it.detail, it.times)).collect()
+}
+
+#[tokio::test]
+async fn failing_servers_are_listed_without_paths_and_secrets() {
+    let (busy, _) = server(b"HTTP/1.1 429 Busy\r\ncontent-length: 0\r\n\r\n").await;
+    let (broken, _) = server(b"HTTP/1.1 503 Broken\r\ncontent-length: 0\r\n\r\n").await;
+    let (working, _) = server(b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n").await;
+    let mut rules = [busy, broken, working].map(|it| rule("127.0.0.1", it.port())).to_vec();
+    rules.push(rule("localhost", 1));
+    let mut spec = spec("http-failing-servers", grant(rules));
+    spec.grants.secrets = [("server".to_owned(), SecretText::new("LocalHost"))].into();
+    let handler = common::shared().load(spec).await.unwrap();
+
+    for server in [busy, busy, broken, working] {
+        run(&handler, &plan(&server.to_string(), r#","path":"/private?key=private""#)).await;
+    }
+    run(&handler, &plan("LocalHost:1", "")).await;
+
+    let advice = "set the subscription's `messages_rate`, or let the handler call `hold`";
+    let expected = [
+        ("[secret server]:1 refused the connection".to_owned(), 1),
+        (format!("{broken} answered 503"), 1),
+        (format!("{busy} answered 429; {advice}"), 2),
+    ];
+    assert_eq!(failed_requests(&handler), expected);
+}
+
+#[tokio::test]
+async fn a_missed_deadline_names_the_server_that_did_not_answer() {
+    let silent = raw_server(async |_stream: TcpStream, _| std::future::pending::<()>().await).await;
+    let mut spec = spec("http-silent-server", grant(vec![rule("127.0.0.1", silent.port())]));
+    spec.limits.deadline = Duration::from_secs(4);
+    let handler = common::shared().load(spec).await.unwrap();
+
+    let failure = format!("{silent} didn't answer in time");
+    for options in [r#""fetch":true"#, r#""fetch":false"#] {
+        let plan = format!(r#"{{{options},"requests":[{{"authority":"{silent}"}}]}}"#);
+        let fault = call(&handler, &plan).await.result.unwrap_err();
+        assert!(fault.detail.starts_with(&format!("{failure}; after that, ")), "{fault:?}");
+    }
+    assert_eq!(failed_requests(&handler), [(failure, 2)]);
+}
+
 /// The host would keep them for as long as the guest keeps the request.
 #[tokio::test]
 async fn the_parts_of_a_request_cannot_be_huge() {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use pumphouse_contract::ports::Handler as _;
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{Grants, HandlerSpec, LoadedHandler, SecretText};
 
@@ -66,6 +67,8 @@ async fn a_missing_grant_is_denied_and_logged_once() {
         assert!(detail.contains(line), "{detail}");
         assert_eq!(call(&greeter, "Ada").await.result, Ok(Outcome::Ack));
     }
+    // The values may be optional, so they don't make a subscription unhealthy.
+    assert_eq!([secrets, greeter].map(|it| it.version().failed_requests()), [[], []]);
     let lines = log.lines_with("test/no-grants").concat();
     for grant in ["`grants.secrets.token = ", "`grants.settings.greeting = "] {
         assert_eq!(lines.matches(grant).count(), 1, "{lines}");

@@ -335,6 +335,15 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
     );
 
     scrape.gauge(
+        "pumphouse_subscription_grant_missing",
+        "1 if a handler of the subscription was recently denied something for lack of a grant, else 0",
+        statuses.map(|status| {
+            let mut requests = status.bindings.iter().flat_map(|it| &it.activity.failed_requests);
+            f64::from(requests.any(|request| request.is_denied))
+        }),
+    );
+
+    scrape.gauge(
         "pumphouse_subscription_paused",
         "1 if an operator has paused the subscription, else 0",
         statuses.map(|status| f64::from(status.condition == Condition::Paused)),

@@ -296,6 +296,7 @@ fn each_scrape_shows_the_current_status() {
         ("pumphouse_buffered_messages", r#"subscription="orders""#, Some(7.0)),
         ("pumphouse_lost_messages_total", r#"subscription="orders""#, Some(4.0)),
         ("pumphouse_early_redeliveries_total", r#"subscription="orders""#, Some(2.0)),
+        ("pumphouse_subscription_grant_missing", r#"subscription="orders""#, Some(0.0)),
         ("pumphouse_subscription_healthy", r#"subscription="orders""#, Some(1.0)),
         ("pumphouse_subscription_healthy", r#"subscription="returns""#, Some(0.0)),
         (

@@ -27,6 +27,7 @@ mod effects;
 #[cfg(feature = "cloud")]
 mod effects_sql;
 mod handler_lists;
+mod health;
 mod jobs;
 mod kill;
 mod leaks;
@@ -103,6 +104,7 @@ fn main() -> std::process::ExitCode {
             #[cfg(feature = "cloud")]
             postgres_queues::TESTS,
             handler_lists::TESTS,
+            health::TESTS,
             jobs::TESTS,
             kill::TESTS,
             logs::TESTS,

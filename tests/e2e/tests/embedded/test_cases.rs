@@ -18,6 +18,7 @@ pumphouse_e2e::tests! {
     a_case_never_gets_the_real_secrets,
     outcomes_are_compared_and_reported_with_the_code_that_invoke_compiled,
     published_messages_are_compared,
+    a_denial_that_the_handler_ignores_is_shown,
     a_test_event_for_sns_needs_no_configuration: features,
     all_mistakes_are_reported_before_the_build,
     a_dead_letter_becomes_a_case_with_the_same_message,
@@ -163,6 +164,14 @@ fn a_case_never_gets_the_real_secrets() {
         ("missing", case.to_owned(), "add the value to [secrets]"),
     ];
     assert_eq!(check_cases(&env, "secrets", &cases).code, 1);
+}
+
+fn a_denial_that_the_handler_ignores_is_shown() {
+    let env = TestEnv::new("[tenants.acme.handlers.cache]\ncomponent = '{guests}/tcp.wasm'");
+    let case = "message.body = 'try redis.internal:6379'\nexpect.outcome = 'reject'".to_owned();
+    let warning = "warning: the connection to redis.internal:6379 is not granted; add `grants.tcp";
+    let output = check_cases(&env, "tcp", &[("denied", case, "ok  ")]);
+    assert!(section(&output, "denied").contains(warning), "{output:#?}");
 }
 
 /// The compiled components in the user's cache. A file that is written again gets another inode.

@@ -13,6 +13,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 use pumphouse_build::CASES_FOLDER;
+use pumphouse_contract::ports::Handler as _;
 
 use self::report::CaseResult;
 use self::run::Runner;
@@ -51,6 +52,7 @@ fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
             let (problems, call) = runner.call(&handler, &case).await?;
 
             let result = CaseResult::new(case, problems, call, started.elapsed());
+            let result = result.with_denials(handler.version().failed_requests());
             print(&result);
             results.push(result);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use pumphouse_build::CASES_FOLDER;
 use pumphouse_contract::CallReport;
+use pumphouse_contract::activity::FailedRequest;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
 use super::case::Case;
@@ -16,6 +17,8 @@ pub(super) struct CaseResult {
     path: PathBuf,
     /// Each may have several lines.
     problems: Vec<String>,
+    /// What the handler was denied. That fails no case, because a case may be about it.
+    warnings: Vec<String>,
     /// The handler's last lines. The sandbox has escaped them.
     log: Vec<String>,
     duration: Duration,
@@ -29,7 +32,15 @@ impl CaseResult {
         duration: Duration,
     ) -> Self {
         let log = call.result.err().map_or(call.output, |fault| fault.last_logs);
-        Self { name: case.name, path: case.path, problems, log, duration }
+        Self { name: case.name, path: case.path, problems, warnings: Vec::new(), log, duration }
+    }
+
+    /// Adds a warning for each denial that no problem mentions.
+    pub(super) fn with_denials(mut self, requests: Vec<FailedRequest>) -> Self {
+        let denials = requests.into_iter().filter(|it| it.is_denied).map(|it| it.detail);
+        let is_new = |denial: &String| !self.problems.iter().any(|it| it.contains(denial));
+        self.warnings = denials.filter(is_new).collect();
+        self
     }
 
     pub(super) fn has_passed(&self) -> bool {
@@ -54,12 +65,19 @@ impl CaseResult {
 impl fmt::Display for CaseResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.has_passed() {
-            return write!(f, "ok    {}", self.name);
+            write!(f, "ok    {}", self.name)?;
+        } else {
+            write!(f, "FAIL  {} ({})", self.name, self.path.display())?;
         }
 
-        write!(f, "FAIL  {} ({})", self.name, self.path.display())?;
         for line in self.problems.iter().flat_map(|problem| problem.lines()) {
             write!(f, "\n      {line}")?;
+        }
+        for warning in &self.warnings {
+            write!(f, "\n      warning: {warning}")?;
+        }
+        if self.has_passed() {
+            return Ok(());
         }
         for line in &self.log {
             write!(f, "\n      log: {line}")?;

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::tcp_rule::join_host_port;
 use pumphouse_protocol::common::escape;
-use pumphouse_protocol::network::DialError;
+use pumphouse_protocol::network::{DialError, ServerFailure};
 use rustls::ClientConnection;
 
 use super::client::TcpClient;
@@ -327,6 +327,7 @@ impl Connection {
             }
             Err(error) => {
                 let (kind, problem) = self.shared.client.explain(&error, &self.host, self.port);
+                self.report_server(kind);
                 self.fail(kind, &problem);
             }
         }
@@ -352,8 +353,22 @@ impl Connection {
             Some(_) => self.new_failure(FailureKind::Tls, &format!("has a TLS error: {reason}")),
             None => self.new_failure(FailureKind::Reset, &format!("broke: {reason}")),
         };
+        self.report_server(failure.kind);
         self.state = State::Failed(failure.clone());
         failure
+    }
+
+    /// Ignores a reset, because servers and routers end idle connections.
+    fn report_server(&self, kind: FailureKind) {
+        let failure = match kind {
+            FailureKind::Dns => ServerFailure::Lookup,
+            FailureKind::Refused => ServerFailure::Refused,
+            FailureKind::Unreachable => ServerFailure::Unreachable,
+            FailureKind::Timeout => ServerFailure::Timeout,
+            FailureKind::Certificate | FailureKind::Tls => ServerFailure::Tls,
+            FailureKind::Denied | FailureKind::Limit | FailureKind::Reset => return,
+        };
+        self.shared.log.log_failure(&describe_server(&self.host, self.port), failure);
     }
 
     fn new_failure(&self, kind: FailureKind, problem: &str) -> Failure {

@@ -50,7 +50,11 @@ impl VersionContext {
         }
         let (is_new_instance, has_message) =
             (reused.is_none(), call.purpose != Purpose::CheckStart);
+        let log = call.log.clone();
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
+        if let Err(fault) = &mut finished.report.result {
+            log.explain_deadline(fault);
+        }
 
         if let Some(identity) = &self.remote.identity
             && let Some(tokens) = &identity.tokens

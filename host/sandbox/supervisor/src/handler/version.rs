@@ -6,6 +6,7 @@ use std::future::ready;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use pumphouse_contract::activity::FailedRequest;
 use pumphouse_contract::ports::{self, BoxFuture, Version};
 use pumphouse_contract::{Fault, FaultKind};
 use pumphouse_protocol::{VersionSpec, can_be_variable};
@@ -165,6 +166,10 @@ impl Version for LoadedVersion {
     fn fails_to_start(&self) -> BoxFuture<'_, bool> {
         let check = check_start(self.context.clone());
         Box::pin(self.context.starts.check_if_in_doubt(self.name(), check))
+    }
+
+    fn failed_requests(&self) -> Vec<FailedRequest> {
+        self.context.log.failed_requests()
     }
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn ports::Call>, Fault>> {

@@ -1,19 +1,21 @@
 //! Writes what a call logs: to the operator's log, within the tenant's rate limit, and to the
-//! tenant's buffer, for `pumphouse logs`.
+//! tenant's buffer, for `pumphouse logs`. Keeps its failed requests for the status.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use parking_lot::Mutex;
+use pumphouse_contract::activity::FailedRequest;
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::{Count, Fault, Message, TraceContext};
+use pumphouse_contract::{Count, Fault, FaultKind, Message, Timestamp, TraceContext};
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::LoggedRequest;
 use pumphouse_protocol::{LogEntry, LogLevel, MAX_LINE_BYTES};
 use tracing::{Level, Span};
 
+use super::failed_requests::{self, FailedRequests};
 use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
 
@@ -38,11 +40,23 @@ pub(crate) struct VersionLog {
     owner: Arc<Owner>,
     warnings: Mutex<Vec<String>>,
     warned_commit_undone: AtomicBool,
+    failed_requests: FailedRequests,
 }
 
 impl VersionLog {
     pub(crate) fn new(spec: Arc<HandlerSpec>, digest: Arc<str>, owner: Arc<Owner>) -> Self {
-        Self { spec, digest, owner, warnings: Mutex::default(), warned_commit_undone: false.into() }
+        Self {
+            spec,
+            digest,
+            owner,
+            warnings: Mutex::default(),
+            warned_commit_undone: false.into(),
+            failed_requests: FailedRequests::default(),
+        }
+    }
+
+    pub(crate) fn failed_requests(&self) -> Vec<FailedRequest> {
+        self.failed_requests.list(now())
     }
 }
 
@@ -58,6 +72,7 @@ pub(crate) struct CallLog {
     caller: Span,
     usage: Mutex<LogUsage>,
     has_commit: AtomicBool,
+    last_server_failure: Mutex<Option<String>>,
 }
 
 impl CallLog {
@@ -77,7 +92,18 @@ impl CallLog {
                     self.write_line(LogLevel::Info, context.to_owned(), text);
                 }
             }
-            LogEntry::MissingGrant(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
+            LogEntry::MissingGrant(problem) => {
+                let problem = escape(&problem, MAX_WARNING_BYTES);
+                self.version.failed_requests.record(true, problem.clone(), now());
+                self.warn_once(problem);
+            }
+            LogEntry::MissingValue(problem) => self.warn_once(escape(&problem, MAX_WARNING_BYTES)),
+            LogEntry::ServerFailed { server, failure } => {
+                if let Some(detail) = failed_requests::describe(&server, failure) {
+                    self.version.failed_requests.record(false, detail.clone(), now());
+                    *self.last_server_failure.lock() = Some(detail);
+                }
+            }
             LogEntry::Request(request) => self.write_request(request),
             LogEntry::Commit => self.has_commit.store(true, Ordering::Relaxed),
         }
@@ -98,11 +124,22 @@ impl CallLog {
             caller: Span::current(),
             usage: Mutex::default(),
             has_commit: false.into(),
+            last_server_failure: Mutex::default(),
         }
     }
 
     pub(crate) fn usage(&self) -> LogUsage {
         *self.usage.lock()
+    }
+
+    /// Adds the last server that failed to a missed deadline. Many clients retry until the deadline,
+    /// so a longer one wouldn't help.
+    pub(crate) fn explain_deadline(&self, fault: &mut Fault) {
+        if fault.kind == FaultKind::Deadline
+            && let Some(failure) = self.last_server_failure.lock().take()
+        {
+            fault.detail = format!("{failure}; after that, {}", fault.detail);
+        }
     }
 
     /// Adds a redacted fault to the tenant's lines. The pump writes it to the operator's log.
@@ -234,6 +271,10 @@ impl CallLog {
             LogLevel::Error | LogLevel::Critical => line!(ERROR),
         }
     }
+}
+
+fn now() -> Timestamp {
+    Timestamp(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
 }
 
 /// Whether the operator's log includes this level.

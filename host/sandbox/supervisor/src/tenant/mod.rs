@@ -1,6 +1,7 @@
 //! The tenants of a sandbox, with their limits and usage.
 
 mod call_log;
+mod failed_requests;
 mod log_buffer;
 mod log_limiter;
 mod rollback_budget;

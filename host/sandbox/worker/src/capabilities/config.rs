@@ -47,7 +47,7 @@ impl Guest {
         let settings = self.services().spec.grants.config.as_ref();
         if settings.is_none() {
             let line = MissingValue::Setting(name.to_owned()).grant();
-            self.log.warn_missing_grant(&format!("the handler has no settings; add `{line}`"));
+            self.log.warn_missing_value(&format!("the handler has no settings; add `{line}`"));
         }
         settings
     }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::DESTINATION_NOT_GRANTED;
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION};
@@ -44,6 +45,12 @@ impl publisher::Host for Guest {
             body: message.body.into(),
             ..Outgoing::default()
         };
-        Ok(outbox.add(&destination, message))
+        let result = outbox.add(&destination, message);
+        if result.as_ref().is_err_and(|error| error.contains(DESTINATION_NOT_GRANTED)) {
+            let problem =
+                format!("a destination is not granted; add `grants.publish.{destination}`");
+            self.log.warn_missing_grant(&problem);
+        }
+        Ok(result)
     }
 }

@@ -25,7 +25,7 @@ impl secrets::Host for Guest {
             } else {
                 format!(", or use one of {granted:?}")
             };
-            self.log.warn_missing_grant(&format!("a secret is not granted; add `{line}`{others}"));
+            self.log.warn_missing_value(&format!("a secret is not granted; add `{line}`{others}"));
             self.record_missing(missing);
         }
 

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_http::RequestLog;
 use pumphouse_protocol::common::escape;
-use pumphouse_protocol::network::LoggedRequest;
+use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
 use pumphouse_protocol::{LogEntry, LogLevel, MAX_LINE_BYTES, MAX_TAIL_LINE_BYTES};
 
 use super::services::Services;
@@ -79,10 +79,19 @@ impl GuestLog {
 
     /// Tells the operator that the guest needs a grant.
     pub(crate) fn warn_missing_grant(&self, problem: &str) {
+        self.warn(problem, LogEntry::MissingGrant);
+    }
+
+    /// The same for a setting or a secret, which may be optional.
+    pub(crate) fn warn_missing_value(&self, problem: &str) {
+        self.warn(problem, LogEntry::MissingValue);
+    }
+
+    fn warn(&self, problem: &str, to_entry: fn(String) -> LogEntry) {
         let problem = escape(&self.services.redactor.redact(problem), MAX_LINE_BYTES);
         let mut state = self.state.lock();
         state.has_missed_grant = true;
-        state.sink.write(LogEntry::MissingGrant(problem));
+        state.sink.write(to_entry(problem));
     }
 
     pub(crate) fn has_missed_grant(&self) -> bool {
@@ -185,6 +194,11 @@ impl RequestLog for GuestLog {
 
     fn log_refusal(&self, explanation: &str) {
         self.warn_missing_grant(explanation);
+    }
+
+    fn log_failure(&self, server: &str, failure: ServerFailure) {
+        let server = shorten(&self.services.redactor.redact(server), MAX_TAIL_LINE_BYTES);
+        self.state.lock().sink.write(LogEntry::ServerFailed { server, failure });
     }
 
     fn logs_requests(&self) -> bool {
