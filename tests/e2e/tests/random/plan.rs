@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use sha2::{Digest, Sha256};
 
 use crate::features::Features;
-use crate::steps::{COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
+use crate::steps::{CHECK_HEALTH, COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
 
 const MIN_ROUNDS: usize = 6;
 const MAX_MESSAGES_OF_A_ROUND: usize = 1_000;
@@ -54,6 +54,9 @@ impl Plan {
         }
         if restarts_hosts {
             rounds.insert(0, vec![&RESTART_HOSTS]);
+        }
+        if (CHECK_HEALTH.applies)(&features) && messages <= MAX_MESSAGES_OF_A_ROUND {
+            rounds.insert(0, vec![&CHECK_HEALTH]);
         }
         let has_socket = random.random_bool(0.5);
         let reads_cloud_event = random.random_bool(0.5) && !has_sns_trigger;

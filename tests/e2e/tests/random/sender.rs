@@ -71,24 +71,22 @@ impl Sender {
         self.send(message, broker)
     }
 
-    /// Sends orders that one handler defers once, with this delay. Returns the confirmed ones.
-    pub(crate) fn send_delayed(
+    /// Sends orders that all succeed, or all fail in this handler. Returns the confirmed ones.
+    pub(crate) fn send_alike(
         &mut self,
         broker: &dyn Broker,
-        handler: &str,
-        seconds: i64,
         count: usize,
+        failure: Option<(&str, (Failure, Until))>,
     ) -> Vec<usize> {
-        let failure = (Failure::Delay { seconds }, Until::Count(1));
         let mut confirmed = Vec::new();
         for sent in (0..count).step_by(MAX_BATCH) {
             let first = self.messages.len();
             for number in first..first + MAX_BATCH.min(count - sent) {
                 let mut order = self.new_message(Queue::Orders);
-                order.body.failures.insert(handler.to_owned(), failure);
-                // With a shared key, the delays would add up.
+                order.body.failures.extend(failure.map(|(handler, it)| (handler.to_owned(), it)));
+                // With a shared key, their delays would add up.
                 if let Some(key) = &mut order.ordering_key {
-                    *key = format!("delayed-{number}");
+                    *key = format!("alike-{number}");
                 }
                 self.messages.push(order);
             }

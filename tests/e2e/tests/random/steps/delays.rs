@@ -8,6 +8,7 @@ use super::wait_until_working;
 use crate::brokers::Queue;
 use crate::common::{RECOVERY_TIMEOUT, happens_within};
 use crate::journal::{Period, Restart};
+use crate::protocol::{Failure, Until};
 use crate::run::Run;
 
 /// More than RabbitMQ passes on to a quorum queue without waiting.
@@ -41,7 +42,8 @@ fn delay_orders(run: &Run<'_>, seconds: i64) {
     let handler = run.features.handlers.last().unwrap();
 
     let mut sender = run.sender.lock();
-    let mut waiting = sender.send_delayed(&*run.broker, handler, seconds, count);
+    let deferral = (*handler, (Failure::Delay { seconds }, Until::Count(1)));
+    let mut waiting = sender.send_alike(&*run.broker, count, Some(deferral));
     let are_called = happens_within(RECOVERY_TIMEOUT, || {
         let logs = String::from_iter(run.machines.iter().map(|machine| machine.log()));
         waiting.retain(|number| !logs.contains(&call_fields(*number, handler)));

@@ -6,6 +6,7 @@ mod dead_letters;
 mod delays;
 mod deploying;
 mod faults;
+mod health;
 mod operating;
 mod workers;
 
@@ -90,7 +91,11 @@ pub(crate) const COMMANDS: &[Step] = &[
         .alone_if(|_| true),
 ];
 
-/// The first round of some runs. In a later one, the hosts could still be recovering from a fault.
+/// The first round of some runs. With several hosts, each would judge only its share of the orders.
+pub(crate) const CHECK_HEALTH: Step =
+    Step::new("health", 0, health::fail_and_recover, &[]).only_if(|it| it.is_on("embedded"));
+
+/// An early round of some runs. In a later one, the hosts could still be recovering from a fault.
 pub(crate) const RESTART_HOSTS: Step =
     Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
         .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
