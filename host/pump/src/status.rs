@@ -76,7 +76,8 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
         context.bindings.iter().find_map(describe)
     };
 
-    if let Some(problem) = first_problem(Binding::transaction_problem) {
+    let start_problem = || first_problem(|it| it.settings().handler.version().start_problem());
+    if let Some(problem) = first_problem(Binding::transaction_problem).or_else(start_problem) {
         return (Condition::Waiting, Some(problem));
     }
 

@@ -134,6 +134,11 @@ pub trait Version: Send + Sync {
         Box::pin(std::future::ready(false))
     }
 
+    /// Why its instances don't start, as far as that is known. See [`Self::fails_to_start`].
+    fn start_problem(&self) -> Option<String> {
+        None
+    }
+
     /// Its recent requests that were denied, or that their servers failed. The latest comes first.
     fn failed_requests(&self) -> Vec<FailedRequest> {
         Vec::new()

@@ -244,6 +244,7 @@ fn a_handler_that_cannot_start_costs_no_delivery() {
         setup.host.wait_until(TIMEOUT, problem, || {
             setup.host.status_of("handlers", HANDLER)["problem"].to_string().contains(problem)
         });
+        assert_eq!(setup.host.status_of("subscriptions", "orders")["healthy"], false);
     };
 
     drop(server);

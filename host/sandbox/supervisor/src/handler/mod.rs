@@ -324,7 +324,7 @@ impl LoadedHandler {
         let current = self.current();
         let compiling = self.context.compiling.lock().clone();
         let problem = self.problem.lock().clone().or_else(|| self.grants_problem());
-        let problem = problem.or_else(|| current.as_ref()?.context.starts.problem());
+        let problem = problem.or_else(|| current.as_ref()?.start_problem());
 
         HandlerStatus {
             name: self.context.spec.name.clone(),

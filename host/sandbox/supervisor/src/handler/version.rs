@@ -115,7 +115,7 @@ impl LoadedVersion {
                 drop(guard);
             });
         }
-        self.context.starts.problem().is_some()
+        self.start_problem().is_some()
     }
 
     pub(super) fn component(&self) -> &Arc<LazyComponent> {
@@ -166,6 +166,10 @@ impl Version for LoadedVersion {
     fn fails_to_start(&self) -> BoxFuture<'_, bool> {
         let check = check_start(self.context.clone());
         Box::pin(self.context.starts.check_if_in_doubt(self.name(), check))
+    }
+
+    fn start_problem(&self) -> Option<String> {
+        self.context.starts.problem()
     }
 
     fn failed_requests(&self) -> Vec<FailedRequest> {
