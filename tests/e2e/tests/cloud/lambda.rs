@@ -122,9 +122,11 @@ fn the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive() {
     wait_for_dead_letter(&env, &host);
     let _ = env.dead_letters(&["redrive", "--all"]).ok();
     let second = wait_for_record(&host, 1)["Sns"].take();
-    for name in ["MessageId", "TopicArn", "Subject", "Message", "Timestamp"] {
+    for name in ["MessageId", "TopicArn", "Subject", "Message"] {
         assert_eq!(second[name], first[name], "{name}");
     }
+    // A function may skip old events.
+    assert!(second["Timestamp"].as_str() > first["Timestamp"].as_str(), "{second:#}");
 }
 
 fn with_raw_delivery_a_publisher_cannot_choose_the_topic() {

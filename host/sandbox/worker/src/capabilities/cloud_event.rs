@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use pumphouse_contract::copy::{is_dead_letter, names};
+use pumphouse_contract::Message;
+use pumphouse_contract::copy::names;
 use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::{TRACEPARENT, TRACESTATE};
-use pumphouse_contract::{Message, Timestamp};
 use serde_json::{Value, json};
 use wasmtime::component::Linker;
 
-use super::event_fields::{message_attributes, published_at, short_source_name};
+use super::event_fields::{event_time, is_redriven, message_attributes, short_source_name};
 use super::{Capability, Versions};
 use crate::guest::{EventFormat, Guest};
 
@@ -38,8 +38,7 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
 
 fn cloud_event(call: &Invocation) -> Value {
     let message = &call.message;
-    let (id, time) = original_id_and_time(message);
-    let time = time.rfc3339();
+    let (id, time) = (original_id(message), event_time(message).rfc3339());
     let (topic, subscription) = topic_and_subscription(call);
     let attributes = sender_attributes(call);
 
@@ -75,20 +74,12 @@ fn cloud_event(call: &Invocation) -> Value {
     })
 }
 
-/// False for a dead letter, because a function that reads those needs all their metadata.
-fn is_redriven(message: &Message) -> bool {
-    message.headers.get(names::REDRIVEN_FROM).is_some() && !is_dead_letter(&message.headers)
-}
-
 /// Functions use the id to make their work safe to repeat, so a redrive must not change it.
-fn original_id_and_time(message: &Message) -> (&str, Timestamp) {
-    if !is_redriven(message) {
-        return (message.id.as_str(), published_at(message));
+fn original_id(message: &Message) -> &str {
+    match message.headers.text(names::FIRST_MESSAGE_ID) {
+        Some(id) if is_redriven(message) => id,
+        _ => &message.id,
     }
-
-    let id = message.headers.text(names::FIRST_MESSAGE_ID).unwrap_or(&message.id);
-    let time = message.headers.text(names::FIRST_PUBLISHED_AT).and_then(Timestamp::parse);
-    (id, time.unwrap_or_else(|| published_at(message)))
 }
 
 fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
@@ -138,10 +129,10 @@ mod tests {
     use std::sync::Arc;
 
     use bytes::Bytes;
-    use pumphouse_contract::HeaderValue;
+    use pumphouse_contract::{HeaderValue, Timestamp};
 
     use super::*;
-    use crate::capabilities::event_fields::tests::call_with;
+    use crate::capabilities::event_fields::tests::{call_with, is_recent};
 
     const SUBSCRIPTION: &str = "projects/shop/subscriptions/work";
 
@@ -215,17 +206,21 @@ mod tests {
     }
 
     #[test]
-    fn a_redriven_message_has_the_event_of_its_original() {
+    fn a_redriven_message_has_the_event_of_its_original_with_the_time_of_the_redrive() {
         let mut call = call_with(&[
             (names::REDRIVEN_FROM, "m-2".into()),
             (names::FIRST_MESSAGE_ID, "m-1".into()),
             (names::FIRST_PUBLISHED_AT, "1970-01-01T00:00:01.500Z".into()),
         ]);
-        let message = Arc::make_mut(&mut call.message);
-        message.id = "m-3".into();
-        message.published_at = Some(Timestamp(9_000));
+        Arc::make_mut(&mut call.message).id = "m-3".into();
 
-        assert_eq!(cloud_event(&call), cloud_event(&call_with(&[])));
+        let event = cloud_event(&call);
+        let time = Timestamp::parse(event["time"].as_str().unwrap()).unwrap();
+        assert!(is_recent(time), "{event:#}");
+
+        let mut original = call_with(&[]);
+        Arc::make_mut(&mut original.message).published_at = Some(time);
+        assert_eq!(event, cloud_event(&original));
     }
 
     #[test]

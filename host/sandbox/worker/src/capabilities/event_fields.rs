@@ -5,6 +5,7 @@ use std::time::UNIX_EPOCH;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use pumphouse_contract::copy::{is_dead_letter, names};
 use pumphouse_contract::lambda::TYPES_HEADER;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Message, Timestamp, is_content_type};
@@ -67,12 +68,23 @@ pub(super) fn short_source_name(call: &Invocation) -> &str {
     call.source.rsplit(['/', ':']).next().unwrap_or_default()
 }
 
-/// The stand-in is the current time, because a function may skip messages that look old.
-pub(super) fn published_at(message: &Message) -> Timestamp {
-    message.published_at.unwrap_or_else(|| {
-        let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
-        Timestamp(since_epoch.as_millis().try_into().unwrap_or_default())
-    })
+/// False for a dead letter, because a function that reads those needs all their metadata.
+pub(super) fn is_redriven(message: &Message) -> bool {
+    message.headers.get(names::REDRIVEN_FROM).is_some() && !is_dead_letter(&message.headers)
+}
+
+/// Many functions acknowledge an old event without doing its work. So a redriven message has the
+/// current time, and so has one whose time is unknown.
+pub(super) fn event_time(message: &Message) -> Timestamp {
+    match message.published_at {
+        Some(time) if !is_redriven(message) => time,
+        _ => now(),
+    }
+}
+
+fn now() -> Timestamp {
+    let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
+    Timestamp(since_epoch.as_millis().try_into().unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -81,6 +93,10 @@ pub(super) mod tests {
     use pumphouse_contract::ports::Effects;
 
     use super::*;
+
+    pub(crate) fn is_recent(time: Timestamp) -> bool {
+        now().0.abs_diff(time.0) < 60_000
+    }
 
     /// The third delivery of a message on another broker than SQS or Pub/Sub.
     pub(crate) fn call_with(headers: &[(&str, HeaderValue)]) -> Invocation {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::record::{body_text, source_queue};
 use crate::capabilities::event_fields::{
-    Attribute, message_attributes, published_at, short_source_name,
+    Attribute, event_time, is_redriven, message_attributes, short_source_name,
 };
 
 // Parsers require valid URLs. No server has this name.
@@ -42,7 +42,10 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
         None => attributes.remove(name).map(|attribute| attribute.value),
     };
     let id = take_header(sns_headers::MESSAGE_ID).unwrap_or_else(|| message.id.clone());
-    let time = take_header(sns_headers::TIMESTAMP).and_then(|text| Timestamp::parse(&text));
+    let time = match take_header(sns_headers::TIMESTAMP).and_then(|text| Timestamp::parse(&text)) {
+        Some(time) if !is_redriven(message) => time,
+        _ => event_time(message),
+    };
     let topic = take_header(sns_headers::TOPIC_ARN).unwrap_or_else(|| topic_arn(call, region));
     let subject = take_header(sns_headers::SUBJECT);
 
@@ -59,7 +62,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
             "TopicArn": topic,
             "Subject": subject,
             "Message": body,
-            "Timestamp": time.unwrap_or_else(|| published_at(message)).rfc3339(),
+            "Timestamp": time.rfc3339(),
             "SignatureVersion": signature.map_or("1", |it| &it.version),
             "Signature": signature.map_or("", |it| &it.value),
             "SigningCertUrl": signature.map_or(STAND_IN_CERTIFICATE, |it| &it.certificate_url),

@@ -9,7 +9,7 @@ use pumphouse_contract::trace::AWS_TRACE_HEADER;
 use serde_json::{Value, json};
 
 use super::record::{body_text, source_queue};
-use crate::capabilities::event_fields::{Attribute, message_attributes, published_at};
+use crate::capabilities::event_fields::{Attribute, event_time, message_attributes};
 
 const STAND_IN_SENDER: &str = "pumphouse";
 
@@ -47,7 +47,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
 /// Starts with stand-ins, and replaces them by what SQS reports.
 fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
     let message = &call.message;
-    let sent_at = published_at(message).0.to_string();
+    let sent_at = event_time(message).0.to_string();
     let mut attributes = BTreeMap::from([
         ("ApproximateFirstReceiveTimestamp", sent_at.clone()),
         ("SenderId", STAND_IN_SENDER.to_owned()),
@@ -81,11 +81,12 @@ fn to_json(attribute: &Attribute) -> Value {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use pumphouse_contract::HeaderValue;
+    use pumphouse_contract::copy::names::REDRIVEN_FROM;
     use pumphouse_contract::lambda::LambdaMetadata;
+    use pumphouse_contract::{HeaderValue, Timestamp};
 
     use super::*;
-    use crate::capabilities::event_fields::tests::call_with;
+    use crate::capabilities::event_fields::tests::{call_with, is_recent};
 
     #[test]
     fn a_record_from_another_broker_has_stand_ins_that_no_header_replaces() {
@@ -124,6 +125,13 @@ mod tests {
             "awsRegion": "eu-west-1",
         });
         assert_eq!(record(&call, "eu-west-1"), Ok(expected));
+    }
+
+    #[test]
+    fn a_redriven_message_was_sent_at_its_redrive() {
+        let record = record(&call_with(&[(REDRIVEN_FROM, "m-0".into())]), "").unwrap();
+        let millis = record["attributes"]["SentTimestamp"].as_str().unwrap().parse().unwrap();
+        assert!(is_recent(Timestamp(millis)), "{record:#}");
     }
 
     #[test]
