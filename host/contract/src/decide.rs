@@ -224,7 +224,7 @@ pub fn decide(
             Reason::DeliveryError,
             RejectionCause::Fault(fault.kind, fault.detail.clone()),
         ),
-        Err(fault) => defer(None, Some(fault), delivery, policy, jitter),
+        Err(fault) => defer(fault.retry_delay, Some(fault), delivery, policy, jitter),
     }
 }
 
@@ -365,6 +365,7 @@ mod tests {
         let only = |kind| Policy { on_fault: OnFault::RejectOnly(vec![kind]), ..policy(-1) };
         let rejected = |reason| Decision::Reject(reason, RejectionCause::Handler("no".into()));
         let fault = RejectionCause::Fault(FaultKind::Trap, "boom".into());
+        let retry_delay = Some(Duration::from_secs(20));
         let table: Vec<(Result<Outcome, Fault>, Policy, Decision)> = vec![
             (Ok(Outcome::Ack), policy(1), Decision::Ack),
             (DEFER, policy(-1), release(1)),
@@ -373,6 +374,7 @@ mod tests {
             (rejection(Reason::DeliveryError), policy(5), rejected(Reason::DeliveryError)),
             (rejection(Reason::None), policy(5), rejected(Reason::None)),
             (trap(), policy(-1), release(1)),
+            (trap().map_err(|it| Fault { retry_delay, ..it }), policy(-1), release(20)),
             (trap(), only(FaultKind::Memory), release(1)),
             (trap(), only(FaultKind::Trap), Decision::Reject(Reason::DeliveryError, fault.clone())),
             (trap(), reject_on_fault, Decision::Reject(Reason::DeliveryError, fault)),

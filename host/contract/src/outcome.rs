@@ -81,6 +81,8 @@ pub struct Fault {
     pub last_logs: Vec<String>,
     /// What the call asked for and didn't get. Only hints depend on it.
     pub missing_grant: Option<MissingGrant>,
+    /// The delay that the handler chose before it failed. It replaces the backoff.
+    pub retry_delay: Option<Duration>,
 }
 
 /// The kind of grant that a failed call lacked.
@@ -102,6 +104,7 @@ impl Fault {
             backtrace: Vec::new(),
             last_logs: Vec::new(),
             missing_grant: None,
+            retry_delay: None,
         }
     }
 

@@ -47,6 +47,8 @@ struct Request {
     headers: Vec<(String, String)>,
     /// Length of the body.
     body: usize,
+    /// A short body, instead of one with that length.
+    text: Option<String>,
     /// Whether the body ends with a trailer.
     trailer: bool,
     /// Whether to follow a redirect, as HTTP libraries do.
@@ -66,6 +68,7 @@ impl Default for Request {
             path: "/".into(),
             headers: Vec::new(),
             body: 0,
+            text: None,
             trailer: false,
             follow: false,
             leak: false,
@@ -159,12 +162,15 @@ fn begin(request: &Request) -> Result<FutureIncomingResponse, String> {
     let options = RequestOptions::new();
     let _ = options.set_first_byte_timeout(request.first_byte_ms.map(|ms| ms * MILLION));
     let _ = options.set_between_bytes_timeout(request.between_bytes_ms.map(|ms| ms * MILLION));
-    let body = (request.body > 0).then(|| outgoing.body());
+    let body = (request.body > 0 || request.text.is_some()).then(|| outgoing.body());
     let response =
         outgoing_handler::handle(outgoing, Some(options)).map_err(|error| format!("{error:?}"))?;
     if let Some(Ok(body)) = body {
         if let Ok(stream) = body.write() {
-            write(&stream, request.body);
+            match &request.text {
+                Some(text) => _ = stream.blocking_write_and_flush(text.as_bytes()),
+                None => write(&stream, request.body),
+            }
         }
         if request.trailer {
             let trailers = Fields::from_list(&[("x".into(), b"y".into())]).ok();

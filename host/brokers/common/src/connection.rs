@@ -150,6 +150,8 @@ pub struct SourceInfo {
     pub advisory_limit: Option<u32>,
     /// How long the broker keeps a message.
     pub retention: Option<Duration>,
+    /// How long a message waits after it has failed in another client of the source.
+    pub visibility_timeout: Option<Duration>,
     /// The queue to which the broker's own policy moves messages, if the host should measure its
     /// depth (S-7).
     pub native_queue: Option<Endpoint>,

@@ -1,6 +1,7 @@
 //! Opens and checks the sources and destinations of one connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use pumphouse_broker_common::{
     Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
@@ -13,6 +14,8 @@ use crate::provision::{Admin, CheckedQueue, warnings};
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
 use crate::{QueueProperties, SinkSpec, SourceSpec, Sqs, config, provision};
+
+const DEFAULT_VISIBILITY_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Sqs {
     /// Creates or checks a queue as its specification says, and opens it for reading.
@@ -136,7 +139,12 @@ fn to_info(source: &SourceConfig, spec: &SourceSpec, queue: CheckedQueue) -> Sou
     let configured = spec.native.as_ref().map(|native| &native.dead_letter);
     let native_queue = properties.native_dead_letter.as_ref().or(configured);
     let description = if is_fifo(&spec.queue) { "FIFO queue" } else { "standard queue" };
+    // Nobody has chosen the timeout of a queue that the host has created.
+    let is_chosen = |timeout: &Duration| {
+        source.endpoint.provision != Provision::Create || *timeout != DEFAULT_VISIBILITY_TIMEOUT
+    };
     SourceInfo {
+        visibility_timeout: properties.visibility_timeout.filter(is_chosen),
         native_limit: properties.native_limit,
         retention: properties.retention,
         native_queue: native_queue.map(|queue| {

@@ -95,6 +95,8 @@ pub struct QueueProperties {
     pub native_dead_letter: Option<String>,
     /// How long the queue keeps messages.
     pub retention: Option<Duration>,
+    /// `VisibilityTimeout`. The host's receives have their own.
+    pub visibility_timeout: Option<Duration>,
     /// `MaximumMessageSize`.
     pub max_message_bytes: Option<usize>,
 }

@@ -66,11 +66,11 @@ impl<'a> AttemptRecord<'a> {
         }
     }
 
-    /// Whether the handler has failed, or deferred without choosing a delay.
+    /// Whether the handler has failed or deferred, without choosing a delay.
     pub(crate) fn uses_backoff(&self) -> bool {
         self.call.as_ref().is_some_and(|call| match &call.report.result {
             Ok(outcome) => *outcome == Outcome::Defer(None),
-            Err(fault) => !fault.kind.is_host_fault(),
+            Err(fault) => !fault.kind.is_host_fault() && fault.retry_delay.is_none(),
         })
     }
 

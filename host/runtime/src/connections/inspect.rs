@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use pumphouse_broker_common::{Connection, Provision, ProvisionError, SinkInfo, SourceInfo};
-use pumphouse_config::{Config, Endpoint, Subscription};
+use pumphouse_config::{Config, Endpoint, Subscription, format_duration};
 use pumphouse_contract::ports::BoxFuture;
-use pumphouse_contract::{Finding, SubscriptionInfo, review};
+use pumphouse_contract::{Backoff, Budget, Finding, Jitter, SubscriptionInfo, review};
 use tokio::time::{Instant, timeout};
 
 use super::notes::{Note, NoteKind, Phase};
@@ -19,6 +19,9 @@ use super::open::{OPEN_TIMEOUT, with_broker_info};
 use super::{Connections, Endpoints};
 
 const MAX_CONCURRENT_SUBSCRIPTIONS: usize = 16;
+
+/// `check --connect` warns if a queue's visibility timeout gave a message this many times as long.
+const MAX_RETRY_TIME_RATIO: u32 = 4;
 
 /// What the brokers reported about one subscription.
 #[derive(Debug)]
@@ -50,6 +53,7 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
             notes.extend(inspector.read_destinations(Duration::MAX).await);
             notes.extend(inspector.warnings());
             notes.extend(inspector.findings(facts).iter().map(Note::from));
+            notes.extend(inspector.source.as_ref().and_then(|it| compare_retry_times(facts, it)));
             notes.extend(unverified_databases(config, subscription));
             notes.sort();
             notes.dedup();
@@ -250,6 +254,23 @@ fn compare_sizes(source: Option<&SourceInfo>, sink: &Endpoint, info: &SinkInfo) 
     (sink_bytes < source_bytes).then(|| {
         NoteKind::Warning.with(format!(
             "{sink} takes smaller messages than the source, so one above {sink_bytes} bytes can't be rejected, and keeps coming back; raise its limit to {source_bytes} bytes"
+        ))
+    })
+}
+
+/// The previous consumer's retries may have outlasted outages that ours turn into dead letters.
+fn compare_retry_times(facts: &SubscriptionInfo, source: &SourceInfo) -> Option<Note> {
+    let timeout = source.visibility_timeout?;
+    let budget = if let Budget::Deliveries(max) = facts.budget { Some(max) } else { None };
+    let deliveries = budget.into_iter().chain(source.native_limit).min()?;
+    let retries = deliveries.saturating_sub(1);
+
+    let backoff = Backoff { base: facts.backoff, max: facts.max_backoff, jitter: Jitter::None };
+    let (ours, theirs) = (backoff.total(retries), timeout.saturating_mul(retries));
+    (theirs > ours.saturating_mul(MAX_RETRY_TIME_RATIO)).then(|| {
+        let [ours, theirs, timeout] = [ours, theirs, timeout].map(format_duration);
+        NoteKind::Warning.with(format!(
+            "a failing message uses up its {deliveries} deliveries within {ours}, but had {theirs} with the queue's visibility timeout of {timeout}; raise `retry.backoff` and `retry.max_backoff`, or allow more deliveries"
         ))
     })
 }

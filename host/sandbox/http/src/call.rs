@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use crate::client::HttpClient;
 use crate::log::RequestLog;
 use crate::open_requests::OpenRequests;
+use crate::receipt_handles::MessageRequests;
 use crate::trace::CallTrace;
 use crate::traffic::Traffic;
 
@@ -28,6 +29,7 @@ pub(crate) struct Call {
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) trace: CallTrace,
     pub(crate) log: Arc<dyn RequestLog>,
+    pub(crate) message_requests: Mutex<MessageRequests>,
     logged_requests: AtomicUsize,
     last_refusal: Mutex<Option<String>>,
 }
@@ -48,6 +50,7 @@ impl Call {
             traffic: Arc::default(),
             trace,
             log,
+            message_requests: Mutex::default(),
             logged_requests: AtomicUsize::new(0),
             last_refusal: Mutex::default(),
         }

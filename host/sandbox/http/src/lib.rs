@@ -98,6 +98,7 @@ pub use google::{GOOGLE_METADATA_HOST, GoogleAccount};
 pub use log::RequestLog;
 pub use mock::HttpMock;
 pub use open_requests::OpenRequests;
+pub use receipt_handles::MessageRequests;
 pub use requests::add_requests_to_linker;
 pub use trace::CallTrace;
 pub use wasi::{HttpGuest, HttpState, add_to_linker};

@@ -23,6 +23,7 @@ use crate::fetch::{self, FetchRequest, FetchResponse};
 use crate::log::RequestLog;
 use crate::memory::{self, BODY_CHUNK};
 use crate::open_requests::{MemoryGuard, OpenRequests};
+use crate::receipt_handles::MessageRequests;
 use crate::trace::CallTrace;
 use crate::unsent;
 
@@ -97,6 +98,11 @@ impl HttpState {
     /// The bytes that this call's requests have sent.
     pub fn bytes_sent(&self) -> u64 {
         self.hooks.call.traffic.sent()
+    }
+
+    /// What the call has asked SQS to do with its own message.
+    pub fn message_requests(&self) -> MessageRequests {
+        *self.hooks.call.message_requests.lock()
     }
 
     /// The bytes that this call's requests have received.

@@ -252,6 +252,8 @@ pub struct FaultData {
     pub last_logs: Lines,
     /// Selects a hint in `dev`, `test` and `invoke`.
     pub missing_grant: Option<MissingGrant>,
+    /// The delay that the handler chose before it failed.
+    pub retry_delay: Option<Duration>,
 }
 
 /// Lines of a backtrace or of a guest's output.

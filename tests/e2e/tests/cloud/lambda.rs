@@ -1,5 +1,7 @@
 //! The events that functions for Lambda get from SQS and SNS.
 
+use std::time::Duration;
+
 use pumphouse_e2e::script::{handler, reject_until_redriven};
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use pumphouse_test_brokers::raw;
@@ -13,6 +15,8 @@ pumphouse_e2e::tests! {
     the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive: sqs,
     with_raw_delivery_a_publisher_cannot_choose_the_topic: sqs,
     a_function_for_sns_never_gets_an_envelope_by_mistake: sqs,
+    a_function_that_sets_its_visibility_and_fails_is_retried_after_that_time: sqs,
+    a_rehearsal_warns_if_the_visibility_timeout_gave_far_more_time: sqs,
 }
 
 /// `source` has more keys of `source.sqs`.
@@ -161,5 +165,51 @@ fn a_function_for_sns_never_gets_an_envelope_by_mistake() {
         send(&queue, "", &log_event());
         assert_eq!(wait_for_record(&host, 0)["Sns"]["Message"], log_event().to_string());
         host.stop();
+    }
+}
+
+fn a_function_that_sets_its_visibility_and_fails_is_retried_after_that_time() {
+    let sqs = Sqs::new();
+    let (env, queue) = (sqs.env(), sqs.queue("standard"));
+    let config = config(&sqs, "sqs", &queue, "").replace("conformance.wasm", "http.wasm").replace(
+        "lambda_trigger",
+        "grants.http = [{ host = 'http://sqs.example.com', methods = ['POST'] }]\nlambda_trigger",
+    );
+    env.configure(&(config + "max_deliveries = 2\nretry.backoff = '0s'\n"));
+    let host = env.start();
+
+    let input = json!({ "ReceiptHandle": "pumphouse-receipt-m-0", "VisibilityTimeout": 4 });
+    let request = json!({
+        "method": "POST",
+        "authority": "sqs.example.com",
+        "headers": [["x-amz-target", "AmazonSQS.ChangeMessageVisibility"]],
+        "text": input.to_string(),
+    });
+    send(&queue, "", &json!({ "requests": [request], "fail": true }));
+    wait_for_dead_letter(&env, &host);
+
+    let mut calls = host.log.lines();
+    calls.retain(|line| line.is_from_guest() && line.field("text").contains(r#""status":200"#));
+    let [first, second] = calls.as_slice() else { panic!("{}", host.log.text()) };
+    let delay = second.at().duration_since(first.at()).unsigned_abs();
+    assert!(delay >= Duration::from_secs(4), "{delay:?}");
+}
+
+fn a_rehearsal_warns_if_the_visibility_timeout_gave_far_more_time() {
+    const WARNING: &str = "warning: a failing message uses up its 3 deliveries within 3s, but had \
+        40s with the queue's visibility timeout of 20s";
+    let sqs = Sqs::new();
+    let (env, queue) = (sqs.env(), sqs.queue("standard"));
+    let attributes = json!({ "VisibilityTimeout": "20" });
+    call(&queue, "CreateQueue", json!({ "QueueName": queue, "Attributes": attributes }));
+
+    let rehearse = |keys: &str| {
+        env.configure(&(config(&sqs, "sqs", &queue, "") + keys));
+        env.command("check", &["--connect"]).ok().stdout
+    };
+    let output = rehearse("max_deliveries = 3");
+    assert!(output.contains(WARNING), "{output}");
+    for keys in ["max_deliveries = 3\nretry.backoff = '10s'", "max_deliveries = 20", ""] {
+        assert!(!rehearse(keys).contains("visibility timeout"), "{keys}");
     }
 }

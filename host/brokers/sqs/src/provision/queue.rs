@@ -192,6 +192,9 @@ impl Queue {
             native_limit: self.redrive_policy().map(|policy| policy.max_receive_count),
             native_dead_letter: self.redrive_policy().map(|policy| policy.target_arn),
             retention: retention.map(Duration::from_secs),
+            visibility_timeout: self
+                .number(&QueueAttributeName::VisibilityTimeout)
+                .map(Duration::from_secs),
             max_message_bytes: self.number(&QueueAttributeName::MaximumMessageSize),
         }
     }

@@ -1,8 +1,11 @@
 //! Requests with which a function for Lambda deletes its message, or changes its visibility.
 
+use std::time::Duration;
+
+use pumphouse_contract::{Fault, FaultKind, Outcome};
 use serde_json::{Value, json};
 
-use crate::client::{Handler, request};
+use crate::client::{Handler, request, text};
 use crate::server::Server;
 
 type Header = (&'static str, &'static str);
@@ -10,6 +13,7 @@ type Header = (&'static str, &'static str);
 const DELETE: Header = ("x-amz-target", "AmazonSQS.DeleteMessage");
 const DELETE_BATCH: Header = ("x-amz-target", "AmazonSQS.DeleteMessageBatch");
 const CHANGE: Header = ("x-amz-target", "AmazonSQS.ChangeMessageVisibility");
+const CHANGE_BATCH: Header = ("x-amz-target", "AmazonSQS.ChangeMessageVisibilityBatch");
 const SIGNED: Header =
     ("authorization", "AWS4-HMAC-SHA256 Credential=A/20261224/eu-west-1/sqs/aws4_request");
 
@@ -36,6 +40,50 @@ async fn a_function_that_deletes_its_message_succeeds_without_reaching_sqs() {
     let answer = post(&server, SIGNED, OWN_FORM).await;
     assert!(answer.contains("<DeleteMessageBatchResultEntry><Id>a</Id>"), "{answer}");
     assert_eq!(server.requests(), 0);
+}
+
+/// What becomes of a call's result after this request.
+async fn result_after(
+    (name, value): Header,
+    body: &'static str,
+    mut result: Result<Outcome, Fault>,
+) -> Result<Outcome, Fault> {
+    let server = Server::start();
+    let mut request = request("POST", &server.url("/"), body);
+    request.headers_mut().insert(name, value.parse().unwrap());
+
+    let mut call = Handler::of(&server).call();
+    text(call.start(request).await.unwrap()).await;
+    call.state.message_requests().apply_to(&mut result);
+    result
+}
+
+#[tokio::test]
+async fn the_visibility_that_a_function_sets_is_the_delay_of_its_retry() {
+    let batch =
+        r#"{"Entries": [{"ReceiptHandle": "pumphouse-receipt-m-0", "VisibilityTimeout": 7}]}"#;
+    let form =
+        "Action=ChangeMessageVisibility&ReceiptHandle=pumphouse-receipt-m-0&VisibilityTimeout=9";
+    for (header, body, seconds) in [
+        (
+            CHANGE,
+            r#"{"ReceiptHandle": "pumphouse-receipt-m-0", "VisibilityTimeout": 20}"#,
+            Some(20),
+        ),
+        (CHANGE, OWN, Some(0)),
+        (CHANGE_BATCH, batch, Some(7)),
+        (SIGNED, form, Some(9)),
+        (CHANGE, r#"{"ReceiptHandle": "pumphouse-receipt-m-0", "VisibilityTimeout": 43201}"#, None),
+        (CHANGE, r#"{"ReceiptHandle": "AQEB", "VisibilityTimeout": 20}"#, None),
+    ] {
+        let delay = seconds.map(Duration::from_secs);
+        let failed = result_after(header, body, Err(Fault::new(FaultKind::Error, "boom"))).await;
+        assert_eq!(failed.unwrap_err().retry_delay, delay, "{body}");
+
+        let deferred = result_after(header, body, Ok(Outcome::Defer(None))).await;
+        assert_eq!(deferred, Ok(Outcome::Defer(delay)), "{body}");
+        assert_eq!(result_after(header, body, Ok(Outcome::Ack)).await, Ok(Outcome::Ack));
+    }
 }
 
 #[tokio::test]

@@ -303,6 +303,7 @@ fn expired_answer() -> FaultData {
         backtrace: Default::default(),
         last_logs: Default::default(),
         missing_grant: None,
+        retry_delay: None,
     }
 }
 
@@ -334,13 +335,16 @@ pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
             let description = shorten(&description, MAX_RESULT_BYTES);
             Ok(Outcome::Reject(Rejection { reason, description }))
         }
-        Err(FaultData { kind, detail, backtrace, last_logs, missing_grant }) => Err(Fault {
-            kind,
-            detail: escape(&detail, MAX_LINE_BYTES),
-            backtrace: escape_lines(&backtrace),
-            last_logs: escape_lines(&last_logs),
-            missing_grant,
-        }),
+        Err(FaultData { kind, detail, backtrace, last_logs, missing_grant, retry_delay }) => {
+            Err(Fault {
+                kind,
+                detail: escape(&detail, MAX_LINE_BYTES),
+                backtrace: escape_lines(&backtrace),
+                last_logs: escape_lines(&last_logs),
+                missing_grant,
+                retry_delay: retry_delay.map(|it| it.min(MAX_DELAY)),
+            })
+        }
     };
 
     let usage = CallUsage {

@@ -325,6 +325,7 @@ fn absurd_answer() -> Answer {
             backtrace: lines(),
             last_logs: lines(),
             missing_grant: None,
+            retry_delay: Some(Duration::MAX),
         }),
         usage: CallUsage {
             cpu: Duration::MAX,

@@ -98,6 +98,9 @@ fn report(
             Err(add_refusal(context().overrun_fault(overrun), guest.tcp.last_refusal()))
         }
     };
+    if let Some(http) = &guest.http {
+        http.message_requests().apply_to(&mut result);
+    }
     redactor.redact_result(&mut result);
 
     guest.log.finish();
@@ -115,14 +118,14 @@ fn report(
 
 fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) -> Answer {
     let CallReport { result, usage, waited, output, hold, .. } = report;
-    let result =
-        result.map_err(|Fault { kind, detail, backtrace, last_logs, missing_grant }| FaultData {
-            kind,
-            detail,
-            backtrace: Bounded::truncated(backtrace),
-            last_logs: Bounded::truncated(last_logs),
-            missing_grant,
-        });
+    let result = result.map_err(|fault| FaultData {
+        kind: fault.kind,
+        detail: fault.detail,
+        backtrace: Bounded::truncated(fault.backtrace),
+        last_logs: Bounded::truncated(fault.last_logs),
+        missing_grant: fault.missing_grant,
+        retry_delay: fault.retry_delay,
+    });
 
     let output = Bounded::truncated(output);
     let is_late = slicer.is_late;
