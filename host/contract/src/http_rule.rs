@@ -181,6 +181,12 @@ impl HttpHost {
         self.name == ANY_HOST
     }
 
+    /// Whether this stands for all subdomains of a name.
+    #[must_use]
+    pub fn is_wildcard(&self) -> bool {
+        self.is_wildcard
+    }
+
     /// Of two hosts that match the same server, the more specific one has the higher number.
     pub(crate) fn specificity(&self) -> usize {
         if self.is_any() { 0 } else { self.name.len() }

@@ -8,11 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_contract::ports::Capabilities;
+use pumphouse_contract::tcp_rule::TcpRule;
 
 use crate::{Provision, ProvisionError, Settings};
 
 /// The key of the embedded broker. It has one connection, which stays open until the host stops.
 pub const EMBEDDED: &str = "embedded";
+
+const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "[::1]"];
 
 /// What the host needs to know about a kind of broker. Start with [`BrokerInfo::new`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -136,6 +139,20 @@ impl ConnectionConfig {
             && (ours == theirs || ours.iter().any(|server| theirs.contains(server)))
     }
 
+    /// Whether a rule in `grants.tcp` allows one of its servers, as far as the names show.
+    #[must_use]
+    pub fn has_server_allowed_by(&self, rule: &TcpRule) -> bool {
+        self.section.servers.iter().any(|server| {
+            let server = normalize_server(server);
+            let Ok(TcpRule { host, port, .. }) = TcpRule::parse(&server) else { return false };
+            let name = host.to_string();
+            let names = if name == "localhost" { &LOOPBACK[..] } else { &[name.as_str()] };
+            port == rule.port
+                && names.iter().any(|name| rule.host.matches(name))
+                && (rule.allows_private() || !host.is_private())
+        })
+    }
+
     /// Puts `connection NAME: ` before the description of a problem if the connection has a name.
     #[must_use]
     pub fn prefix_problem(&self, problem: String) -> String {
@@ -165,7 +182,7 @@ fn normalize_server(server: &str) -> String {
         Some((host, port)) if !port.contains(']') => (host, port),
         _ => (address, default_port),
     };
-    let host = if matches!(host, "127.0.0.1" | "[::1]") { "localhost" } else { host };
+    let host = if LOOPBACK.contains(&host) { "localhost" } else { host };
     format!("{host}:{port}")
 }
 

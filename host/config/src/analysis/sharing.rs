@@ -22,22 +22,45 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     check_topics(&subscriptions, &addresses, report);
     check_publish_grants(&subscriptions, &addresses, report);
     check_databases(config, report);
-    check_service_accounts(config, report);
+    check_cloud_identities(config, report);
+    check_tcp_grants(config, report);
 }
 
-/// Google can't tell for which tenant the host asks, so only the configuration keeps them apart.
-fn check_service_accounts(config: &Config, report: &Report<'_>) {
+/// Handlers with the same identity have the same permissions in their cloud.
+fn check_cloud_identities(config: &Config, report: &Report<'_>) {
     let mut seen = HashMap::new();
     for handler in config.handlers.values() {
-        let Some(account) = &handler.grants.google_service_account else { continue };
-        let first = *seen.entry(account).or_insert(handler);
-        if first.tenant != handler.tenant {
-            let message = format!(
-                "tenant `{}` has {account} too, so they can reach each other's data; give each its own account",
-                first.tenant
-            );
-            let key = handler.key_path("grants.google_service_account");
-            report.warn(&key, Problem::new(Code::Grant, message));
+        for (key, noun, identity) in [
+            ("grants.aws_role", "role", &handler.grants.aws_role),
+            ("grants.google_service_account", "account", &handler.grants.google_service_account),
+        ] {
+            let Some(identity) = identity else { continue };
+            let first = *seen.entry(identity).or_insert(handler);
+            if first.tenant != handler.tenant {
+                let message = format!(
+                    "tenant `{}` has {identity} too, so they can reach each other's data; give each its own {noun}",
+                    first.tenant
+                );
+                report.warn(&handler.key_path(key), Problem::new(Code::Grant, message));
+            }
+        }
+    }
+}
+
+/// With a socket to the host's broker, only the broker's own access control protects other tenants.
+fn check_tcp_grants(config: &Config, report: &Report<'_>) {
+    for handler in config.handlers.values() {
+        for rule in &handler.grants.tcp {
+            let mut connections = config.connections.iter();
+            let found = connections.find(|connection| connection.has_server_allowed_by(rule));
+            if let Some(connection) = found {
+                let message = format!(
+                    "connections to {} can reach the host's {}, where the handler may read or remove other subscriptions' messages; use `grants.publish`, or make sure that the broker requires a login",
+                    rule.server(),
+                    connection.broker.name
+                );
+                report.warn(&handler.key_path("grants.tcp"), Problem::new(Code::Grant, message));
+            }
         }
     }
 }

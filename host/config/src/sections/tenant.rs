@@ -321,9 +321,18 @@ fn read_tcp_rule(table: &Table<'_>) -> Option<TcpRule> {
 
 fn read_private(rule: &Table<'_>, host: Option<&HttpHost>) -> bool {
     let private = rule.optional("private", boolean()).unwrap_or(false);
-    if private && host.is_some_and(HttpHost::is_any) {
-        let message = "`*` allows only public hosts; name each private host in a separate rule";
-        rule.error("private", Problem::new(Code::Contradiction, message));
+    match host {
+        Some(host) if private && host.is_any() => {
+            let message = "`*` allows only public hosts; name each private host in a separate rule";
+            rule.error("private", Problem::new(Code::Contradiction, message));
+        }
+        Some(host) if private && host.is_wildcard() => {
+            let message = format!(
+                "anybody who can create a name in {host} can point it at any server of your private network; name each private host in a separate rule"
+            );
+            rule.warn("private", Problem::new(Code::Exposed, message));
+        }
+        _ => {}
     }
     private
 }

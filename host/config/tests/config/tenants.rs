@@ -237,13 +237,33 @@ fn a_service_account_has_one_spelling() {
 }
 
 #[test]
-fn a_service_account_of_two_tenants_gets_a_warning() {
-    let grant = "grants.google_service_account = 'orders@shop.iam.gserviceaccount.com'";
-    for (tenant, is_shared) in [("acme", false), ("globex", true)] {
-        let other = format!("tenants.{tenant}.handlers.other");
-        let found = warnings(&with_handler(&format!("{grant}\n[{other}]\n{grant}\n")));
-        let warning = (format!("{other}.grants.google_service_account"), Code::Grant);
-        assert_eq!(found.contains(&warning), is_shared, "{found:?}");
+fn a_cloud_identity_of_two_tenants_gets_a_warning() {
+    for (key, identity) in [
+        ("grants.google_service_account", "orders@shop.iam.gserviceaccount.com"),
+        ("grants.aws_role", "arn:aws:iam::123456789012:role/orders"),
+    ] {
+        let grant = format!("{key} = '{identity}'");
+        for (tenant, is_shared) in [("acme", false), ("globex", true)] {
+            let other = format!("tenants.{tenant}.handlers.other");
+            let found = warnings(&with_handler(&format!("{grant}\n[{other}]\n{grant}\n")));
+            let warning = (format!("{other}.{key}"), Code::Grant);
+            assert_eq!(found.contains(&warning), is_shared, "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn a_wildcard_with_private_addresses_gets_a_warning() {
+    for key in ["http", "tcp"] {
+        for (host, private, is_exposed) in [
+            ("*.example.com", true, true),
+            ("*.example.com", false, false),
+            ("a.example.com", true, false),
+        ] {
+            let grant = format!("grants.{key} = [{{ host = '{host}:81', private = {private} }}]");
+            let found = warnings(&with_handler(&grant));
+            assert_eq!(found.iter().any(|(_, code)| *code == Code::Exposed), is_exposed, "{grant}");
+        }
     }
 }
 

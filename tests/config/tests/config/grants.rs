@@ -1,4 +1,4 @@
-//! `grants.publish` and `grants.database`.
+//! `grants.publish`, `grants.database` and `grants.tcp`.
 
 use std::fs;
 
@@ -115,6 +115,27 @@ fn t_8_manual_transactions_with_publishing_are_a_warning() {
         let found = warnings(&orders(&format!("{grant}\n{other_grant}")));
         let expected = (format!("{GRANTS}.database.transactions"), Code::Grant);
         assert_eq!(found.contains(&expected), is_warning, "{mode} {other_grant}");
+    }
+}
+
+#[test]
+fn a_tcp_grant_to_the_hosts_own_broker_gets_a_warning() {
+    let kafka = "kafka.bootstrap_servers = ['k1.example.com:9092', 'k2.example.com:9093']";
+    let rabbitmq = "rabbitmq.addresses = ['localhost:5672']";
+    for (section, rule, is_warning) in [
+        (kafka, "host = 'K1.example.com:9092'", true),
+        (kafka, "host = '*.example.com:9093'", true),
+        (kafka, "host = '*:9092'", true),
+        (kafka, "host = 'k1.example.com:9093'", false),
+        (kafka, "host = 'other.example.com:9092'", false),
+        (rabbitmq, "host = '127.0.0.1:5672', private = true", true),
+        (rabbitmq, "host = '[::1]:5672', private = true", true),
+        (rabbitmq, "host = '*:5672'", false),
+        (ROCKETMQ, "host = 'mq:9876', private = true", true),
+    ] {
+        let found = warnings(&format!("{section}\n{}", orders(&format!("tcp = [{{ {rule} }}]"))));
+        let expected = (format!("{GRANTS}.tcp"), Code::Grant);
+        assert_eq!(found.contains(&expected), is_warning, "{section} {rule}");
     }
 }
 
