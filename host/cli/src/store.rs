@@ -35,22 +35,28 @@ pub(crate) async fn open(_url: &Secret) -> Result<Store> {
     Err(Error::NoSharedStore.into())
 }
 
-/// Checks the version of the database at `host.store`, and changes nothing.
+/// Checks that a host could use the database at `host.store`, and changes nothing.
 #[cfg(feature = "postgres")]
 pub(crate) async fn rehearse(url: &Secret) -> Option<Note> {
-    let read_url = pumphouse_runtime::url_reader(url);
-    let (kind, text) = match pumphouse_postgres::schema_mismatch(read_url).await {
-        Ok(None) => return None,
-        Ok(Some(mismatch)) => (NoteKind::Error, format!("host.store: {mismatch}")),
-        // An outage of the store doesn't prevent a start.
-        Err(error) => (NoteKind::Unverified, format!("the schema version of host.store: {error}")),
-    };
-    Some(Note { kind, text })
+    let error = pumphouse_postgres::rehearse(pumphouse_runtime::url_reader(url)).await.err()?;
+    let kind = if error.is_outage { NoteKind::Unreachable } else { NoteKind::Error };
+    Some(Note { kind, text: format!("host.store: {error}") })
 }
 
 #[cfg(not(feature = "postgres"))]
 pub(crate) async fn rehearse(_url: &Secret) -> Option<Note> {
     Some(Note { kind: NoteKind::Error, text: Error::NoSharedStore.to_string() })
+}
+
+/// Whether a server answers, and refuses the role, the password or the database of this URL.
+#[cfg(feature = "postgres")]
+pub(crate) async fn is_login_denied(url: &Secret) -> bool {
+    pumphouse_postgres::is_login_denied(pumphouse_runtime::url_reader(url)).await
+}
+
+#[cfg(not(feature = "postgres"))]
+pub(crate) async fn is_login_denied(_url: &Secret) -> bool {
+    false
 }
 
 /// Opens the databases of handlers. It keeps them away from the store.

@@ -73,7 +73,7 @@ pub(crate) enum Command {
 
     /// Start a host
     Run(Run),
-    /// Check the configuration, and with --connect also its queues
+    /// Check the configuration, and with --connect also its servers
     Check(Check),
     /// Publish a message to the source of a subscription
     Publish(Publish),
@@ -137,10 +137,10 @@ pub(crate) struct Logs {
 pub(crate) struct Check {
     #[command(flatten)]
     pub(crate) config: ConfigFile,
-    /// Also ask the brokers about the queues; receives nothing and changes nothing
+    /// Also try the secrets, brokers, databases and TCP servers; receives nothing and changes nothing
     ///
-    /// Exits with 78 if a subscription can't work or a newer pumphouse wrote the state, and with 1
-    /// if a broker doesn't answer. Warnings don't change the exit code.
+    /// Exits with 78 if the host or a subscription can't work, and with 1 if a server doesn't
+    /// answer. Warnings don't change the exit code.
     #[arg(long)]
     pub(crate) connect: bool,
     /// Print every key of tenants, handlers and subscriptions, defaults included

@@ -89,7 +89,7 @@ pub(crate) async fn open_database(
 fn explain(error: DatabaseUnavailable) -> anyhow::Error {
     let (why, advice) = match error {
         DatabaseUnavailable::Superuser(why) => (why, CREATE_ROLE),
-        DatabaseUnavailable::Other(why) => (why, ""),
+        DatabaseUnavailable::Refused(why) | DatabaseUnavailable::Other(why) => (why, ""),
     };
     anyhow!("can't use the database: {why}{advice}")
 }

@@ -86,6 +86,9 @@ pub enum DatabaseUnavailable {
     /// The host refuses the role, because it is a superuser.
     #[error("{0}")]
     Superuser(String),
+    /// The host refuses the role or its server for another reason.
+    #[error("{0}")]
+    Refused(String),
     /// Any other reason.
     #[error("{0}")]
     Other(String),

@@ -54,7 +54,6 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
             notes.extend(inspector.warnings());
             notes.extend(inspector.findings(facts).iter().map(Note::from));
             notes.extend(inspector.source.as_ref().and_then(|it| compare_retry_times(facts, it)));
-            notes.extend(unverified_databases(config, subscription));
             notes.sort();
             notes.dedup();
             Inspection { source: inspector.source, notes }
@@ -65,20 +64,6 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
 
     connections.close().await;
     inspections
-}
-
-/// Checking a handler's database can create its table of marks.
-fn unverified_databases(config: &Config, subscription: &Subscription) -> Vec<Note> {
-    let handlers = subscription.handlers().filter_map(|name| config.handlers.get(name));
-    handlers
-        .filter(|handler| handler.grants.database.is_some())
-        .map(|handler| {
-            NoteKind::Unverified.with(format!(
-                "the database of {}; a host checks it before it receives a message",
-                handler.name
-            ))
-        })
-        .collect()
 }
 
 /// Keeps the last settings that the brokers have reported about one subscription.

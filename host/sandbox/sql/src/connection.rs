@@ -106,6 +106,7 @@ impl Connection {
             DatabaseUnavailable::Superuser(text) => {
                 DatabaseUnavailable::Superuser(at_location(text))
             }
+            DatabaseUnavailable::Refused(text) => DatabaseUnavailable::Refused(at_location(text)),
             DatabaseUnavailable::Other(text) => DatabaseUnavailable::Other(at_location(text)),
         })?;
 

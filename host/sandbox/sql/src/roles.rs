@@ -81,7 +81,7 @@ impl Roles {
             if is_superuser {
                 DatabaseUnavailable::Superuser(text)
             } else {
-                DatabaseUnavailable::Other(text)
+                DatabaseUnavailable::Refused(text)
             }
         };
         if !danger.rows.is_empty() {
@@ -91,8 +91,11 @@ impl Roles {
         if let Some(store) = store
             && !grant.allow_store_server
         {
-            let text = if store.is_certain { IS_STORE_SERVER } else { MAY_BE_STORE_SERVER };
-            return Err(DatabaseUnavailable::Other(text.to_owned()));
+            return Err(if store.is_certain {
+                DatabaseUnavailable::Refused(IS_STORE_SERVER.to_owned())
+            } else {
+                DatabaseUnavailable::Other(MAY_BE_STORE_SERVER.to_owned())
+            });
         }
         let guard = self.reserve(&grant.handler, &backend.identity);
         guard.ok_or_else(|| refuse_role("is used by another handler".to_owned()))

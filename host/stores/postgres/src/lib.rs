@@ -37,6 +37,7 @@ pub mod login;
 mod logs;
 mod parameter;
 mod purge;
+mod rehearsal;
 mod schema;
 mod secrets;
 mod sign_in_codes;
@@ -49,7 +50,6 @@ mod versions;
 use std::sync::Arc;
 
 use pumphouse_contract::TextError;
-use pumphouse_contract::ports::ReadUrl;
 use pumphouse_store::Store;
 
 use crate::binding_states::PostgresBindingStates;
@@ -61,6 +61,7 @@ use crate::dead_letters::PostgresIndex;
 use crate::jobs::PostgresJobs;
 use crate::keys::PostgresKeyStore;
 use crate::logs::PostgresLogs;
+pub use crate::rehearsal::{RehearsalError, is_login_denied, rehearse};
 use crate::secrets::PostgresSecrets;
 use crate::sign_in_codes::PostgresSignInCodes;
 use crate::tenants::PostgresTenants;
@@ -136,19 +137,4 @@ pub async fn open(
         pauses: cluster.clone(),
         cluster: Some(cluster),
     })
-}
-
-/// Says why [`open`] would refuse the database's schema, if it would. Creates and changes nothing.
-///
-/// # Errors
-/// The schema version can't be read.
-pub async fn schema_mismatch(read_url: ReadUrl) -> Result<Option<OpenError>, TextError> {
-    let read = async {
-        let session = login::log_in(read_url, REQUEST_TIMEOUT).await.map_err(|it| it.text)?;
-        schema::read_version(&session.client).await.map_err(|error| advice::describe(&error))
-    };
-    match tokio::time::timeout(REQUEST_TIMEOUT, read).await {
-        Ok(version) => Ok(version?.and_then(|found| connect::check_version(found).err())),
-        Err(_) => Err(TextError::new("no answer")),
-    }
 }

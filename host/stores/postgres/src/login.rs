@@ -7,6 +7,7 @@ use pumphouse_contract::ports::ReadUrl;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 use tokio_postgres::config::TargetSessionAttrs;
+use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
@@ -16,6 +17,13 @@ use crate::url::{Server, read_settings};
 
 /// Each server of a URL is tried this much later than the one before it.
 const NEXT_SERVER_DELAY: Duration = Duration::from_millis(250);
+
+const DENIALS: [SqlState; 4] = [
+    SqlState::INVALID_AUTHORIZATION_SPECIFICATION,
+    SqlState::INVALID_PASSWORD,
+    SqlState::INVALID_CATALOG_NAME,
+    SqlState::INSUFFICIENT_PRIVILEGE,
+];
 
 /// An open connection.
 pub struct Session {
@@ -31,7 +39,7 @@ pub struct Session {
 pub struct LoginError {
     /// The problem, and how to solve it.
     pub text: TextError,
-    /// Whether each server has refused the role or its password.
+    /// Whether each server has refused the role, its password or the database.
     pub is_denied: bool,
 }
 
@@ -102,8 +110,7 @@ async fn log_in_to(
 
     let (client, io) = config.connect(tls).await.map_err(|error| LoginError {
         text: describe(&error),
-        // The class "invalid authorization".
-        is_denied: error.code().is_some_and(|state| state.code().starts_with("28")),
+        is_denied: error.code().is_some_and(|state| DENIALS.contains(state)),
     })?;
     Ok(Session { client, _io: AbortOnDropHandle::new(tokio::spawn(io)) })
 }

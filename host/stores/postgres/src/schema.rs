@@ -24,6 +24,12 @@ const CREATE_SCHEMA: &str = "
 const HAS_MIGRATIONS: &str =
     "SELECT FROM pg_tables WHERE schemaname = 'pumphouse' AND tablename = 'migrations'";
 
+const MAY_CREATE: &str = "
+    SELECT coalesce(
+        (SELECT has_schema_privilege(oid, 'CREATE') FROM pg_namespace WHERE nspname = 'pumphouse'),
+        has_database_privilege(current_database(), 'CREATE')
+    )";
+
 const SELECT_VERSION: &str = "SELECT version FROM pumphouse.migrations ORDER BY 1 DESC LIMIT 1";
 
 /// Creates the tables of a new database, in one transaction. Returns the database's schema version.
@@ -60,4 +66,9 @@ pub(crate) async fn read_version(
         return Ok(None);
     }
     client.query_typed(SELECT_VERSION, &[]).await?.pop().map(|row| row.try_get(0)).transpose()
+}
+
+/// Whether the role has the privileges for [`create_if_new`].
+pub(crate) async fn may_create(client: &Client) -> Result<bool, Error> {
+    client.query_typed(MAY_CREATE, &[]).await?.pop().map_or(Ok(false), |row| row.try_get(0))
 }

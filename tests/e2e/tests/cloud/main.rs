@@ -21,6 +21,7 @@ mod pgmq;
 mod postgres_sign_in;
 mod pubsub;
 mod rabbitmq;
+mod rehearsal;
 mod rocketmq;
 mod sqs;
 mod tls;
@@ -85,6 +86,7 @@ fn main() -> std::process::ExitCode {
             lambda::TESTS,
             tls::TESTS,
             postgres_sign_in::TESTS,
+            rehearsal::TESTS,
         ],
     )
 }

@@ -62,6 +62,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-embedded",
             "pumphouse-config",
             "pumphouse-contract",
+            "pumphouse-net",
             "pumphouse-otel",
             "pumphouse-postgres",
             "pumphouse-sql",

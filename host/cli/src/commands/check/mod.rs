@@ -1,9 +1,10 @@
 //! `pumphouse check`: shows the errors and warnings of a configuration, and its effective settings.
 
+mod grants;
 mod rehearsal;
 
 use anyhow::Result;
-use pumphouse_config::{Config, EffectiveSubscription, HandlerConfig};
+use pumphouse_config::{Code, Config, EffectiveSubscription, HandlerConfig};
 use pumphouse_contract::TextError;
 use pumphouse_contract::effective_limits::{EffectiveHandler, EffectiveTenant};
 use serde_json::{Value, json};
@@ -39,7 +40,11 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         _ => Rehearsal::default(),
     };
     findings.retain(|finding| !rehearsal.disproves(finding));
-    let exit = if config.is_some() { rehearsal.exit() } else { Exit::Configuration };
+    if arguments.connect {
+        // A rehearsal runs with the host's secrets, so one that is missing here is missing there.
+        findings.promote_to_errors(Code::Unreadable);
+    }
+    let exit = if findings.errors() == 0 { rehearsal.exit() } else { Exit::Configuration };
     let settings = config.as_ref().map(EffectiveSettings::new);
     let settings = settings.unwrap_or_default();
     if arguments.json {

@@ -1,26 +1,25 @@
-//! `pumphouse check --connect`: checks the stored state and the Google service accounts, and asks
-//! the brokers about each subscription.
+//! `pumphouse check --connect`: checks the host's state and secrets and the handlers' grants, and
+//! asks the brokers about each subscription.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use anyhow::Result;
-use pumphouse_config::{Config, EffectiveSubscription};
-use pumphouse_contract::Rule;
-use pumphouse_contract::ports::{GoogleTokenError, GoogleTokenKind};
+use pumphouse_config::{Config, EffectiveSubscription, Secret};
+use pumphouse_contract::{Rule, with_causes};
 use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Diagnostic, join};
 use pumphouse_runtime::{Inspection, Note, NoteKind, refuse_newer_state, rehearse};
 use serde_json::{Value, json};
-use tokio::task::JoinSet;
 
+use super::grants;
 use crate::exit::Exit;
 use crate::output::render::{escape, size};
-use crate::{brokers, store};
+use crate::store;
 
 /// Empty without `--connect`.
 #[derive(Default)]
 pub(super) struct Rehearsal {
-    /// About `host.state`, `host.store` and the service accounts.
+    /// About `[host]` and the handlers' grants.
     state: Vec<Note>,
     subscriptions: BTreeMap<String, Inspection>,
 }
@@ -30,7 +29,7 @@ impl Rehearsal {
         pumphouse_sandbox::raise_open_files();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let mut state = runtime.block_on(check_state(config));
-        state.extend(runtime.block_on(check_service_accounts(config)));
+        state.extend(runtime.block_on(grants::check(config)));
         let inspections = runtime.block_on(rehearse(config));
         // A client may still be waiting for a silent broker.
         runtime.shutdown_background();
@@ -111,33 +110,21 @@ async fn check_state(config: &Config) -> Vec<Note> {
     if let Err(error) = refuse_newer_state(&config.host.state) {
         notes.push(Note { kind: NoteKind::Error, text: error.to_string() });
     }
-    if let Some(url) = &config.host.store {
+    // The findings have the other secrets that are missing.
+    for (key, secret) in [
+        ("host.admin.token", &config.host.admin_token),
+        ("host.secrets_key", &config.host.secrets_key),
+    ] {
+        if let Some(Err(error)) = secret.as_ref().map(Secret::resolve) {
+            let text = format!("{key}: {}", with_causes(&error));
+            notes.push(Note { kind: NoteKind::Error, text });
+        }
+    }
+    if let Some(url) = &config.host.store
+        && url.resolve().is_ok()
+    {
         notes.extend(store::rehearse(url).await);
     }
-    notes
-}
-
-async fn check_service_accounts(config: &Config) -> Vec<Note> {
-    let Some(iam) = brokers::google_iam() else { return Vec::new() };
-    let handlers = config.handlers.values();
-    let accounts: BTreeSet<_> =
-        handlers.filter_map(|it| it.grants.google_service_account.clone()).collect();
-
-    let mut checks = JoinSet::new();
-    for account in accounts {
-        let iam = iam.clone();
-        checks.spawn(async move {
-            let error = iam.generate_token(&account, &GoogleTokenKind::cloud()).await.err()?;
-            let kind = match error {
-                GoogleTokenError::Unavailable(_) => NoteKind::Unreachable,
-                GoogleTokenError::Denied(_) | GoogleTokenError::Invalid(_) => NoteKind::Error,
-            };
-            Some(Note { kind, text: format!("can't impersonate {account}: {error}") })
-        });
-    }
-
-    let mut notes: Vec<Note> = checks.join_all().await.into_iter().flatten().collect();
-    notes.sort_by(|a, b| a.text.cmp(&b.text));
     notes
 }
 

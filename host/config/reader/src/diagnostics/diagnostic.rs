@@ -201,6 +201,13 @@ impl Diagnostics {
         self.items.retain(keep);
     }
 
+    /// Turns the warnings with this code into errors.
+    pub fn promote_to_errors(&mut self, code: Code) {
+        for item in self.items.iter_mut().filter(|it| it.code == code) {
+            item.severity = Severity::Error;
+        }
+    }
+
     /// Whether there are no errors or warnings.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -58,7 +58,9 @@ pub(super) fn rehearse(run: &Run<'_>, random: &mut StdRng) {
     const CONFIGURATION_ERROR: i32 = 78;
     run.expect_success(|| {
         let output = run.any_machine(random).command(&["check", "--connect"], "");
-        if output.code == CONFIGURATION_ERROR {
+        // That step drops the store's database for a moment.
+        let lacks_store = run.plan.has("empty-store") && output.stdout.contains("host.store: data");
+        if output.code == CONFIGURATION_ERROR && !lacks_store {
             run.report(
                 Promise::Deploying,
                 "a rehearsal refused valid queues",

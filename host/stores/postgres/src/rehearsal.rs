@@ -1,0 +1,62 @@
+//! Checks a database before a host uses it. Creates and changes nothing.
+
+use pumphouse_contract::TextError;
+use pumphouse_contract::ports::ReadUrl;
+use tokio::time::timeout;
+use tokio_postgres::error::SqlState;
+
+use crate::advice::describe;
+use crate::connect::check_version;
+use crate::database::REQUEST_TIMEOUT;
+use crate::login::{LoginError, log_in};
+use crate::schema;
+
+const CANNOT_CREATE: &str = "the role may not create the store's tables; grant it CREATE on the \
+    database, or on a schema named pumphouse";
+
+/// Why a host couldn't use a database as its store.
+#[derive(Debug, thiserror::Error)]
+#[error("{text}")]
+pub struct RehearsalError {
+    /// The problem, and how to solve it.
+    pub text: TextError,
+    /// Whether the problem may pass without a change of the URL or the database.
+    pub is_outage: bool,
+}
+
+impl From<LoginError> for RehearsalError {
+    fn from(error: LoginError) -> Self {
+        Self { text: error.text, is_outage: !error.is_denied }
+    }
+}
+
+impl From<tokio_postgres::Error> for RehearsalError {
+    fn from(error: tokio_postgres::Error) -> Self {
+        let is_outage = error.code() != Some(&SqlState::INSUFFICIENT_PRIVILEGE);
+        Self { text: describe(&error), is_outage }
+    }
+}
+
+/// Checks the login, and that the store's tables have our version or can be created.
+///
+/// # Errors
+/// A host couldn't use the store now.
+pub async fn rehearse(read_url: ReadUrl) -> Result<(), RehearsalError> {
+    let check = async {
+        let session = log_in(read_url, REQUEST_TIMEOUT).await?;
+        let result = match schema::read_version(&session.client).await? {
+            Some(found) => check_version(found).map_err(TextError::new),
+            None if schema::may_create(&session.client).await? => Ok(()),
+            None => Err(CANNOT_CREATE.into()),
+        };
+        result.map_err(|text| RehearsalError { text, is_outage: false })
+    };
+    let result = timeout(REQUEST_TIMEOUT, check).await;
+    result.unwrap_or_else(|_| Err(RehearsalError { text: "no answer".into(), is_outage: true }))
+}
+
+/// Whether each server of the URL answers, and refuses the login.
+pub async fn is_login_denied(read_url: ReadUrl) -> bool {
+    let result = timeout(REQUEST_TIMEOUT, log_in(read_url, REQUEST_TIMEOUT)).await;
+    matches!(result, Ok(Err(LoginError { is_denied: true, .. })))
+}
