@@ -79,6 +79,7 @@ public class Node {
             case "lag" -> lag(topic, group);
             case "members" -> admin.describeConsumerGroups(List.of(group)).all().get().get(group).members().stream()
                 .map(member -> member.consumerId()).toList();
+            case "join" -> join(topic, group, request.get("protocol").asText());
             case "forget" -> admin.deleteConsumerGroups(admin.listGroups().all().get().stream()
                 .map(it -> it.groupId()).filter(it -> it.startsWith(group)).toList()).all().get();
             case "user" -> {
@@ -119,6 +120,17 @@ public class Node {
         var ends = new HashMap<TopicPartition, Long>();
         admin.listOffsets(request).all().get().forEach((partition, end) -> ends.put(partition, end.offset()));
         return ends;
+    }
+
+    /** Adds a member that commits nothing, and leaves after a minute. */
+    static Object join(String topic, String group, String protocol) {
+        Map<String, Object> settings =
+            Map.of("bootstrap.servers", servers, "group.id", group, "group.protocol", protocol, "enable.auto.commit", false);
+        var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+        consumer.subscribe(List.of(topic));
+        while (consumer.assignment().isEmpty()) consumer.poll(Duration.ofMillis(100));
+        CompletableFuture.delayedExecutor(1, TimeUnit.MINUTES).execute(consumer::close);
+        return null;
     }
 
     static long lag(String topic, String group) throws Exception {

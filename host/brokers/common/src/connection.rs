@@ -82,6 +82,18 @@ pub trait Connection: Send + Sync {
         Box::pin(ready(Ok(SinkInfo::default())))
     }
 
+    /// Says where a host would start to read a source, which may not exist yet. Changes nothing.
+    /// The default is right for a queue that reports no consumers.
+    ///
+    /// # Errors
+    /// The broker doesn't tell.
+    fn read_position<'a>(
+        &'a self,
+        _source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Position, ProvisionError>> {
+        Box::pin(ready(Ok(Position::default())))
+    }
+
     /// Names another subscription or consumer group that would also get a message that is
     /// published for this source (D-1). A broker with topics must implement it.
     ///
@@ -166,6 +178,31 @@ pub struct SourceInfo {
     pub description: Option<String>,
     /// What an operator should know, although the source can be used.
     pub warnings: Vec<Warning>,
+}
+
+/// Where a host would start to read a source, and who reads it now.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The first message.
+    pub start: StartingPoint,
+    /// The number of messages from there on, if the source's `publisher` doesn't report it.
+    pub waiting: Option<u64>,
+    /// The number of connected consumers, which includes running hosts. `None` if it's unknown.
+    pub consumers: Option<usize>,
+    /// What an operator should know before the start.
+    pub warnings: Vec<Warning>,
+}
+
+/// The first message that a host would get.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum StartingPoint {
+    /// The oldest one that the source's earlier consumers haven't finished.
+    #[default]
+    Unfinished,
+    /// The oldest one of the topic, because the group is new.
+    Earliest,
+    /// The next one that is published, because the group or the subscription is new.
+    Latest,
 }
 
 /// The settings that the broker reported for a destination.

@@ -97,7 +97,8 @@ pub use config::{
     SinkConfig, SourceConfig,
 };
 pub use connection::{
-    ConnectContext, Connection, OpenError, OpenSource, SinkInfo, SourceInfo, Warning,
+    ConnectContext, Connection, OpenError, OpenSource, Position, SinkInfo, SourceInfo,
+    StartingPoint, Warning,
 };
 pub use error::{CallError, Difference, ErrorKind, ProvisionError, none_if_missing, with_timeout};
 pub use settings::Settings;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo,
+    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
+    SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
@@ -94,6 +94,13 @@ impl Connection for Kafka {
             let SourceInfo { max_message_bytes, warnings, .. } = self.validate(sink).await?;
             Ok(SinkInfo { max_message_bytes, warnings })
         })
+    }
+
+    fn read_position<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Position, ProvisionError>> {
+        Box::pin(async { provision::read_position(&self.client, source_spec(source)?).await })
     }
 
     fn other_reader<'a>(

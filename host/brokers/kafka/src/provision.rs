@@ -3,14 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use pumphouse_broker_common::{Provision, ProvisionError, SourceInfo, none_if_missing};
+use pumphouse_broker_common::{
+    Position, Provision, ProvisionError, SourceInfo, StartingPoint, Warning, none_if_missing,
+};
 use rdkafka::admin::{AdminOptions, NewTopic, TopicReplication};
 use tokio::runtime::Handle;
 
 use crate::checks::{self, Findings};
-use crate::client::Client;
 use crate::client::error::{Code, Error, from_code, from_kafka};
-use crate::settings::{Role, SourceSpec, TopicSpec};
+use crate::client::{CLIENT_ID, Client};
+use crate::settings::{Role, SourceSpec, Start, TopicSpec};
 
 /// Lets the servers choose the number of partitions or of replicas.
 const SERVER_DEFAULT: i32 = -1;
@@ -50,6 +52,39 @@ pub(crate) async fn check_exists(client: &Arc<Client>, topic: &str) -> Result<()
         Ok(None) => Err(ProvisionError::missing("topic", topic)),
         Err(error) => Err(error.into_provision_error(&format!("topic {topic}"), "looking it up")),
     }
+}
+
+pub(crate) async fn read_position(
+    client: &Arc<Client>,
+    spec: &SourceSpec,
+) -> Result<Position, ProvisionError> {
+    let SourceSpec { topic, group, start } = spec.clone();
+    let read = move |client: &Client| {
+        let inspector = client.inspector()?;
+        let has_offsets = match none_if_missing(inspector.partitions(&topic))? {
+            Some(partitions) => !inspector.commits(&group, &topic, &partitions)?.is_empty(),
+            None => false,
+        };
+        let start = match start {
+            _ if has_offsets => StartingPoint::Unfinished,
+            Start::Earliest => StartingPoint::Earliest,
+            Start::Latest => StartingPoint::Latest,
+        };
+
+        // The start matters even if the servers don't describe the group.
+        let members = inspector.members(&group).ok();
+        let other = members.iter().flatten().find(|id| *id != CLIENT_ID);
+        let warning = other.map(|id| {
+            Warning::Setting(format!(
+                "group {group} has a member that isn't a host, with the client id {id:?}, so the handler gets only some partitions, or the host can't join; stop that consumer before the host starts"
+            ))
+        });
+        let consumers = members.map(|members| members.len());
+        Ok(Position { start, waiting: None, consumers, warnings: Vec::from_iter(warning) })
+    };
+    let resource = format!("group {}", spec.group);
+    let result = client.run(read).await;
+    result.map_err(|error| error.into_provision_error(&resource, "reading its offsets"))
 }
 
 /// Finds another group with an offset in the topic. It can't find a reader that never commits.

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo, Warning,
+    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
+    SourceConfig, SourceInfo, StartingPoint, Warning,
 };
 use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::ports::{BoxFuture, Capabilities, Sink, Source};
@@ -200,6 +200,20 @@ impl Connection for Pubsub {
             let warnings =
                 provision::warnings::of_sink(&self.with_project(&spec.topic)?, spec).await?;
             Ok(SinkInfo { max_message_bytes: Some(MAX_MESSAGE_BYTES), warnings })
+        })
+    }
+
+    fn read_position<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Position, ProvisionError>> {
+        Box::pin(async {
+            let start = match self.properties(source.endpoint.settings()?).await {
+                Ok(_) => StartingPoint::Unfinished,
+                Err(ProvisionError::Differs { .. }) => StartingPoint::Latest,
+                Err(error) => return Err(error),
+            };
+            Ok(Position { start, ..Position::default() })
         })
     }
 

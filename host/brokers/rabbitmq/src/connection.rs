@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_broker_common::{
-    Connection, Endpoint, ErrorKind, OpenError, OpenSource, Provision, ProvisionError, SinkInfo,
-    SourceConfig, SourceInfo, Warning,
+    Connection, Endpoint, ErrorKind, OpenError, OpenSource, Position, Provision, ProvisionError,
+    SinkInfo, SourceConfig, SourceInfo, Warning, none_if_missing,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink};
 
@@ -184,6 +184,20 @@ impl Connection for Rabbitmq {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
         Box::pin(async { self.check_sink(sink.settings()?).await })
+    }
+
+    fn read_position<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Position, ProvisionError>> {
+        Box::pin(async {
+            let SourceSpec { queue, .. } = source.endpoint.settings()?;
+            let consumers = none_if_missing(management::count_consumers(&self.client, queue).await);
+            let consumers = consumers.map_err(|error| {
+                error.into_provision_error(&format!("queue {queue}"), "counting its consumers")
+            })?;
+            Ok(Position { consumers: consumers.flatten(), ..Position::default() })
+        })
     }
 
     /// Relies on the configuration, because a sender can forge the header that names the old queue.

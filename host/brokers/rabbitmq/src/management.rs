@@ -63,6 +63,11 @@ pub(crate) async fn get_depth(client: &Client, name: &str) -> Result<Option<u64>
     request(client, "GET", &queue_address(name), Null, read).await
 }
 
+pub(crate) async fn count_consumers(client: &Client, name: &str) -> Result<Option<usize>, Error> {
+    let read = |queue: Value<'_>| queue.get("consumer_count").integer();
+    request(client, "GET", &queue_address(name), Null, read).await
+}
+
 pub(crate) async fn get_queue(client: &Client, name: &str) -> Result<Queue, Error> {
     let copy = |queue: Value<'_>| queue.encoded.to_vec();
     let encoded = request(client, "GET", &queue_address(name), Null, copy).await?;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo,
+    Connection, Endpoint, OpenError, OpenSource, Position, Provision, ProvisionError, SinkInfo,
+    SourceConfig, SourceInfo,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
@@ -94,6 +94,13 @@ impl Connection for Rocketmq {
             let spec = sink.settings::<SinkSpec>()?.clone();
             provision::sink(self, &SinkSpec { provision: Provision::Validate, ..spec }).await
         })
+    }
+
+    fn read_position<'a>(
+        &'a self,
+        source: &'a SourceConfig,
+    ) -> BoxFuture<'a, Result<Position, ProvisionError>> {
+        Box::pin(async { provision::read_position(self, source.endpoint.settings()?).await })
     }
 
     fn other_reader<'a>(

@@ -28,6 +28,9 @@ const MAX_RETRY_TIME_RATIO: u32 = 4;
 pub struct Inspection {
     /// The settings of its source. `None` if they weren't read.
     pub source: Option<SourceInfo>,
+    /// Where its source will start, how many messages wait, and who reads it. `None` if that's
+    /// unknown.
+    pub start: Option<String>,
     /// The notes about its source and destinations, the most serious first.
     pub notes: Vec<Note>,
 }
@@ -49,14 +52,22 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
     let inspections = stream::iter(config.subscriptions.iter().zip(&facts))
         .map(async |(subscription, facts)| {
             let mut inspector = Inspector::new(&connections, subscription, Phase::Rehearsal);
+            // Comes first, because checking a source can connect to it as a consumer.
+            let (mut start, start_notes) =
+                connections.describe_position(&subscription.source).await;
             let mut notes = inspector.read_source().await;
+            if notes.iter().all(|note| note.kind == NoteKind::WillCreate) {
+                notes.extend(start_notes);
+            } else {
+                start = None;
+            }
             notes.extend(inspector.read_destinations(Duration::MAX).await);
             notes.extend(inspector.warnings());
             notes.extend(inspector.findings(facts).iter().map(Note::from));
             notes.extend(inspector.source.as_ref().and_then(|it| compare_retry_times(facts, it)));
             notes.sort();
             notes.dedup();
-            Inspection { source: inspector.source, notes }
+            Inspection { source: inspector.source, start, notes }
         })
         .buffered(MAX_CONCURRENT_SUBSCRIPTIONS)
         .collect()

@@ -5,6 +5,7 @@ pub(crate) mod inspect;
 mod lazy;
 pub(crate) mod notes;
 pub(crate) mod open;
+mod position;
 mod shared;
 #[cfg(test)]
 mod tests;

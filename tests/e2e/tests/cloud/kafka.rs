@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use pumphouse_e2e::script::{done_after, sequence};
+use pumphouse_e2e::script::{done, done_after, sequence};
 use pumphouse_e2e::{Host, TIMEOUT};
 use pumphouse_test_brokers::{self as servers, KafkaRecord, Network, TcpProxy, unique};
 use serde_json::{Value, json};
@@ -18,6 +18,7 @@ pumphouse_e2e::tests! {
     one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill,
     a_loss_is_in_the_status_the_log_and_the_metrics,
     d_1_no_redrive_through_a_topic_that_another_group_reads,
+    a_rehearsal_shows_a_misspelt_group_and_an_old_consumer,
     the_example_works,
 }
 
@@ -187,6 +188,51 @@ fn d_1_no_redrive_through_a_topic_that_another_group_reads() {
         &kafka,
         &kafka.source_key(&format!("{}-other", kafka.topic)),
     );
+}
+
+fn a_rehearsal_shows_a_misspelt_group_and_an_old_consumer() {
+    let kafka = Kafka::with_topic();
+    let (env, group) = (kafka.env(), &kafka.topic);
+    let rehearse = |source: &str| {
+        env.configure(&kafka.config("10s", "").replace(&kafka.source_key(group), source));
+        env.command("check", &["--connect"]).ok().stdout
+    };
+    let assert_has = |output: &str, texts: &[&str]| {
+        texts.iter().for_each(|text| assert!(output.contains(text), "{text}: {output}"));
+    };
+
+    let host = env.start();
+    host.wait_until_done(TIMEOUT, &send(&kafka.topic, [("a", done()), ("a", done())]));
+    let output = rehearse(&kafka.source_key(group));
+    assert!(
+        output.contains("1 consumer is connected") && !output.contains("  warning"),
+        "{output}"
+    );
+    kafka.stop_and_assert_empty(host);
+    send(&kafka.topic, [("a", done())]);
+
+    let expected = "starts: with the oldest unfinished message; 1 message waits; 0 consumers";
+    assert_has(&rehearse(&kafka.source_key(group)), &[expected]);
+
+    let misspelt = kafka.source_key("odrers");
+    let warning = format!("warning: group odrers is new, but group {group} reads the same topic");
+    assert_has(
+        &rehearse(&misspelt),
+        &["oldest message, because group odrers is new; 3 messages wait", &warning],
+    );
+    assert_has(
+        &rehearse(&misspelt.replace("earliest", "latest")),
+        &["after the existing messages, because group odrers is new; 0 messages wait", &warning],
+    );
+
+    for protocol in ["classic", "consumer"] {
+        let old = format!("{group}-{protocol}");
+        let join =
+            json!({ "do": "join", "topic": kafka.topic, "group": old, "protocol": protocol });
+        block_on(SERVER.run(join)).unwrap();
+        let warning = format!("warning: group {old} has a member that isn't a host");
+        assert_has(&rehearse(&kafka.source_key(&old)), &["1 consumer is connected", &warning]);
+    }
 }
 
 fn the_example_works() {

@@ -198,6 +198,11 @@ pub(crate) fn a_rehearsal_accepts_our_own_queues_and_reports_an_outage<B: Broker
 
     let rehearsal = env.command("check", &["--connect"]).ok();
     assert_eq!(rehearsal.stdout.matches("  found: ").count(), B::SOURCES.len(), "{rehearsal:#?}");
+    let starts = Vec::from_iter(rehearsal.stdout.lines().filter(|it| it.starts_with("  starts: ")));
+    assert_eq!(starts.len(), B::SOURCES.len(), "{rehearsal:#?}");
+    // Only Pub/Sub doesn't count its messages.
+    let has_count = |line: &&str| line.contains("; 1 message waits");
+    assert_eq!(starts.iter().all(has_count), B::NAME != "Pub/Sub", "{rehearsal:#?}");
     for unexpected in ["  warning: ", "  will-create: "] {
         assert!(!rehearsal.stdout.contains(unexpected), "{rehearsal:#?}");
     }

@@ -179,6 +179,7 @@ fn c_12_without_a_destination_the_dead_letter_exchange_gets_the_message() {
     let rehearsal = env.command("check", &["--connect"]).ok().stdout;
     assert!(rehearsal.contains(&format!("then the queue {dropped}")), "{rehearsal}");
     assert!(!rehearsal.contains("discarded"), "{rehearsal}");
+    assert!(rehearsal.contains("0 messages wait; 1 consumer is connected"), "{rehearsal}");
 }
 
 fn the_status_and_a_scan_say_that_the_limit_is_unverified() {

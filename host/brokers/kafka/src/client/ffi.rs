@@ -144,7 +144,8 @@ pub(super) fn commits(
     partitions: &TopicPartitionList,
     timeout: Duration,
 ) -> Result<Vec<BTreeMap<i32, Commit>>, Error> {
-    let options = options_with_max_timeout(client)?;
+    let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS;
+    let options = options_with_max_timeout(client, operation)?;
     let ask = |group: &String| {
         let group = to_c_string(group)?;
         // SAFETY: the client outlives the queue, and each call copies its arguments. If the answer
@@ -172,12 +173,62 @@ pub(super) fn commits(
     queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
 }
 
-/// Sets the longest timeout, so that a frozen host's request for commits doesn't time out.
+/// The client id of each member of a group. Blocks. `client` is as for [`commits`].
+///
+/// The crate's request doesn't know groups with the protocol `consumer`.
+pub(super) fn members(
+    client: &NativeClient,
+    group: &str,
+    timeout: Duration,
+) -> Result<Vec<String>, Error> {
+    let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS;
+    let (name, options) = (to_c_string(group)?, options_with_max_timeout(client, operation)?);
+
+    // SAFETY: the client outlives the queue, and the call copies its arguments. The event is the
+    // answer to our request, and owns everything that is read from it. Its texts end with a zero.
+    unsafe {
+        let queue =
+            Owned(bindings::rd_kafka_queue_new(client.ptr()), bindings::rd_kafka_queue_destroy);
+        let mut names = [name.as_ptr()];
+        bindings::rd_kafka_DescribeConsumerGroups(
+            client.ptr(),
+            names.as_mut_ptr(),
+            1,
+            options.0,
+            queue.0,
+        );
+
+        let (event, mut length) = (wait_for_answer(&queue, timeout)?, 0);
+        let result = bindings::rd_kafka_event_DescribeConsumerGroups_result(event.0);
+        let groups =
+            bindings::rd_kafka_DescribeConsumerGroups_result_groups(result, &raw mut length);
+        let group = to_slice(groups, length).and_then(<[_]>::first);
+        let group = *group.ok_or_else(|| from_code(Code::GroupIdNotFound))?;
+        check(bindings::rd_kafka_error_code(bindings::rd_kafka_ConsumerGroupDescription_error(
+            group,
+        )))?;
+
+        let read = |index| {
+            let member = bindings::rd_kafka_ConsumerGroupDescription_member(group, index);
+            let id = bindings::rd_kafka_MemberDescription_client_id(member);
+            if id.is_null() {
+                String::new()
+            } else {
+                CStr::from_ptr(id).to_string_lossy().into_owned()
+            }
+        };
+        Ok((0..bindings::rd_kafka_ConsumerGroupDescription_member_count(group)).map(read).collect())
+    }
+}
+
+/// Sets the longest timeout, so that a frozen host's request to a coordinator doesn't time out.
 ///
 /// librdkafka 2.16 uses freed memory and aborts if such a request times out, and its coordinator is
 /// found afterwards.
-fn options_with_max_timeout(client: &NativeClient) -> Result<Owned<RDKafkaAdminOptions>, Error> {
-    let operation = RDKafkaAdminOp::RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPOFFSETS;
+fn options_with_max_timeout(
+    client: &NativeClient,
+    operation: RDKafkaAdminOp,
+) -> Result<Owned<RDKafkaAdminOptions>, Error> {
     let mut problem: [c_char; 256] = [0; 256];
 
     // SAFETY: a valid operation always gets options. `problem` has the given length.

@@ -111,6 +111,21 @@ impl<'a> Inspector<'a> {
         Ok(list.groups().iter().map(|group| group.name().to_owned()).collect())
     }
 
+    /// The client id of each member of a group. Uses a new consumer, as [`Self::commits_of`] does.
+    pub(crate) fn members(&self, group: &str) -> Result<Vec<String>, Error> {
+        let consumer = self.client.consumer(group)?;
+        let client = consumer.client().native_client();
+        let members = consumer
+            .context()
+            .renew_token(client)
+            .and_then(|()| ffi::members(client, group, TIMEOUT));
+        drop(DropInBackground::new(consumer));
+        match members {
+            Err(error) if error.status == Some(Code::GroupIdNotFound) => Ok(Vec::new()),
+            members => members,
+        }
+    }
+
     /// What a group has committed, by partition. Fails if a commit has a newer format, so that no
     /// caller takes it for another program's and overwrites it.
     pub(crate) fn commits(

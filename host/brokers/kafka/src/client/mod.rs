@@ -36,8 +36,10 @@ use crate::settings::{ClientSettings, GroupProtocol, Sasl};
 
 pub(crate) type Consumer = BaseConsumer<Context>;
 
+pub(crate) const CLIENT_ID: &str = "pumphouse";
+
 const COMMON: &[(&str, &str)] = &[
-    ("client.id", "pumphouse"),
+    ("client.id", CLIENT_ID),
     ("log.thread.name", "false"),
     // Only `provision = "create"` creates a topic (C-13).
     ("allow.auto.create.topics", "false"),

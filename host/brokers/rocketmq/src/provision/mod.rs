@@ -15,6 +15,7 @@ use self::admin::{Admin, BrokerNode};
 use self::broker_config::BrokerConfig;
 use self::findings::Findings;
 use self::group::Creator;
+pub(crate) use self::offsets::read_position;
 use self::topic::Permission;
 use crate::settings::RETRY_PREFIX;
 use crate::{Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};

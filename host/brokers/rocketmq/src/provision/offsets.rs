@@ -1,13 +1,14 @@
 //! Reads and sets a consumer group's position in a topic.
 
 use futures_util::future::try_join_all;
+use pumphouse_broker_common::{Position, StartingPoint};
 use rocketmq_protocol::RequestCode;
 
 use super::admin::{Admin, BrokerNode, Call, request_with_fields};
 use super::topic;
 use crate::calls::CallError;
 use crate::settings::{DEAD_LETTER_GROUP, RETRY_PREFIX};
-use crate::{ProvisionError, Rocketmq};
+use crate::{ProvisionError, Rocketmq, SourceSpec, Start};
 
 const GET_MIN: Call = (RequestCode::GetMinOffset, "GET_MIN_OFFSET");
 const GET_MAX: Call = (RequestCode::GetMaxOffset, "GET_MAX_OFFSET");
@@ -48,6 +49,38 @@ pub(super) async fn start_at_latest(
     Ok(())
 }
 
+/// The number of messages includes those with other tags, and omits those that wait for a retry.
+pub(crate) async fn read_position(
+    rocketmq: &Rocketmq,
+    spec: &SourceSpec,
+) -> Result<Position, ProvisionError> {
+    let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
+    let (messages, has_position) =
+        count_unread(&Admin::new(rocketmq, &topic), &topic, &group).await?;
+    let (start, waiting) = match spec.start {
+        _ if has_position => (StartingPoint::Unfinished, messages),
+        Start::Earliest => (StartingPoint::Earliest, messages),
+        Start::Latest => (StartingPoint::Latest, 0),
+    };
+    Ok(Position { start, waiting: Some(waiting), ..Position::default() })
+}
+
+/// Also returns whether the group has a position in any queue.
+async fn count_unread(
+    admin: &Admin<'_>,
+    topic: &str,
+    group: &str,
+) -> Result<(u64, bool), ProvisionError> {
+    let (mut messages, mut has_position) = (0_u64, false);
+    for queue in list_queues(admin, topic).await? {
+        let position = queue.position(group).await?;
+        has_position |= position.is_some();
+        let next = position.unwrap_or_default().max(queue.bound(GET_MIN).await?);
+        messages = messages.saturating_add(queue.bound(GET_MAX).await?.saturating_sub(next));
+    }
+    Ok((messages, has_position))
+}
+
 impl Rocketmq {
     /// The number of messages that wait in a consumer group's `%RETRY%` or `%DLQ%` topic. 0 if it
     /// doesn't exist.
@@ -57,15 +90,7 @@ impl Rocketmq {
     pub async fn backlog(&self, topic: &str) -> Result<u64, ProvisionError> {
         let group = self.namespaced(topic.strip_prefix(RETRY_PREFIX).unwrap_or(DEAD_LETTER_GROUP));
         let topic = self.namespaced(topic);
-        let admin = Admin::new(self, &topic);
-
-        let mut messages = 0_u64;
-        for queue in list_queues(&admin, &topic).await? {
-            let position = queue.position(&group).await?.unwrap_or_default();
-            let next = position.max(queue.bound(GET_MIN).await?);
-            messages = messages.saturating_add(queue.bound(GET_MAX).await?.saturating_sub(next));
-        }
-        Ok(messages)
+        Ok(count_unread(&Admin::new(self, &topic), &topic, &group).await?.0)
     }
 }
 

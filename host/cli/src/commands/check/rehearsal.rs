@@ -89,6 +89,7 @@ impl Rehearsal {
         let inspection = self.subscriptions.get(&effective.subscription.name)?;
         let mut lines = vec![summarize(effective, inspection)];
         lines.extend(describe_source(inspection).map(|found| format!("  found: {found}")));
+        lines.extend(inspection.start.iter().map(|start| format!("  starts: {start}")));
         lines.extend(
             inspection.notes.iter().map(|it| format!("  {}: {}", it.kind.label(), it.text)),
         );
@@ -100,6 +101,7 @@ impl Rehearsal {
         Some(json!({
             "summary": summarize(effective, inspection),
             "found": describe_source(inspection),
+            "starts": inspection.start,
             "notes": notes_to_json(&inspection.notes),
         }))
     }
