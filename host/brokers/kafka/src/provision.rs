@@ -18,6 +18,9 @@ use crate::settings::{Role, SourceSpec, Start, TopicSpec};
 const SERVER_DEFAULT: i32 = -1;
 /// 30 days. The store remembers a removal for 31, so a removed dead letter can't come back.
 const DEAD_LETTER_RETENTION_MS: &str = "2592000000";
+/// The values of `max.message.bytes` to try, because a dead letter must fit whatever its source
+/// allows. By default, Kafka takes no request above 100 MiB. Some managed services stop at 8 MiB.
+const DEAD_LETTER_SIZE_LIMITS: [&str; 2] = ["104857600", "8388608"];
 /// Kafka omits groups that we may not describe. Asking for this one reveals a missing permission.
 const PROBE_GROUP: &str = "any-other-group";
 /// The servers learn about a new topic one after another.
@@ -130,6 +133,18 @@ fn options(client: &Client) -> AdminOptions {
 
 /// Blocks.
 fn create(client: &Client, spec: &TopicSpec) -> Result<(), Error> {
+    let size_limits =
+        if spec.role == Role::DeadLetters { &DEAD_LETTER_SIZE_LIMITS[..] } else { &[] };
+    for size_limit in size_limits {
+        match create_with(client, spec, Some(size_limit)) {
+            Err(Error { status: Some(Code::PolicyViolation | Code::InvalidConfig), .. }) => {}
+            result => return result,
+        }
+    }
+    create_with(client, spec, None)
+}
+
+fn create_with(client: &Client, spec: &TopicSpec, size_limit: Option<&str>) -> Result<(), Error> {
     let mut topic =
         NewTopic::new(&spec.topic, SERVER_DEFAULT, TopicReplication::Fixed(SERVER_DEFAULT));
     if spec.role == Role::DeadLetters {
@@ -137,6 +152,9 @@ fn create(client: &Client, spec: &TopicSpec) -> Result<(), Error> {
             .set("cleanup.policy", "delete")
             .set("retention.ms", DEAD_LETTER_RETENTION_MS)
             .set("retention.bytes", "-1");
+    }
+    if let Some(bytes) = size_limit {
+        topic = topic.set("max.message.bytes", bytes);
     }
 
     let admin = client.admin()?;

@@ -19,6 +19,7 @@ pumphouse_e2e::tests! {
     a_loss_is_in_the_status_the_log_and_the_metrics,
     d_1_no_redrive_through_a_topic_that_another_group_reads,
     a_rehearsal_shows_a_misspelt_group_and_an_old_consumer,
+    a_created_topic_for_dead_letters_is_as_large_as_its_source_needs,
     the_example_works,
 }
 
@@ -233,6 +234,17 @@ fn a_rehearsal_shows_a_misspelt_group_and_an_old_consumer() {
         let warning = format!("warning: group {old} has a member that isn't a host");
         assert_has(&rehearse(&kafka.source_key(&old)), &["1 consumer is connected", &warning]);
     }
+}
+
+fn a_created_topic_for_dead_letters_is_as_large_as_its_source_needs() {
+    let kafka = Kafka::new();
+    let settings = json!({ "max.message.bytes": "5000000" });
+    block_on(SERVER.create_topic(&kafka.topic, 1, settings)).unwrap();
+    let env = kafka.env();
+    assert_eq!(env.start().stop(), 0);
+
+    let rehearsal = env.command("check", &["--connect"]).ok().stdout;
+    assert!(!rehearsal.contains("  warning: "), "{rehearsal}");
 }
 
 fn the_example_works() {

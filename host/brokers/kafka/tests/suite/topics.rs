@@ -111,8 +111,20 @@ async fn a_record_larger_than_a_fetch_arrives() {
 }
 
 #[tokio::test]
-async fn c_11_a_record_that_only_fits_compressed_becomes_a_dead_letter() {
+async fn c_11_a_created_topic_takes_the_dead_letters_of_a_source_with_large_records() {
     let host = Setup::new(server().await).connect().await;
+    let message = Message { body: incompressible(5_000_000).body, ..Message::default() };
+
+    let copy = reject_message(&message, Default::default(), "why");
+    host.dead_letter_sink().await.unwrap().publish(copy).await.unwrap();
+    assert!(next(&*host.dead_letter_reader().await).await.message.body == message.body);
+}
+
+#[tokio::test]
+async fn c_11_a_record_that_only_fits_compressed_becomes_a_dead_letter() {
+    let setup = Setup::new(server().await);
+    server().await.create_topic(&format!("{}-dead", setup.topic), 1, json!({})).await.unwrap();
+    let host = setup.connect().await;
     let message = Message { body: "x".repeat(5 << 20).into(), ..Message::default() };
 
     let copy = reject_message(&message, Default::default(), "why");
