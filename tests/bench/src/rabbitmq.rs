@@ -51,13 +51,15 @@ async fn compare(options: &Options, server: &RabbitMq, kind: &str) -> Result<Vec
             return consume(&client, &queue, messages).await;
         }
 
+        let limit =
+            if kind == "quorum" { "subscriptions.work.native.delivery_limit = 20" } else { "" };
         let host = HostSpec {
             folder: folder.path(),
             brokers: host::brokers().with(RabbitmqBroker::default()),
             source: format!("{{ rabbitmq = {{ queue = '{queue}', kind = '{kind}' }} }}"),
             concurrency: IN_FLIGHT.into(),
             settings: format!(
-                "rabbitmq.addresses = ['{}']\nsubscriptions.work.max_deliveries = 3",
+                "rabbitmq.addresses = ['{}']\nsubscriptions.work.max_deliveries = 3\n{limit}",
                 server.address()
             ),
         };

@@ -8,8 +8,7 @@ use pumphouse_broker_common::keys::{
 };
 use pumphouse_broker_common::{
     Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
-    NativePolicy, OpenError, Provision, Section, Settings, SinkConfig, SourceConfig,
-    SubscriptionView,
+    NativePolicy, OpenError, Section, Settings, SinkConfig, SourceConfig, SubscriptionView,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{TextError, text_error};
@@ -146,9 +145,6 @@ impl Broker for RabbitmqBroker {
         if spec.kind == Kind::Classic {
             let message = "a classic queue has no delivery limit; use `max_deliveries`";
             table.table_error(Problem::new(Code::Unsupported, message));
-        } else if dead_letter.is_none() && source.endpoint.provision == Provision::Create {
-            let message = "`native.dead_letter.queue` is missing: `provision = \"create\"` needs it to create the queue";
-            table.table_error(Problem::new(Code::Missing, message));
         }
 
         let connection = &source.endpoint.connection;

@@ -8,7 +8,7 @@ use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
 
 use crate::management::{Lifetime, Queue};
-use crate::settings::{Kind, Purpose, Route, SourceSpec};
+use crate::settings::{Kind, NO_LIMIT, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
 /// The deliveries that a message may need after its budget: the calls that the crash guard allows,
@@ -30,7 +30,9 @@ impl Limit {
             return Self::None;
         }
 
-        let limit = queue.delivery_limit.unwrap_or(DEFAULT_LIMIT);
+        // As in RabbitMQ, the lower of two limits applies, and a negative number is no limit.
+        let limits = queue.delivery_limit.into_iter().chain(stated_limit(queue, spec));
+        let limit = limits.min_by_key(|limit| limit.cast_unsigned()).unwrap_or(DEFAULT_LIMIT);
         // RabbitMQ's number counts the returns, and the first delivery comes before those.
         let deliveries = u32::try_from(limit).ok().map(|limit| limit.saturating_add(1));
         match deliveries {
@@ -90,6 +92,18 @@ pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a
     }
 }
 
+/// Whether a policy that the host can't see could make the queue drop messages.
+fn may_hide_limit(queue: &Queue, spec: &SourceSpec) -> bool {
+    queue.kind == Kind::Quorum && spec.has_hidden_policy && moves_to(queue, spec).is_none()
+}
+
+/// The operator's word for such a queue's limit. A word that it moves messages isn't enough, because
+/// an operator may believe that `native` configures the queue.
+fn stated_limit(queue: &Queue, spec: &SourceSpec) -> Option<i64> {
+    let native = spec.native.as_ref().filter(|native| native.dead_letter.is_none())?;
+    may_hide_limit(queue, spec).then_some(native.limit)
+}
+
 /// The queue for dropped messages is only a last resort, unless `native` names it.
 fn is_move_wanted(queue: &Queue, spec: &SourceSpec) -> bool {
     moves_to(queue, spec).is_some_and(|to| spec.native.is_some() || to != spec.dropped_queue())
@@ -123,9 +137,23 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
     }
 
     let limit = Limit::of(queue, spec);
-    if spec.native.is_some() && !matches!(limit, Limit::Moves(_)) {
+    let is_stated = stated_limit(queue, spec).is_some();
+    if spec.native.is_some() && !is_stated && !matches!(limit, Limit::Moves(_)) {
         return Err(text_error!(
             "`native` is set, but the queue shows no limit that moves messages to `native.dead_letter.queue`; set that key, and set `management_port` if a policy has the limit"
+        ));
+    }
+
+    // The host creates its queues for dead letters without a limit, and a subscription may read one.
+    if may_hide_limit(queue, spec) && !is_stated && queue.delivery_limit != Some(NO_LIMIT) {
+        let advice = match queue.dead_letter_route {
+            Some(_) => "name the queue behind its dead-letter exchange in `native`",
+            None => {
+                "state its limit as `native.delivery_limit` (`rabbitmqctl list_queues name arguments effective_policy_definition` shows it; the default is 20)"
+            }
+        };
+        return Err(text_error!(
+            "a policy may have a delivery limit that drops messages, and the host can't see it; set `management_port` in `[rabbitmq]`, or {advice}"
         ));
     }
 

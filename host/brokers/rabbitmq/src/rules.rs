@@ -45,7 +45,14 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let has_dead_letter = subscription.sinks.iter().any(|(key, _)| *key == "dead_letter");
     let is_dropped = |to| subscription.source.failed_messages.iter().any(|it| is_same(it, to));
     let uses_dropped_queue = destinations(subscription).any(|(_, to)| is_dropped(to));
-    let spec = SourceSpec { purpose, has_dead_letter, uses_dropped_queue, ..spec.clone() };
+    let has_hidden_policy = !reads_policies(&subscription.source.endpoint.connection);
+    let spec = SourceSpec {
+        purpose,
+        has_dead_letter,
+        has_hidden_policy,
+        uses_dropped_queue,
+        ..spec.clone()
+    };
 
     check_limit(subscription, &spec, report);
     check_loops(subscription, &spec, report);
@@ -55,7 +62,7 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
 /// The queue's arguments are unknown until the host starts. So the default limit is only a warning.
 fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let queue = Queue { kind: spec.kind, ..Queue::default() };
-    // With `native`, the start checks that the limit moves messages.
+    // With `native`, the start checks that limit.
     if spec.native.is_some() {
         return;
     }
@@ -64,8 +71,7 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };
     // The advice ends with setting `management_port`, so that must end the warning.
-    let source = &subscription.source.endpoint;
-    if source.provision != Provision::Create && !reads_policies(&source.connection) {
+    if subscription.source.endpoint.provision != Provision::Create && spec.has_hidden_policy {
         let message = format!(
             "the host won't start if queue {} has the default limit: {problem}",
             spec.queue

@@ -47,6 +47,8 @@ pub(crate) struct SourceSpec {
     pub(crate) republish: bool,
     /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
     pub(crate) has_dead_letter: bool,
+    /// Whether it's a subscription's source on a connection without `management_port`.
+    pub(crate) has_hidden_policy: bool,
     /// Whether it names the queue for dropped messages as one of its destinations.
     pub(crate) uses_dropped_queue: bool,
     pub(crate) native: Option<Native>,
@@ -57,8 +59,9 @@ impl SourceSpec {
     pub(crate) fn new_queue(&self) -> NewQueue {
         match (self.kind, &self.native) {
             (Kind::Classic, _) => NewQueue::Classic,
-            (Kind::Quorum, Some(Native { limit, dead_letter: Some(to) })) => {
-                NewQueue::DeadLettering { limit: *limit, to: to.clone() }
+            (Kind::Quorum, Some(Native { limit, dead_letter })) => {
+                let to = dead_letter.clone().unwrap_or_else(|| self.dropped_queue());
+                NewQueue::DeadLettering { limit: *limit, to }
             }
             (Kind::Quorum, _) if self.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
             // A policy can set a limit at any time.
@@ -93,7 +96,7 @@ pub(crate) enum NewQueue {
     },
 }
 
-/// `native`: the queue moves a message that has been returned more than `limit` times.
+/// `native`: the queue moves or drops a message that has been returned more than `limit` times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Native {
     pub(crate) limit: i64,

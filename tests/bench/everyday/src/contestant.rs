@@ -271,8 +271,10 @@ source = {source}
 handler = "tenant{tenant}/orders{index}"
 {concurrency}
 max_deliveries = 10
+{native}
 "#,
             source = load.broker.source(queue),
+            native = load.broker.native_keys(),
             grant = load.service.grant(servers.service_endpoint()),
         )?;
     }

@@ -109,6 +109,11 @@ impl Broker {
         }
     }
 
+    /// What a subscription must state about a queue that the broker's script has created.
+    pub(crate) fn native_keys(self) -> &'static str {
+        if matches!(self, Self::Rabbitmq) { "native.delivery_limit = 20" } else { "" }
+    }
+
     /// The folder of its worker for Node, in `workers`.
     pub(crate) fn node_worker(self) -> &'static str {
         if self == Self::Sqs { "node" } else { self.key() }

@@ -119,7 +119,7 @@ fn take_headers(queue: &str) -> Value {
 fn c_17_a_message_that_kills_its_host_drops_no_neighbours() {
     let rabbitmq = Rabbitmq::new();
     let queue = rabbitmq.create_queue(&json!({ "x-delivery-limit": 5 }));
-    let env = new_env("", &rabbitmq.quorum_config("max_deliveries = 2"));
+    let env = new_env("", &rabbitmq.quorum_config("max_deliveries = 2\nnative.delivery_limit = 5"));
 
     let killer = json!({ "do": "log", "text": "killer", "then": done_after(600_000) }).to_string();
     pika(&format!("channel.basic_publish('', '{queue}', {killer:?})"));
@@ -157,10 +157,15 @@ fn a_default_queue_gets_a_dead_letter_in_time_or_is_refused() {
     let host = env.spawn();
     host.wait_until(TIMEOUT, "the refusal in the status", || {
         let problem = host.status_of("subscriptions", "quorum")["problem"].to_string();
-        problem.contains("set `max_deliveries` to at most 17")
+        problem.contains("state its limit as `native.delivery_limit`")
     });
 
-    env.configure(&rabbitmq.quorum_config("max_deliveries = 17\nretry.backoff = \"0s\""));
+    let limit = "native.delivery_limit = 20";
+    let config = rabbitmq.quorum_config(limit);
+    let rehearsal = new_env("", &config).command("check", &["--connect"]);
+    assert!(rehearsal.stdout.contains("set `max_deliveries` to at most 17"), "{rehearsal:#?}");
+
+    env.configure(&format!("{config}max_deliveries = 17\nretry.backoff = \"0s\""));
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
     assert_eq!(take_headers(&format!("{queue}-dead"))["deliveryCount"], "17");
 }

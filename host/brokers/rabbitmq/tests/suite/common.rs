@@ -43,6 +43,8 @@ pub(crate) struct Setup {
     pub(crate) provision: &'static str,
     pub(crate) section: String,
     pub(crate) keys: String,
+    /// `native.delivery_limit`, unless `keys` has it.
+    pub(crate) stated_limit: Option<u64>,
     pub(crate) has_dead_letter: bool,
     /// Where the handler may publish.
     pub(crate) events: &'static str,
@@ -58,15 +60,21 @@ impl Setup {
             provision: "create",
             section: String::new(),
             keys: keys.to_owned(),
+            stated_limit: None,
             has_dead_letter: true,
             events: "exchange = 'QUEUE-events', routing_key = 'a.b'",
             broker: RabbitmqBroker::default(),
         }
     }
 
-    /// Creates the queue with these arguments, as another program would.
+    /// Creates the queue with these arguments, as another program would. States its limit if that
+    /// drops messages.
     pub(crate) async fn existing(server: &RabbitMq, arguments: Value, keys: &str) -> Self {
-        let setup = Self::new(server, keys);
+        let drops =
+            arguments["x-queue-type"] != "classic" && arguments["x-dead-letter-exchange"].is_null();
+        let limit = arguments.get("x-delivery-limit").map_or(Some(20), Value::as_u64);
+        let stated_limit = if drops { limit } else { None };
+        let setup = Self { stated_limit, ..Self::new(server, keys) };
         server.create_queue(&setup.queue, &arguments).await.unwrap();
         setup
     }
@@ -82,8 +90,21 @@ impl Setup {
     }
 
     pub(crate) async fn connect(&self) -> Host {
-        let Self { queue, addresses, provision, section, keys, has_dead_letter, events, broker } =
-            self;
+        let Self {
+            queue,
+            addresses,
+            provision,
+            section,
+            keys,
+            has_dead_letter,
+            events,
+            broker,
+            ..
+        } = self;
+        let native = match self.stated_limit {
+            Some(limit) if !keys.contains("native") => format!("native.delivery_limit = {limit}"),
+            _ => String::new(),
+        };
         let dead_letter =
             if *has_dead_letter { "dead_letter.rabbitmq.queue = 'QUEUE-dead'" } else { "" };
         let text = format!(
@@ -91,7 +112,7 @@ impl Setup {
              [tenants.acme.handlers.work]\ncomponent = 'work.wasm'\n\
              grants.publish.events.rabbitmq = {{ {events} }}\n\
              [subscriptions.orders]\nhandler = 'acme/work'\n\
-             source.rabbitmq.queue = 'QUEUE'\n{dead_letter}\n{keys}"
+             source.rabbitmq.queue = 'QUEUE'\n{dead_letter}\n{native}\n{keys}"
         );
         let brokers = Brokers::new().with(broker.clone());
         let loaded =

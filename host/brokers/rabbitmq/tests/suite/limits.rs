@@ -12,6 +12,7 @@ use crate::common::{CLASSIC, Setup, assert_says, next, poll, server, wait_for_de
 async fn a_subscription_that_would_run_into_the_limit_is_refused() {
     let server = server().await;
     let default = Setup::with_default_limit(&server, "").await;
+    let unstated = Setup { stated_limit: None, ..default.clone() };
     let higher = Setup::existing(&server, json!({ "x-delivery-limit": 50 }), "").await;
     let exchange =
         Setup::existing(&server, json!({ "x-dead-letter-exchange": "amq.fanout" }), "").await;
@@ -26,7 +27,9 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
         (&default, "", Some("after 21 deliveries; set `max_deliveries` to at most 17")),
         (&default, "max_deliveries = 18", Some("at most 17")),
         (&default, "max_deliveries = 17", None),
-        (&default, "native.delivery_limit = 20", Some("`native` is set, but")),
+        (&default, "native.delivery_limit = 6\nmax_deliveries = 4", Some("at most 3")),
+        (&unstated, "max_deliveries = 3", Some("or state its limit as `native.delivery_limit`")),
+        (&higher, "native.delivery_limit = 99\nmax_deliveries = 48", Some("at most 47")),
         (&default, &format!("{native}\nmax_deliveries = 30"), Some("`native` is set, but")),
         (&higher, "max_deliveries = 48", Some("at most 47")),
         (&higher, "max_deliveries = 47", None),
@@ -52,6 +55,23 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
 }
 
 #[tokio::test]
+async fn a_hidden_policy_needs_the_operators_word_and_then_drops_nothing() {
+    let server = server().await;
+    let setup = Setup::new(&server, "max_deliveries = 2");
+    server.set_policy(&setup.queue, &json!({ "delivery-limit": 5 })).await.unwrap();
+    server.create_queue(&setup.queue, &json!({})).await.unwrap();
+    assert_says(&setup.connect().await.source_error().await, "set `management_port`");
+
+    let host = Setup { stated_limit: Some(5), ..setup.clone() }.connect().await;
+    let source = host.source().await;
+    host.send(&["a"]).await;
+    for _ in 0..12 {
+        release(&*source, &next(&*source).await, Duration::ZERO).await;
+    }
+    wait_for_depth(&server, &setup.queue, 1).await;
+}
+
+#[tokio::test]
 async fn a_dead_letter_exchange_must_lead_to_a_queue() {
     let server = server().await;
     let arguments = json!({ "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "nowhere" });
@@ -73,7 +93,7 @@ async fn a_dead_letter_exchange_must_lead_to_a_queue() {
 #[tokio::test]
 async fn a_queue_that_gets_a_limit_later_is_refused_then() {
     let server = server().await;
-    let setup = Setup { provision: "assume", ..Setup::new(&server, "") };
+    let setup = Setup { provision: "assume", stated_limit: Some(20), ..Setup::new(&server, "") };
     let source = setup.connect().await.source().await;
 
     server.create_queue(&setup.queue, &json!({})).await.unwrap();

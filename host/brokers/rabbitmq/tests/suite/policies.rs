@@ -18,6 +18,7 @@ pub(crate) async fn read_policies(server: &RabbitMq, setup: &mut Setup) -> Named
     let tag = format!("rabbit_auth_backend_internal:set_tags(<<{user:?}>>, [management], <<>>)");
     server.eval(&tag).await.unwrap();
     setup.section += &format!("\nmanagement_port = {}", server.management_port().unwrap());
+    setup.stated_limit = None;
     setup.broker.check_interval = CHECK_INTERVAL;
     file
 }
@@ -28,7 +29,7 @@ async fn c_12_only_a_rejection_goes_to_the_dead_letter_exchange() {
     for (kind, is_policy) in
         [("quorum", false), ("quorum", true), ("classic", false), ("classic", true)]
     {
-        let setup =
+        let mut setup =
             Setup::new(&server, &format!("source.rabbitmq.kind = '{kind}'\nmax_deliveries = 3"));
         let rejected = format!("{}-rejected", setup.queue);
         server.create_queue(&rejected, &json!({})).await.unwrap();
@@ -36,6 +37,7 @@ async fn c_12_only_a_rejection_goes_to_the_dead_letter_exchange() {
         if is_policy {
             let policy = json!({ "dead-letter-exchange": "", "dead-letter-routing-key": rejected });
             server.set_policy(&setup.queue, &policy).await.unwrap();
+            setup.stated_limit = (kind == "quorum").then_some(20);
         } else {
             arguments["x-dead-letter-exchange"] = json!("");
             arguments["x-dead-letter-routing-key"] = json!(rejected);
@@ -264,6 +266,7 @@ for name, to, more in ('QUEUE', 'QUEUE-wait', {}), ('QUEUE-wait', 'QUEUE', {'x-m
     channel.queue_declare(name, durable=True, arguments=arguments)
     channel.queue_bind(name, name, 'k')";
     server.pika(&retry_loop.replace("QUEUE", &setup.queue)).await.unwrap();
+    setup.stated_limit = Some(20);
     let warnings = setup.connect().await.source_warnings().await;
     assert_says(&warnings, "their number is unknown (`management_port` isn't set)");
     assert_says(&warnings, "if that leads back");

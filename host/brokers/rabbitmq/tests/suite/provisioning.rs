@@ -34,7 +34,8 @@ async fn create_makes_what_validate_misses() {
 #[tokio::test]
 async fn an_existing_queue_and_exchange_are_used_unchanged() {
     let server = server().await;
-    let setup = Setup::new(&server, &format!("{BOUND}\nmax_deliveries = 3"));
+    let setup =
+        Setup::new(&server, &format!("{BOUND}\nmax_deliveries = 3\nnative.delivery_limit = 20"));
     let declare = format!(
         "channel.exchange_declare('{0}-events', 'direct')\n\
          channel.queue_declare('{0}', durable=True, arguments={{'x-queue-type': 'quorum', 'x-message-ttl': 600000}})",

@@ -310,8 +310,8 @@ async fn forged_delays_stop_no_other_message() {
 #[tokio::test]
 async fn a_paused_single_active_consumer_finishes_its_calls_and_gives_the_queue_up() {
     let server = server().await;
-    for kind in ["quorum", "classic"] {
-        let setup = Setup::new(&server, &format!("{CLASSIC}\nmax_deliveries = 3"));
+    for (kind, keys) in [("quorum", "native.delivery_limit = 20"), ("classic", CLASSIC)] {
+        let setup = Setup::new(&server, &format!("{keys}\nmax_deliveries = 3"));
         let arguments = format!("{{'x-queue-type': '{kind}', 'x-single-active-consumer': True}}");
         let declare = format!(
             "channel.queue_declare('{}', durable=True, arguments={arguments})",

@@ -172,7 +172,10 @@ async fn each_setting_works_or_warns_or_is_refused() {
 async fn a_check_creates_nothing_and_passes_what_the_host_creates() {
     let server = server().await;
     let native = "native = { delivery_limit = 5, dead_letter.queue = 'QUEUE-moved' }";
-    for (keys, has_dead_letter) in [("", true), ("", false), (CLASSIC, true), (native, false)] {
+    let limit = "native.delivery_limit = 5";
+    for (keys, has_dead_letter) in
+        [("", true), ("", false), (CLASSIC, true), (native, false), (limit, true)]
+    {
         let mut setup = Setup { has_dead_letter, ..Setup::new(&server, keys) };
         let _password = read_policies(&server, &mut setup).await;
         let host = setup.connect().await;
