@@ -1,5 +1,5 @@
 //! Commands that take minutes: all conformance trials, measuring the hostile guests, running all
-//! libraries, the random test, the attack on the memory budget, and fuzzing with coverage.
+//! libraries, the random test, the attack on the memory budget, idle hosts, and fuzzing.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -112,6 +112,21 @@ pub(crate) fn memory(arguments: &[&str]) -> Result<()> {
         test.env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     }
     run(test.env("PUMPHOUSE_MEMORY_SECONDS", seconds.to_string()))
+}
+
+/// `[--seconds N]`
+pub(crate) fn idle(arguments: &[&str]) -> Result<()> {
+    let seconds: u64 = match arguments {
+        [] => 600,
+        ["--seconds", seconds] => seconds.parse().context("the number of seconds")?,
+        _ => bail!("usage: cargo xtask idle [--seconds N]"),
+    };
+    guests::build()?;
+    Build::Full.build_binaries()?;
+
+    let mut test = Build::Full.cargo(&["test", "--test", "cloud"]);
+    test.env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
+    run(test.env("PUMPHOUSE_IDLE_SECONDS", seconds.to_string()))
 }
 
 /// `[TARGET] [--seconds N]`

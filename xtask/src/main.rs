@@ -67,6 +67,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            see tests/e2e/tests/random/README.md
   memory [--seconds N]     attack hosts that have 512 MiB and 1 GiB of memory, for two minutes each;
                            needs Kafka, and root for a cgroup
+  idle [--seconds N]       check that ten idle minutes log nothing and delay nothing, on every broker
   packages                 test the image, Compose and the Kubernetes manifests; needs a local Docker engine
                            without a registry, set PUMPHOUSE_BINARY to a finished program, for stand-in base images
   fuzz [TARGET] [--seconds N]
@@ -112,6 +113,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
         ["random", rest @ ..] => Some(long::random(rest)),
         ["memory", rest @ ..] => Some(long::memory(rest)),
+        ["idle", rest @ ..] => Some(long::idle(rest)),
         ["packages"] => Some(packages::test()),
         ["fuzz", rest @ ..] => Some(long::fuzz(rest)),
         _ => None,

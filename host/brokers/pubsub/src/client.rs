@@ -18,6 +18,7 @@ use pumphouse_broker_common::environment::{InvalidVariable, check_variables, var
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, TextError};
 use tokio::sync::OnceCell;
+use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint};
 
@@ -35,6 +36,10 @@ pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
 /// Pings detect dead connections.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// By default, a gRPC server closes a connection at the fourth ping since its last response. So
+/// idle streams ask for a response after this time.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
@@ -64,6 +69,8 @@ pub enum PubsubError {
 #[derive(Clone)]
 pub struct Pubsub {
     receive_channel: Channel,
+    /// When that connection last had a push, or a probe because it was silent.
+    pub(crate) last_activity: Arc<Mutex<Instant>>,
     pub(crate) channel: Channel,
     publish_channel: Channel,
     /// Shared by the startup checks of all subscriptions.
@@ -120,6 +127,7 @@ impl Pubsub {
         let PubsubSettings { timeouts, resource_manager, .. } = settings;
         Ok(Self {
             receive_channel,
+            last_activity: Arc::new(Instant::now().into()),
             channel,
             publish_channel: open_channel(&endpoint, &timeouts)?,
             admin: Arc::default(),

@@ -31,6 +31,11 @@ pub(crate) trait Broker {
     /// The broker's section of the configuration. The host creates missing queues.
     fn section(&self) -> String;
 
+    /// Like [`Self::section`], but without a proxy that answers pings in the server's place.
+    fn direct_section(&self) -> String {
+        self.section()
+    }
+
     /// The keys `source` and `dead_letter` of a subscription, and any others that this broker
     /// needs.
     fn subscription_keys(&self, source: &str) -> String;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use pumphouse_e2e::script::{done, done_after, handler, hang_once, reject, reject_until_redriven};
-use pumphouse_e2e::{Response, Signal, TIMEOUT, TestEnv, request, run};
+use pumphouse_e2e::{Host, Response, Signal, TIMEOUT, TestEnv, request, run};
 use serde_json::{Value, json};
 
 use crate::common::{Broker, RECEIVE_FAILED, RECOVERY_TIMEOUT, block_on, new_env};
@@ -96,6 +96,46 @@ pub(crate) fn an_idle_host_stays_connected<B: Broker>() {
     broker.assert_receiving(&host);
     assert_eq!(errors(), before, "{}", host.log.text());
     broker.stop_and_assert_empty(host);
+}
+
+/// How long `cargo xtask idle` leaves each host without messages. `None` in other runs.
+pub(crate) fn idle_time() -> Option<Duration> {
+    let seconds = std::env::var("PUMPHOUSE_IDLE_SECONDS").ok()?;
+    Some(Duration::from_secs(seconds.parse().unwrap()))
+}
+
+/// Each source has its own host, because one's requests could keep another's connection open.
+pub(crate) fn idle_minutes_log_nothing_and_delay_nothing<B: Broker>() {
+    /// After a broken stream, a message has taken 80 s.
+    const MAX_DELAY: Duration = Duration::from_secs(10);
+    let broker = B::new();
+    let start = |source: &&'static str| {
+        let (section, keys) =
+            (broker.direct_section() + &handler("10s"), broker.subscription_keys(source));
+        let env = new_env(
+            "",
+            &format!("{section}[subscriptions.{source}]\nhandler = 'acme/work'\n{keys}"),
+        );
+        let host = env.start();
+        host.wait_until_done(RECOVERY_TIMEOUT, &[broker.send(source, "a", &done())]);
+        (*source, host, env)
+    };
+    let hosts = Vec::from_iter(B::SOURCES.iter().map(start));
+
+    let count_lines = |host: &Host| {
+        let has_usage = || !host.log.with_message("tenant usage").is_empty();
+        host.wait_until(RECOVERY_TIMEOUT, "the usage of the first call", has_usage);
+        host.log.lines().len()
+    };
+    let earlier_lines = Vec::from_iter(hosts.iter().map(|(_, host, _)| count_lines(host)));
+    std::thread::sleep(idle_time().unwrap());
+
+    for ((source, host, _env), earlier_lines) in hosts.into_iter().zip(earlier_lines) {
+        let lines = host.log.lines().split_off(earlier_lines);
+        assert!(lines.is_empty(), "{:#?}", Vec::from_iter(lines.iter().map(|line| &line.text)));
+        host.wait_until_done(MAX_DELAY, &[broker.send(source, "a", &done())]);
+        assert_eq!(host.stop(), 0);
+    }
 }
 
 /// The broker is unavailable when the host starts, and again later. The host logs the outage once

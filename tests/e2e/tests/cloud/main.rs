@@ -30,6 +30,18 @@ mod versions;
 use lifecycle::tests_on;
 
 fn main() -> std::process::ExitCode {
+    if lifecycle::idle_time().is_some() {
+        let tests: [&[_]; 6] = [
+            tests_on!(rocketmq::Rocketmq, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(pubsub::Pubsub, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(sqs::Sqs, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(pgmq::Pgmq, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(rabbitmq::Rabbitmq, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(kafka::Kafka, idle_minutes_log_nothing_and_delay_nothing),
+        ];
+        return pumphouse_e2e::run_all(tests.len(), &tests);
+    }
+
     // The slowest tests start first.
     pumphouse_e2e::run_all(
         8,

@@ -59,6 +59,10 @@ impl Broker for Pubsub {
         )
     }
 
+    fn direct_section(&self) -> String {
+        self.section().replace(&self.proxy.endpoint(), &self.endpoint)
+    }
+
     fn subscription_keys(&self, source: &str) -> String {
         let (mode, ordered) = (source.trim_end_matches("-ordered"), source.ends_with("-ordered"));
         format!(

@@ -55,6 +55,10 @@ impl Broker for Rocketmq {
         format!("[rocketmq]\nname_servers = [\"{namesrv}\"]\nprovision = \"create\"\n")
     }
 
+    fn direct_section(&self) -> String {
+        self.section().replace(&self.proxy.namesrv(), &SERVER.namesrv())
+    }
+
     fn subscription_keys(&self, source: &str) -> String {
         let name = self.queue(source);
         format!(

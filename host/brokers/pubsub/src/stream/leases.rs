@@ -22,6 +22,7 @@ static WARNED_BUFFER_FULL: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new())
 
 impl Stream {
     pub(super) async fn on_push(&self, messages: Vec<ReceivedMessage>) {
+        *self.settler.pubsub.last_activity.lock() = tokio::time::Instant::now();
         let now = self.now();
         let lease_end = now.plus(self.lease);
         let pushed = messages.into_iter().map(|received| PushedMessage {

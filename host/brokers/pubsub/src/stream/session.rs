@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Connection, Stream};
 use crate::calls::{CallError, from_status};
+use crate::client::MAX_SILENCE;
 
 /// The service ends a stream after 90 s without a request.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
@@ -46,11 +47,30 @@ impl Stream {
             tokio::select! {
                 () = self.reconnect_loop(&stop) => {}
                 () = self.maintain_leases() => {}
+                () = self.probe_while_idle() => {}
                 () = close_timeout => {}
             }
             self.release_all().await;
         }
         self.stopped.cancel();
+    }
+
+    /// Keeps the server from counting our pings as abuse. All streams of a connection share the
+    /// probes, because Google limits such requests.
+    async fn probe_while_idle(&self) {
+        let pubsub = &self.settler.pubsub;
+        loop {
+            sleep(MAX_SILENCE).await;
+            {
+                let mut last_activity = pubsub.last_activity.lock();
+                if last_activity.elapsed() < MAX_SILENCE {
+                    continue;
+                }
+                *last_activity = Instant::now();
+            }
+            // The stream reports an outage itself.
+            let _ = pubsub.probe(self.name()).await;
+        }
     }
 
     /// Waits while the source is paused. Returns the token that ends the next stream, or `None` if
