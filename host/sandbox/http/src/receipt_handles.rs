@@ -18,6 +18,9 @@ const MAX_BODY_BYTES: usize = 16 * 1024;
 /// SQS refuses a longer one.
 const MAX_VISIBILITY_SECONDS: u64 = 12 * 60 * 60;
 
+const DELETION_IGNORED: &str =
+    "; the function had deleted its message, but only returning removes it";
+
 /// One request about the call's own message.
 #[derive(Clone, Copy)]
 pub(crate) enum Change {
@@ -44,22 +47,29 @@ impl Change {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct MessageRequests {
     visibility: Option<Duration>,
+    is_deleted: bool,
 }
 
 impl MessageRequests {
     pub(crate) fn add(&mut self, change: Change) {
         match change {
-            Change::Delete => {}
+            Change::Delete => self.is_deleted = true,
             Change::Visibility(timeout) => self.visibility = Some(timeout),
         }
     }
 
-    /// Makes the last visibility timeout the delay of the message's retry.
+    /// Makes the last visibility timeout the delay of the message's retry. Explains why a deleted
+    /// message returns.
     pub fn apply_to(self, result: &mut Result<Outcome, Fault>) {
         match result {
             Ok(Outcome::Defer(delay)) => *delay = delay.or(self.visibility),
             Ok(Outcome::Ack | Outcome::Reject(_)) => {}
-            Err(fault) => fault.retry_delay = self.visibility,
+            Err(fault) => {
+                fault.retry_delay = self.visibility;
+                if self.is_deleted {
+                    fault.detail.push_str(DELETION_IGNORED);
+                }
+            }
         }
     }
 }

@@ -87,6 +87,17 @@ async fn the_visibility_that_a_function_sets_is_the_delay_of_its_retry() {
 }
 
 #[tokio::test]
+async fn a_fault_says_that_deleting_the_message_had_no_effect() {
+    for (header, body, is_deleted) in
+        [(DELETE, OWN, true), (SIGNED, OWN_FORM, true), (CHANGE, OWN, false)]
+    {
+        let result = result_after(header, body, Err(Fault::new(FaultKind::Error, "boom"))).await;
+        let detail = result.unwrap_err().detail;
+        assert_eq!(detail.contains("only returning removes it"), is_deleted, "{detail}");
+    }
+}
+
+#[tokio::test]
 async fn requests_for_other_messages_and_services_are_sent() {
     let mixed =
         r#"{"Entries": [{"ReceiptHandle": "pumphouse-receipt-m-0"}, {"ReceiptHandle": "AQEB"}]}"#;
