@@ -14,6 +14,9 @@ use crate::output::render;
 
 pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     build_component(arguments)?;
+    if let Some(warning) = env_file_warning(".".as_ref()) {
+        note(warning);
+    }
 
     // With --output, the function may be one of several in this folder.
     if let Build { entry: Some(entry), output: None } = arguments {
@@ -67,6 +70,14 @@ fn size_warning(size: u64) -> Option<String> {
     ))
 }
 
+/// A function that misses a variable may use a default, and acknowledge without doing its work.
+fn env_file_warning(project: &Path) -> Option<&'static str> {
+    project.join(".env").is_file().then_some(
+        "warning: the component doesn't include .env; give the handler its values as settings and \
+         secrets",
+    )
+}
+
 pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
     let module = read(&arguments.module)?;
     let path = arguments.module.display();
@@ -84,6 +95,19 @@ pub(crate) fn wrap(arguments: &Wrap) -> Result<Exit> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_file_named_env_gets_a_warning() {
+        let project = tempfile::tempdir().unwrap();
+        let path = project.path().join(".env");
+
+        // Some projects keep their Python environment there.
+        std::fs::create_dir(&path).unwrap();
+        assert_eq!(env_file_warning(project.path()), None);
+        std::fs::remove_dir(&path).unwrap();
+        std::fs::write(&path, "BUCKET=a").unwrap();
+        assert!(env_file_warning(project.path()).is_some());
+    }
 
     #[test]
     fn only_a_component_above_the_limit_gets_a_warning() {

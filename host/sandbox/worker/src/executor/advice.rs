@@ -16,6 +16,7 @@ const MAX_NAMES_BYTES: usize = 200;
 const MISSING_FILE: &str = "a handler has only /tmp and its bundled files, which in Rust, Go and C \
                             are the project's folder `assets`, as /assets";
 const READ_ONLY: &str = "a handler can write only to /tmp";
+const NO_SPACE: &str = "files in /tmp count towards `limits.memory`";
 const MISSING_VARIABLE: &str =
     "add `grants.settings.NAME` or `grants.secrets.NAME` to the handler's configuration";
 const MISSING_VARIABLE_OF_UPLOAD: &str =
@@ -24,7 +25,9 @@ const NO_SOCKETS_IN_GO: &str =
     "Go's packages net and net/http work only if you build with `pumphouse build`";
 
 /// Errors of standard libraries, as they are spelled on WASI.
-const KNOWN_ERRORS: [(&str, &str); 9] = [
+const KNOWN_ERRORS: [(&str, &str); 12] = [
+    // Python
+    ("[Errno 51] No space left", NO_SPACE),
     // C and Go
     (": No such file or directory", MISSING_FILE),
     (": Read-only file system", READ_ONLY),
@@ -36,6 +39,8 @@ const KNOWN_ERRORS: [(&str, &str); 9] = [
     ("(os error 44)", MISSING_FILE),
     ("Os { code: 44,", MISSING_FILE),
     ("(os error 69)", READ_ONLY),
+    ("(os error 51)", NO_SPACE),
+    ("Os { code: 51,", NO_SPACE),
     (
         "address information: Non-recoverable error",
         "std::net can't connect, so use fetch() or the SDK's `tcp::TcpStream`",
@@ -188,6 +193,11 @@ fn find_advice(text: &str) -> Option<String> {
         return Some(GRANT_SERVICE_ACCOUNT.to_owned());
     }
 
+    // Go names the file. A server's error can have the same words.
+    if text.contains(" /tmp/") && text.contains(": No space left on device") {
+        return Some(NO_SPACE.to_owned());
+    }
+
     let (_, advice) = KNOWN_ERRORS.iter().find(|(error, _)| text.contains(error))?;
     Some((*advice).to_owned())
 }
@@ -233,6 +243,9 @@ mod tests {
             ),
             ("No such file or directory (os error 44)", Some(MISSING_FILE)),
             ("500: No such file or directory (os error 2)", None),
+            ("OSError: [Errno 51] No space left on device (app.py:3)", Some(NO_SPACE)),
+            ("write /tmp/order.pdf: No space left on device", Some(NO_SPACE)),
+            ("could not extend file \"base/1\": No space left on device", None),
             ("dialing: google: could not find default credentials", Some(GRANT_SERVICE_ACCOUNT)),
         ] {
             assert_eq!(find_advice(text).as_deref(), advice, "{text}");
