@@ -178,7 +178,9 @@ fn a_reload_adds_a_large_tenant_and_logs_each_changed_grant() {
     host.wait_until(TIMEOUT, "the new tenant", || running(&host) == ["large", "one"]);
     host.wait_until_done(TIMEOUT, &[env.publish("large", &done())]);
 
-    env.configure(&with_grants("grants.settings.PASSWORD = 'second-value'\ngrants.tcp = ['*:25']"));
+    env.configure(&with_grants(
+        "grants.settings.PASSWORD = 'second-value'\ngrants.tcp = [{ host = '*:25' }]",
+    ));
     host.wait_until(TIMEOUT, "the reload", || {
         host.log.with_message("configuration reloaded").len() == 2
     });

@@ -21,7 +21,7 @@ on_every_store![
 async fn a_suspension_and_a_reset_do_not_replace_each_other(hosts: Hosts) {
     let Hosts { a, b, .. } = &hosts;
     let replace = |expected, new| a.tenants.replace_suspension("acme".into(), expected, new);
-    let record = async || b.tenants.list().await.unwrap()["acme"];
+    let record = async || b.tenants.list().await.unwrap().remove("acme").unwrap();
 
     assert_eq!(replace(None, Some(NoHost)).await, Ok(true));
     assert_eq!(replace(None, Some(Removed)).await, Ok(false));
@@ -108,7 +108,14 @@ async fn erasing_a_tenant_keeps_the_data_of_tenants_with_similar_names(hosts: Ho
     for tenant in tenants {
         let is_kept = [
             used(a, tenant).await > 0,
-            a.versions.list().await.unwrap().value[&format!("{tenant}/file")].has_data(),
+            a.versions
+                .list()
+                .await
+                .unwrap()
+                .value
+                .get(&format!("{tenant}/file"))
+                .unwrap()
+                .has_data(),
             !a.logs.read(format!("{tenant}/orders"), 0).await.unwrap().is_empty(),
             a.dead_letters.get(format!("{tenant}-0")).await.unwrap().is_some(),
             a.dead_letters.get(format!("{tenant}-1")).await.unwrap().is_some(),

@@ -403,7 +403,7 @@ async fn a_rollback_restores_no_secret_grant_or_limit(hosts: Hosts) {
     let history = send(a, ChangeRequest { permissions: earlier, ..request(two) }).await.unwrap();
     set(a, "PASSWORD", None).await;
 
-    let lost = now.lost_since(&history.last_runs[&one].permissions);
+    let lost = now.lost_since(&history.last_runs.get(&one).unwrap().permissions);
     let expected = [
         "the secret KEY was unset",
         "the grant `tcp a:1` was removed",
