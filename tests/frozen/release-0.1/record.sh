@@ -24,8 +24,11 @@ get() { curl -fsS --noproxy '*' -H "Authorization: Bearer $(cat state/admin.toke
 fill() {
     # An empty custom section makes another version.
     for name in a b; do { cat "$here/ack.wasm"; printf '\0\2\1%s' $name; } > $name.wasm; done
+    pumphouse tenants reset acme
+    pumphouse settings set --handler acme/deployed COLOR red
     pumphouse deploy --handler acme/deployed "$here/ack.wasm"
     pumphouse deploy --handler acme/deployed a.wasm
+    pumphouse settings unset --handler acme/deployed COLOR
     pumphouse rollback --handler acme/deployed
     pumphouse deploy --handler acme/deployed b.wasm --canary 50% --min-time 1s --min-messages 1 &
     while kill -0 $! 2> /dev/null; do pumphouse publish deployed --body canary; sleep 1; done

@@ -90,7 +90,8 @@ fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
     assert!(env.peek("dead").is_empty());
     assert!(host.log.ids_with_text("repeated").is_empty());
 
-    let _ = env.for_handler("acme/deployed", &["rollback"]).ok();
+    let rollback = env.for_handler("acme/deployed", &["rollback"]).ok();
+    assert!(rollback.stdout.contains(r#"COLOR is back to "red""#), "{rollback:#?}");
     host
 }
 

@@ -93,16 +93,11 @@ CREATE TABLE pumphouse.first_ids (
     id_hash bigint NOT NULL,
     expires_at timestamp with time zone NOT NULL
 );
-CREATE TABLE pumphouse.handler_values (
-    handler text NOT NULL,
-    revision bigint NOT NULL,
-    document text NOT NULL
-);
 CREATE TABLE pumphouse.histories (
     handler text NOT NULL,
-    number bigint NOT NULL,
+    revision bigint NOT NULL,
     desired text NOT NULL,
-    entries text NOT NULL
+    history text NOT NULL
 );
 CREATE TABLE pumphouse.hosts (
     id bigint NOT NULL,
@@ -147,7 +142,13 @@ CREATE TABLE pumphouse.pauses (
     subscription text NOT NULL,
     is_paused boolean DEFAULT false NOT NULL,
     revision bigint DEFAULT 0 NOT NULL,
+    is_by_operator boolean DEFAULT true NOT NULL,
     held_until timestamp with time zone
+);
+CREATE TABLE pumphouse.secrets (
+    handler text NOT NULL,
+    revision bigint NOT NULL,
+    document text NOT NULL
 );
 CREATE TABLE pumphouse.shares (
     share text NOT NULL,
@@ -158,6 +159,11 @@ CREATE TABLE pumphouse.sign_in_codes (
     token_name text NOT NULL,
     encrypted_token bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL
+);
+CREATE TABLE pumphouse.tenants (
+    name text NOT NULL,
+    suspension text,
+    reset_id bigint
 );
 CREATE TABLE pumphouse.timeline (
     minute bigint NOT NULL,
@@ -202,45 +208,47 @@ CREATE TABLE pumphouse.unfinished_calls (
     expires_at timestamp with time zone NOT NULL
 );
 ALTER TABLE ONLY pumphouse.dead_letters ALTER COLUMN sequence SET DEFAULT nextval('pumphouse.dead_letters_sequence_seq'::regclass);
-INSERT INTO pumphouse.binding_states VALUES ('\xb92782df5886946bf7b9631d9a8a1f03', 'acme/first', 'acme/both', NULL, '2200-01-01 00:00:00+00');
-INSERT INTO pumphouse.binding_states VALUES ('\xb92782df5886946bf7b9631d9a8a1f03', 'acme/second', 'acme/both', '2017-01-02 01:55:50.848886+00', '2200-01-01 00:00:00+00');
+INSERT INTO pumphouse.binding_states VALUES ('\x1e317c7583cc512afed0c465e0f510cd', 'acme/first', 'acme/both', NULL, '2200-01-01 00:00:00+00');
+INSERT INTO pumphouse.binding_states VALUES ('\x1e317c7583cc512afed0c465e0f510cd', 'acme/second', 'acme/both', '2017-01-03 07:03:39.939708+00', '2200-01-01 00:00:00+00');
 INSERT INTO pumphouse.component_chunks VALUES ('acme/deployed', '391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38', 0, '\x28b52ffd601d03f5130026e7793c406b9b0e33e1ce316c8c3d03a282296ea6fabd5bf5db56b7dd7e8bbe55e946620e9cd980a562027638e2b22bd1b3c212c5b2f888f87e7c6a646f99526c0069006d0030c227a394bb9c8f6ad3d6b22ad899b8ec90dd66aa393793fc9ee78a1fcf6d1575ad66629c8f8e3651cf6ea80cc4e45e324e7435cf466d703718adc9a7dcab5a8de4d960275a94476e058cb3d7c45c4b76e28ce68569441e83760b9bcfcdad7d4e8d976070cd20f996c866e59b45cf8074df417abbe77c8fcf3f9fcfe779b8ca6d3f9b95afe1767a1119e2d8e0d850709909e4722e586916ecec448d9675b4017e8664b2db2c5a5b274a7e963cb2bbdc097b41f6c6aa9ca3f008bb08bfa961d29a7b4d9148e5253b1867b5928211dbac055949f1dbbb55990741f0349d62cbe575d862ca648a8710cce529c51657260711870e1f4060ac1a0f260a632eafe36122a8862d26e01a489ed30ae9be1da52a0971fb6ac5889e5e7fbdd06d6e270345deac82ef8027eb44c1f84d91108c214721516f336aef8e6c2b7238d54ac9ea91310b739351bbb0d2212b54b9aab3f825bfa0af05ab6d422c62add8e2d60a533e1d81a4ce16706a830ba396456be21bec4b2a03b12c5a10d3f03726ab73ee2f00bd437e764eed4f22ceff655e0fa200a4db1a2072e5f727cfa9cbd02bc68c848949ea301e3b2030428390ed0ded126532b966ca28515ad0c2b2342ef751b4cd8cdd209d6e9065b5726b774af25d783848f2253405d90cc9220aa4899e415ba0183c9aa1156d98db8282f78f300289e4c4395e38cc906b622c3fee0ed2e9c0221f26e6e02cc39cef83123863902a98858dae19e7b69795e6e0165fb0192c65b20c021a38545661a68e4578048e1653843c1c02c7a3a4db9202');
 INSERT INTO pumphouse.component_chunks VALUES ('acme/deployed', '9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17', 0, '\x28b52ffd6021030d140066a77a3c406b9b0e33e1ce316c8c3d03a282296ea6fabd5bf5db56b7dd7e8bbe55e946620e9cd980a562027638e2b22bd1b3c212c5b2f888f87e7c6a646f99526d006a006e000b237c324ab9cbf9a8366d2dab829d89cb0ed96da69a7333c9ef79aef8f1dc5651d76a26c6f9e86813f5ec86ca404cee25e34457f36cd4067783d19a7ccabdaad5489e0d76a24579e456c0387b4dccb56427ce685e9846e43168b7b0f9dcdcdae7d4780906d70c926f896c560e31db2c7a06a4fb0ed2db3de77b7cfef97c3ecfc3556efbd9ac7c0db7d38bc810c706c78682cb4c209773c14ab36067276ab4aca30df0332493dd66d1da3a51f2b3e491dde54ed80bb23756e51c8547d845f84d0d93d6dc6b8a442a2fd9c138ab95148cd8662dc84a8a5f0ee3bb55990741f0349d62cbe575d862ca648a8710cce529c51657260711870e1f4060ac1a0f260a632eafe36122a8862d26e01a489ed30ae9be1da52a0971fb6ac5889e5e7fbdd06d6e270345deac82ef8027eb44c1f84d91108c214721516f336aef8e6c2b7238d54ac9ea9101d5d5739351bbb0d2212b54b9aab3f825bfa0af05ab6d422c62add8e2d60a533e1d81a4ce16706a830ba396456be21bec4b2a03b12c5a10d3f03726ab73ee2f00bd437e764eed4f22ceff655e0fa200a4db1a2072e5f727cfa9cbd02bc68c8489491a3b2030428390ed0ded126532b966ca28515ad0c2b2342ef751b4cd8cdd209d6e9065b5726b774af25d783848f2253405d90cc9220aa4899e415ba0183c9aa1156d98db8282f78f300289e4c4395e38cc906b622c3fee0ed2e9c0221f26e6e02cc39cef83123863902a98858dae19e7b69795e6e0165fb0192c65b20c021a38545661a68e4578048e1653843c1c02c7a3a4db9202');
 INSERT INTO pumphouse.component_chunks VALUES ('acme/deployed', '63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111', 0, '\x28b52ffd6021030d140066a77a3c406b9b0e33e1ce316c8c3d03a282296ea6fabd5bf5db56b7dd7e0cba55e9366e1c9fd980a562027638e2b22bd1b3c212c5b2f888f87e7c6a646f99526d006a006e000b237c324ab9cbc9549bb69655c1cec46587ec5653cdb999e4f73c57cc3cb755d4b59b8971321d6da29e05a13410937bc938d1d53c1bb5c1dd60b4269f72af6a379267839d68511eb91530ce5e13732dd989339a17a611790cda2d807c82dcdae7d4780906d70c926f896c560e31db2c7a06a4fb0ed2db3de77b7cfef97c3ecfc3556efbd9ac7c0db7d38bc810c706c78682cb4c209773c16ab36067276eb4aca30df0332493dd66d1da3a51f2b3e491dde54ed80bb241acca390a8fb08bf09b1a26adb9d71489545eb28371562b2918b1cdda8f9514bf0ee3bb559a0741f0349d62cbe575d862ca648a8710cce529c51657260711870e1f4060ac1a0f260a632eafe36122a8862d26e01a489ed30ae9be1da52a0971fb6ac5889e5e7fbdd06d6e470345deac82ef8027eb44c1f84d91108c214721516f336aef8e6c2b7238d54ac9ea910199abe726a37661a54356a8725567f14b7e415f0b56db8458c45ab1c5ad15a67c3a02499d2de0d40617462d8bd6c437d89794066259b420a6e16f4c56e7dc5f007a87fcec9cda9f449cffcbbcfe430148b73540e4caef4f9e5397a1578c1a091393343b2030428390ed0ded126532b966ca28515ad0c2b2342ef751b4cd8cdd209d6e9065b5726b774af25d783848f2253405d90cc9220aa4899e415ba0183c9aa1156d98db8282f78f300289e4c4395e38cc906b622c3fee0ed2e9c0221f26e6e02cc39cef83123863902a98858dae19e7b69795e6e0165fb0192c65b20c021a38545661a68e4578048e1653843c1c02c7a3a4db9202');
-INSERT INTO pumphouse.dead_letters VALUES ('\x34653632666434386263396635313334', 1, 0, 'embedded dead', '\x613134633863623034333032', 417733444, 1798854350769, '2200-01-01 00:00:00+00', '\x3031613264343133313739663263303031313563303030303030303030303033', '\x6f7264657273', '\x61636d652f6669727374', '\x613239336339353339653439', '\x6e6f6e65', '\x6f6e20707572706f7365', NULL, 1, '\x6b', 0, NULL, NULL, NULL, false, false, false, 'acme', 3760, '\x5b223031613264343133313762313263303031313563303030303030303030303034222c5b5b226f72646572222c7b2254657874223a2232227d5d2c5b2272656a656374696f6e526561736f6e222c7b2254657874223a224e6f6e65227d5d2c5b2264656c6976657279436f756e74222c7b2254657874223a2231227d5d2c5b226f726967696e616c4d6573736167654964222c7b2254657874223a223031613264343133313739663263303031313563303030303030303030303033227d5d2c5b226f726967696e616c546f706963222c7b2254657874223a226f7264657273227d5d2c5b2272656a656374696f6e4d657373616765222c7b2254657874223a226f6e20707572706f7365227d5d2c5b2272656a65637465644279222c7b2254657874223a226f72646572732f61636d652f666972737440613239336339353339653439227d5d2c5b2272656a656374696f6e54696d657374616d70222c7b2254657874223a22323032372d30312d30325430313a34353a35302e3736395a227d5d2c5b226f726967696e616c4d65737361676554797065222c7b2254657874223a22227d5d2c5b226f726967696e616c54696d657374616d70222c7b2254657874223a22323032372d30312d30325430313a34353a35302e3735315a227d5d5d2c22746578742f706c61696e222c313739383835343335303736395d', '\x7b22646f223a2272656a6563742d756e74696c2d726564726976656e222c2274657874223a226f6e20707572706f7365227d');
-INSERT INTO pumphouse.handler_values VALUES ('acme/deployed', -8284534523056778760, '{"COLOR":{"kind":"setting","updated_at":"2027-01-02T01:45:50.562Z","updated_by":"operator","value":"blue"},"PASSWORD":{"kind":"secret","updated_at":"2027-01-02T01:45:50.617Z","updated_by":"operator","value":"0338ccb35be123ea529d5ddd45fe8974094dd06e40c12cf9842a8613bdc31c1912bb3b87f96f53f3a2d2f9"}}');
-INSERT INTO pumphouse.histories VALUES ('acme/deployed', 5, '{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"number":5}', '[{"at":"2027-01-02T01:45:47.633Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"deploy","number":1},{"at":"2027-01-02T01:45:48.039Z","author":"operator","digest":"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17","is_rolled_back":true,"kind":"deploy","number":2},{"at":"2027-01-02T01:45:48.123Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"rollback","number":3},{"at":"2027-01-02T01:45:48.563Z","author":"operator","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-started","number":4},{"at":"2027-01-02T01:45:49.874Z","author":"automatic","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-promoted","number":5}]');
+INSERT INTO pumphouse.dead_letters VALUES ('\x61386666386262323237383939383064', 1, 0, 'embedded dead', '\x613134633863623034333032', 417733444, 1798959219909, '2200-01-01 00:00:00+00', '\x3031613264613533343231623739323738343465303030303030303030303033', '\x6f7264657273', '\x61636d652f6669727374', '\x656333326465343533306461', '\x6e6f6e65', '\x6f6e20707572706f7365', NULL, 1, '\x6b', 0, NULL, NULL, NULL, false, false, false, 'acme', 4080, '\x5b223031613264613533343463353739323738343465303030303030303030303036222c5b5b226f72646572222c7b2254657874223a2232227d5d2c5b2272656a656374696f6e526561736f6e222c7b2254657874223a224e6f6e65227d5d2c5b2264656c6976657279436f756e74222c7b2254657874223a2231227d5d2c5b226f726967696e616c4d6573736167654964222c7b2254657874223a223031613264613533343231623739323738343465303030303030303030303033227d5d2c5b226f726967696e616c546f706963222c7b2254657874223a226f7264657273227d5d2c5b2272656a656374696f6e4d657373616765222c7b2254657874223a226f6e20707572706f7365227d5d2c5b2272656a65637465644279222c7b2254657874223a226f72646572732f61636d652f666972737440656333326465343533306461227d5d2c5b2272656a656374696f6e54696d657374616d70222c7b2254657874223a22323032372d30312d30335430363a35333a33392e3930395a227d5d2c5b226f726967696e616c4d65737361676554797065222c7b2254657874223a22227d5d2c5b226f726967696e616c54696d657374616d70222c7b2254657874223a22323032372d30312d30335430363a35333a33392e3232375a227d5d5d2c22746578742f706c61696e222c313739383935393231393930395d', '\x7b22646f223a2272656a6563742d756e74696c2d726564726976656e222c2274657874223a226f6e20707572706f7365227d');
+INSERT INTO pumphouse.histories VALUES ('acme/deployed', 8, '{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"number":5,"revision":8,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"}', '{"desired":{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"number":5,"revision":8,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"},"entries":[{"at":"2027-01-03T06:53:35.506Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"deploy","number":1},{"at":"2027-01-03T06:53:35.916Z","author":"operator","digest":"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17","is_rolled_back":true,"kind":"deploy","number":2},{"at":"2027-01-03T06:53:36.408Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"rollback","number":3,"restored_settings":["COLOR"]},{"at":"2027-01-03T06:53:36.862Z","author":"operator","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-started","number":4},{"at":"2027-01-03T06:53:38.036Z","author":"automatic","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-promoted","number":5}],"last_runs":{"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{"COLOR":{"updated_at":"2027-01-03T06:53:35.203Z","updated_by":"operator","value":"red"}}},"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{}}},"setting_changes":[{"after_entry":0,"at":"2027-01-03T06:53:35.203Z","author":"operator","is_set":true,"name":"COLOR"},{"after_entry":2,"at":"2027-01-03T06:53:36.241Z","author":"operator","is_set":false,"name":"COLOR"},{"after_entry":5,"at":"2027-01-03T06:53:38.893Z","author":"operator","is_set":true,"name":"COLOR"}],"settings":{"COLOR":{"updated_at":"2027-01-03T06:53:38.893Z","updated_by":"operator","value":"blue"}}}');
 INSERT INTO pumphouse.keys VALUES ('\xc4d3a9654c27047759767a1937c7c018', NULL, '2200-01-01 00:00:00+00');
-INSERT INTO pumphouse.log_lines VALUES ('acme/first', 1, 1, '{"at":"2027-01-02T01:45:50.726Z","host":"vm:19181","level":"info","text":"id=01a2d41317692c00115c000000000002 count=0 source=orders bytes=6","context":"call","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d41317692c00115c000000000002"}');
-INSERT INTO pumphouse.log_lines VALUES ('acme/first', 2, 2, '{"at":"2027-01-02T01:45:50.768Z","host":"vm:19181","level":"info","text":"id=01a2d413179f2c00115c000000000003 count=0 source=orders bytes=50","context":"call","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d413179f2c00115c000000000003"}');
-INSERT INTO pumphouse.log_lines VALUES ('acme/first', 3, 3, '{"at":"2027-01-02T01:45:50.816Z","host":"vm:19181","level":"info","text":"id=01a2d41317cd2c00115c000000000005 count=0 source=both bytes=146","context":"call","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d41317cd2c00115c000000000005"}');
-INSERT INTO pumphouse.log_lines VALUES ('acme/first', 4, 4, '{"at":"2027-01-02T01:45:50.816Z","host":"vm:19181","level":"info","text":"repeated","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d41317cd2c00115c000000000005"}');
-INSERT INTO pumphouse.log_lines VALUES ('acme/ledger', 1, 1, '{"at":"2027-01-02T01:45:50.880Z","host":"vm:19181","level":"info","text":"id=01a2d41318052c00115c000000000006 count=0 source=ledger bytes=104","context":"call","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d41318052c00115c000000000006"}');
-INSERT INTO pumphouse.log_lines VALUES ('acme/second', 1, 1, '{"at":"2027-01-02T01:45:50.848Z","host":"vm:19181","level":"info","text":"id=01a2d41317cd2c00115c000000000005 count=0 source=both bytes=146","context":"call","version":"a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a","message_id":"01a2d41317cd2c00115c000000000005"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/first', 1, 1, '{"at":"2027-01-03T06:53:39.899Z","host":"vm:19181","level":"info","text":"id=01a2da53421b7927844e000000000003 count=0 source=orders bytes=50","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da53421b7927844e000000000003"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/first', 2, 2, '{"at":"2027-01-03T06:53:39.899Z","host":"vm:19181","level":"info","text":"id=01a2da53427b7927844e000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da53427b7927844e000000000004"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/first', 3, 3, '{"at":"2027-01-03T06:53:39.899Z","host":"vm:19181","level":"info","text":"repeated","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da53427b7927844e000000000004"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/first', 4, 4, '{"at":"2027-01-03T06:53:39.909Z","host":"vm:19181","level":"info","text":"id=01a2da5341d17927844e000000000002 count=0 source=orders bytes=6","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da5341d17927844e000000000002"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/ledger', 1, 1, '{"at":"2027-01-03T06:53:39.934Z","host":"vm:19181","level":"info","text":"id=01a2da5342cc7927844e000000000005 count=0 source=ledger bytes=104","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da5342cc7927844e000000000005"}');
+INSERT INTO pumphouse.log_lines VALUES ('acme/second', 1, 1, '{"at":"2027-01-03T06:53:39.936Z","host":"vm:19181","level":"info","text":"id=01a2da53427b7927844e000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da53427b7927844e000000000004"}');
 INSERT INTO pumphouse.logs VALUES ('acme/first', 4);
 INSERT INTO pumphouse.logs VALUES ('acme/ledger', 1);
 INSERT INTO pumphouse.logs VALUES ('acme/second', 1);
-INSERT INTO pumphouse.migrations VALUES (16, '2027-01-02 01:45:27.473501+00');
-INSERT INTO pumphouse.pauses VALUES ('orders', true, 1798854365914093, NULL);
-INSERT INTO pumphouse.shares VALUES ('acme', 3760);
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 5, 1, 0, 1, NULL, 1, 0, '');
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 5, 1, 0, 1, NULL, 1, 0, 'acme/');
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 1, 1, 0, 0, NULL, 1, 0, 'acme/both');
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 2, 0, 0, 0, NULL, 0, 0, 'acme/deployed');
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 1, 0, 0, 0, NULL, 0, 0, 'acme/ledger');
-INSERT INTO pumphouse.timeline VALUES (29980905, -856939003482629010, 1, 0, 0, 1, NULL, 0, 0, 'acme/orders');
-INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (1, 29980905, 'acme/first', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
-INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (2, 29980905, 'acme/ledger', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
-INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (3, 29980905, 'acme/second', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
-INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (4, 29980905, 'acme/deployed', '391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38');
-INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (5, 29980905, 'acme/deployed', '63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111');
-INSERT INTO pumphouse.timeline_versions VALUES ('acme/first', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
-INSERT INTO pumphouse.timeline_versions VALUES ('acme/ledger', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
-INSERT INTO pumphouse.timeline_versions VALUES ('acme/second', 'a293c9539e4922bd887943a4fe01000b23108263fa4c0fbb4213db0e260dad7a');
+INSERT INTO pumphouse.migrations VALUES (17, '2027-01-03 06:53:15.14064+00');
+INSERT INTO pumphouse.pauses VALUES ('orders', true, 1798959234496907, true, NULL);
+INSERT INTO pumphouse.secrets VALUES ('acme/deployed', 6692090942041682178, '{"PASSWORD":{"updated_at":"2027-01-03T06:53:38.989Z","updated_by":"operator","value":"ec34c24acb77b2ff1613fa7141e3d0617595dddbe326d0a4a54eaade309473eb0cb262897b599b36e1ab55"}}');
+INSERT INTO pumphouse.shares VALUES ('acme', 4080);
+INSERT INTO pumphouse.tenants VALUES ('acme', NULL, -3184062079784493425);
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 5, 1, 0, 1, NULL, NULL, 0, '');
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 5, 1, 0, 1, NULL, NULL, 0, 'acme/');
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 1, 1, 0, 0, NULL, NULL, 0, 'acme/both');
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 2, 0, 0, 0, NULL, NULL, 0, 'acme/deployed');
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 1, 0, 0, 0, NULL, NULL, 0, 'acme/ledger');
+INSERT INTO pumphouse.timeline VALUES (29982653, -8408844514826333196, 1, 0, 0, 1, NULL, NULL, 0, 'acme/orders');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (1, 29982653, 'acme/first', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (2, 29982653, 'acme/ledger', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (3, 29982653, 'acme/second', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (4, 29982653, 'acme/deployed', '9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (5, 29982653, 'acme/deployed', '391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38');
+INSERT INTO pumphouse.timeline_deployments OVERRIDING SYSTEM VALUE VALUES (6, 29982653, 'acme/deployed', '63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111');
+INSERT INTO pumphouse.timeline_versions VALUES ('acme/first', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO pumphouse.timeline_versions VALUES ('acme/ledger', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO pumphouse.timeline_versions VALUES ('acme/second', 'ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
 INSERT INTO pumphouse.timeline_versions VALUES ('acme/deployed', '63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111');
-INSERT INTO pumphouse.tokens VALUES ('acme/ci', 'read', '\xe9d7c487bec6eb41491608c6fe8f776dc2f5d25f365c9370d8b9502a669e2f62', 1798854350658, NULL);
+INSERT INTO pumphouse.tokens VALUES ('acme/ci', 'read', '\x340c2b3e55116dac6107c1e96837f72f145ca11dcaeb4980acc519b896a3ffa1', 1798959219075, NULL);
 SELECT pg_catalog.setval('pumphouse.dead_letters_sequence_seq', 1, true);
-SELECT pg_catalog.setval('pumphouse.timeline_deployments_id_seq', 5, true);
+SELECT pg_catalog.setval('pumphouse.timeline_deployments_id_seq', 6, true);
 ALTER TABLE ONLY pumphouse.binding_states
     ADD CONSTRAINT binding_states_pkey PRIMARY KEY (key, handler);
 ALTER TABLE ONLY pumphouse.component_chunks
@@ -249,8 +257,6 @@ ALTER TABLE ONLY pumphouse.dead_letters
     ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY pumphouse.first_ids
     ADD CONSTRAINT first_ids_pkey PRIMARY KEY (key);
-ALTER TABLE ONLY pumphouse.handler_values
-    ADD CONSTRAINT handler_values_pkey PRIMARY KEY (handler);
 ALTER TABLE ONLY pumphouse.histories
     ADD CONSTRAINT histories_pkey PRIMARY KEY (handler);
 ALTER TABLE ONLY pumphouse.hosts
@@ -271,10 +277,14 @@ ALTER TABLE ONLY pumphouse.migrations
     ADD CONSTRAINT migrations_pkey PRIMARY KEY (version);
 ALTER TABLE ONLY pumphouse.pauses
     ADD CONSTRAINT pauses_pkey PRIMARY KEY (subscription);
+ALTER TABLE ONLY pumphouse.secrets
+    ADD CONSTRAINT secrets_pkey PRIMARY KEY (handler);
 ALTER TABLE ONLY pumphouse.shares
     ADD CONSTRAINT shares_pkey PRIMARY KEY (share);
 ALTER TABLE ONLY pumphouse.sign_in_codes
     ADD CONSTRAINT sign_in_codes_pkey PRIMARY KEY (hash);
+ALTER TABLE ONLY pumphouse.tenants
+    ADD CONSTRAINT tenants_pkey PRIMARY KEY (name);
 ALTER TABLE ONLY pumphouse.timeline_deployments
     ADD CONSTRAINT timeline_deployments_pkey PRIMARY KEY (id);
 ALTER TABLE ONLY pumphouse.timeline
