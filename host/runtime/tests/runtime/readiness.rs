@@ -120,7 +120,7 @@ async fn a_new_host_is_ready_once_any_subscription_has_worked() -> Result<(), Bo
         &path,
         text.replace(
             "orders.wasm\"",
-            "orders.wasm\"\ntenants.shop.handlers.orders.grants.logging = false",
+            "orders.wasm\"\ntenants.shop.handlers.orders.lambda_trigger = 'sns'",
         ),
     )?;
     host.reload(&path).await?;

@@ -308,7 +308,7 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     let _ = deploy(&early, TWO, &[]).ok();
     let file = format!("state/components/{ORDERS}/{}.wasm", digest(&guest(TWO)));
     fs::create_dir(late.path(&file)).unwrap();
-    let late_host = start(&late);
+    let late_host = late.spawn();
     late_host.wait_for_line("handler not available: its messages wait");
     assert!(!runs(&late_host, ONE));
 }

@@ -255,10 +255,13 @@ impl LoadedHandler {
 
     fn log_new_code(&self, old: Option<&LoadedVersion>, new: &LoadedVersion) {
         let (handler, to) = (self.name(), short_digest(new.digest()));
-        if let Some(old) = old {
-            tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced");
-        } else {
-            tracing::info!(handler, version = to, "handler loaded");
+        match old {
+            // The handler that has replaced this one logs its own version.
+            _ if self.is_unloaded() => {}
+            Some(old) => {
+                tracing::info!(handler, from = short_digest(old.digest()), to, "handler replaced");
+            }
+            None => tracing::info!(handler, version = to, "handler loaded"),
         }
     }
 

@@ -113,6 +113,7 @@ pub struct DesiredState {
     /// The number of the history's latest entry. 0 before the first deployment.
     pub number: u64,
     /// Counts all changes, including those of settings.
+    #[serde(rename = "change_count")]
     pub revision: u64,
     /// The version that handles the messages. Absent before the first deployment.
     pub active: Option<Digest>,
