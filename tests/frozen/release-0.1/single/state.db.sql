@@ -18,7 +18,7 @@ CREATE TABLE unfinished_calls (
     PRIMARY KEY (scope, key)
 ) STRICT, WITHOUT ROWID;
 CREATE TABLE openings (number INTEGER NOT NULL) STRICT;
-INSERT INTO openings VALUES(3579604164657553797);
+INSERT INTO openings VALUES(-1959215244112483563);
 CREATE TABLE binding_states (
     scope TEXT NOT NULL,
     hash BLOB NOT NULL,
@@ -28,8 +28,8 @@ CREATE TABLE binding_states (
     until INTEGER NOT NULL,
     PRIMARY KEY (scope, hash, handler)
 ) STRICT, WITHOUT ROWID;
-INSERT INTO binding_states VALUES('acme/both',X'f804123ae20104be7b919a00f1d66752','acme/first',NULL,7258118400000);
-INSERT INTO binding_states VALUES('acme/both',X'f804123ae20104be7b919a00f1d66752','acme/second',0,7258118400000);
+INSERT INTO binding_states VALUES('acme/both',X'73113f01283cdb283ed4e19b48dc2e59','acme/first',NULL,7258118400000);
+INSERT INTO binding_states VALUES('acme/both',X'73113f01283cdb283ed4e19b48dc2e59','acme/second',0,7258118400000);
 CREATE TABLE first_ids (
     scope TEXT NOT NULL,
     key TEXT NOT NULL,

@@ -12,7 +12,7 @@ CREATE TABLE tokens (
     -- Null if the token doesn't expire.
     expires_at INTEGER
 ) STRICT;
-INSERT INTO tokens VALUES('acme/ci','read',X'79ef3439bdb8a8ebabb86e63c524d61a4607c919fca9fda91691eeedb61510c7',1798959175699,NULL);
+INSERT INTO tokens VALUES('acme/ci','read',X'a38424fa02422e659305afbddc20277a33e45b1af030350ea4a4373e53841d5c',1798961929406,NULL);
 CREATE TABLE histories (
     -- `tenant/name`
     handler TEXT PRIMARY KEY,
@@ -22,7 +22,7 @@ CREATE TABLE histories (
     desired TEXT NOT NULL,
     history TEXT NOT NULL
 ) STRICT;
-INSERT INTO histories VALUES('acme/deployed',8,'{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"number":5,"revision":8,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"}','{"desired":{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"number":5,"revision":8,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"},"entries":[{"at":"2027-01-03T06:52:52.340Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"deploy","number":1},{"at":"2027-01-03T06:52:52.726Z","author":"operator","digest":"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17","is_rolled_back":true,"kind":"deploy","number":2},{"at":"2027-01-03T06:52:53.124Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"rollback","number":3,"restored_settings":["COLOR"]},{"at":"2027-01-03T06:52:53.556Z","author":"operator","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-started","number":4},{"at":"2027-01-03T06:52:54.573Z","author":"automatic","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-promoted","number":5}],"last_runs":{"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{"COLOR":{"updated_at":"2027-01-03T06:52:52.036Z","updated_by":"operator","value":"red"}}},"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{}}},"setting_changes":[{"after_entry":0,"at":"2027-01-03T06:52:52.036Z","author":"operator","is_set":true,"name":"COLOR"},{"after_entry":2,"at":"2027-01-03T06:52:53.009Z","author":"operator","is_set":false,"name":"COLOR"},{"after_entry":5,"at":"2027-01-03T06:52:55.578Z","author":"operator","is_set":true,"name":"COLOR"}],"settings":{"COLOR":{"updated_at":"2027-01-03T06:52:55.578Z","updated_by":"operator","value":"blue"}}}');
+INSERT INTO histories VALUES('acme/deployed',8,'{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"change_count":8,"number":5,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"}','{"desired":{"active":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","canary":null,"change_count":8,"number":5,"settings_digest":"0a30a34c26f79f4ce606f46cc51aed2fb5bbaa906f1ae7f413102f9c87934177"},"entries":[{"at":"2027-01-03T07:38:46.113Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"deploy","number":1},{"at":"2027-01-03T07:38:46.491Z","author":"operator","digest":"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17","is_rolled_back":true,"kind":"deploy","number":2},{"at":"2027-01-03T07:38:46.910Z","author":"operator","digest":"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38","is_rolled_back":false,"kind":"rollback","number":3,"restored_settings":["COLOR"]},{"at":"2027-01-03T07:38:47.361Z","author":"operator","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-started","number":4},{"at":"2027-01-03T07:38:48.528Z","author":"automatic","digest":"63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111","is_rolled_back":false,"kind":"canary-promoted","number":5}],"last_runs":{"391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{"COLOR":{"updated_at":"2027-01-03T07:38:45.879Z","updated_by":"operator","value":"red"}}},"9a959ec96bf12d5574a86e3ef89d5120687c6d08a420dfa0d28bd95dd6c4cb17":{"permissions":{"grants":[],"limits":{"concurrency":null,"cpu":null,"deadline":{"nanos":0,"secs":30},"memory":67108864},"secrets":[]},"settings":{}}},"setting_changes":[{"after_entry":0,"at":"2027-01-03T07:38:45.879Z","author":"operator","is_set":true,"name":"COLOR"},{"after_entry":2,"at":"2027-01-03T07:38:46.774Z","author":"operator","is_set":false,"name":"COLOR"},{"after_entry":5,"at":"2027-01-03T07:38:49.304Z","author":"operator","is_set":true,"name":"COLOR"}],"settings":{"COLOR":{"updated_at":"2027-01-03T07:38:49.304Z","updated_by":"operator","value":"blue"}}}');
 CREATE TABLE component_chunks (
     handler TEXT,
     digest TEXT,
@@ -49,25 +49,25 @@ CREATE TABLE tenants (
     -- Random, and new at each reset.
     reset_id INTEGER
 ) STRICT;
-INSERT INTO tenants VALUES('acme',NULL,4163327790683705934);
+INSERT INTO tenants VALUES('acme',NULL,3804904296384847505);
 CREATE TABLE secrets (
     handler TEXT PRIMARY KEY,
     -- Random, and new at each write.
     revision INTEGER NOT NULL,
     document TEXT NOT NULL
 ) STRICT;
-INSERT INTO secrets VALUES('acme/deployed',1407800915662953581,'{"PASSWORD":{"updated_at":"2027-01-03T06:52:55.643Z","updated_by":"operator","value":"0ea6f55871af0dd50dbcb03e6f4942f5a047924e4fbdae50561a0df1004f07de723d2d0a99209d0e2074ed"}}');
+INSERT INTO secrets VALUES('acme/deployed',7653393133844691377,'{"PASSWORD":{"updated_at":"2027-01-03T07:38:49.367Z","updated_by":"operator","value":"262bba00722ef5ca5c304f27de593487b00af21591493dfc43a852477b61fdb2cbb4227cb78b51d6a366cb"}}');
 CREATE TABLE log_lines (
     handler TEXT NOT NULL,
     number INTEGER NOT NULL,
     line TEXT NOT NULL,
     PRIMARY KEY (handler, number)
 ) STRICT;
-INSERT INTO log_lines VALUES('acme/first',1,'{"at":"2027-01-03T06:52:56.477Z","host":"vm:19181","level":"info","text":"id=01a2da52984f3471a66c000000000002 count=0 source=orders bytes=6","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da52984f3471a66c000000000002"}');
-INSERT INTO log_lines VALUES('acme/first',2,'{"at":"2027-01-03T06:52:56.478Z","host":"vm:19181","level":"info","text":"id=01a2da52988b3471a66c000000000003 count=0 source=orders bytes=50","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da52988b3471a66c000000000003"}');
-INSERT INTO log_lines VALUES('acme/first',3,'{"at":"2027-01-03T06:52:56.478Z","host":"vm:19181","level":"info","text":"id=01a2da5298c93471a66c000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da5298c93471a66c000000000004"}');
-INSERT INTO log_lines VALUES('acme/first',4,'{"at":"2027-01-03T06:52:56.478Z","host":"vm:19181","level":"info","text":"repeated","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da5298c93471a66c000000000004"}');
-INSERT INTO log_lines VALUES('acme/second',1,'{"at":"2027-01-03T06:52:56.506Z","host":"vm:19181","level":"info","text":"id=01a2da5298c93471a66c000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da5298c93471a66c000000000004"}');
+INSERT INTO log_lines VALUES('acme/first',1,'{"at":"2027-01-03T07:38:50.285Z","host":"vm:19181","level":"info","text":"id=01a2da7c9d31ecd65a3f000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da7c9d31ecd65a3f000000000004"}');
+INSERT INTO log_lines VALUES('acme/first',2,'{"at":"2027-01-03T07:38:50.285Z","host":"vm:19181","level":"info","text":"repeated","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da7c9d31ecd65a3f000000000004"}');
+INSERT INTO log_lines VALUES('acme/first',3,'{"at":"2027-01-03T07:38:50.285Z","host":"vm:19181","level":"info","text":"id=01a2da7c9d0eecd65a3f000000000003 count=0 source=orders bytes=50","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da7c9d0eecd65a3f000000000003"}');
+INSERT INTO log_lines VALUES('acme/first',4,'{"at":"2027-01-03T07:38:50.285Z","host":"vm:19181","level":"info","text":"id=01a2da7c9ce0ecd65a3f000000000002 count=0 source=orders bytes=6","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da7c9ce0ecd65a3f000000000002"}');
+INSERT INTO log_lines VALUES('acme/second',1,'{"at":"2027-01-03T07:38:50.309Z","host":"vm:19181","level":"info","text":"id=01a2da7c9d31ecd65a3f000000000004 count=0 source=both bytes=146","context":"call","version":"ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01","message_id":"01a2da7c9d31ecd65a3f000000000004"}');
 CREATE TABLE timeline (
     minute INTEGER NOT NULL,
     series TEXT NOT NULL,
@@ -81,11 +81,11 @@ CREATE TABLE timeline (
     in_flight INTEGER NOT NULL,
     PRIMARY KEY (minute, series, host)
 ) STRICT, WITHOUT ROWID;
-INSERT INTO timeline VALUES(29982652,'',-7806403199637376671,4,1,0,1,NULL,1,0);
-INSERT INTO timeline VALUES(29982652,'acme/',-7806403199637376671,4,1,0,1,NULL,1,0);
-INSERT INTO timeline VALUES(29982652,'acme/both',-7806403199637376671,1,1,0,0,NULL,1,0);
-INSERT INTO timeline VALUES(29982652,'acme/deployed',-7806403199637376671,2,0,0,0,NULL,0,0);
-INSERT INTO timeline VALUES(29982652,'acme/orders',-7806403199637376671,1,0,0,1,NULL,0,0);
+INSERT INTO timeline VALUES(29982698,'',-8304914526329763240,4,1,0,1,NULL,1,0);
+INSERT INTO timeline VALUES(29982698,'acme/',-8304914526329763240,4,1,0,1,NULL,1,0);
+INSERT INTO timeline VALUES(29982698,'acme/both',-8304914526329763240,1,1,0,0,NULL,1,0);
+INSERT INTO timeline VALUES(29982698,'acme/deployed',-8304914526329763240,2,0,0,0,NULL,0,0);
+INSERT INTO timeline VALUES(29982698,'acme/orders',-8304914526329763240,1,0,0,1,NULL,0,0);
 CREATE TABLE timeline_versions (
     handler TEXT PRIMARY KEY,
     digest TEXT NOT NULL
@@ -99,8 +99,8 @@ CREATE TABLE timeline_deployments (
     handler TEXT NOT NULL,
     digest TEXT NOT NULL
 ) STRICT;
-INSERT INTO timeline_deployments VALUES(1,29982652,'acme/first','ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
-INSERT INTO timeline_deployments VALUES(2,29982652,'acme/second','ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
-INSERT INTO timeline_deployments VALUES(3,29982652,'acme/deployed','391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38');
-INSERT INTO timeline_deployments VALUES(4,29982652,'acme/deployed','63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111');
+INSERT INTO timeline_deployments VALUES(1,29982698,'acme/first','ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO timeline_deployments VALUES(2,29982698,'acme/second','ec32de4530da12eea20c29c02dc0be90c3565f880a3c5bf284ed62a06686ee01');
+INSERT INTO timeline_deployments VALUES(3,29982698,'acme/deployed','391ef68770e5e295f374960e792e731ed9cc906e8defc8ad0188b273efc27d38');
+INSERT INTO timeline_deployments VALUES(4,29982698,'acme/deployed','63b8870e616257e6439823fa6004ee3d2329c14ba51c5201c8cab976214d9111');
 COMMIT;
