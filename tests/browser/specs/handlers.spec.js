@@ -137,7 +137,7 @@ test("an open dialog can't undo a colleague's deployment", async ({ page, startH
   await host.deploy("acme/orders", "bench");
   const dialog = page.getByRole("dialog");
   await button(dialog, "Abort canary").click();
-  await expect(dialog).toContainText("another deployment or rollback of this handler finished");
+  await expect(dialog).toContainText("another change of this handler finished first");
   await expect(button(dialog, "Abort canary")).toBeDisabled();
 
   await button(dialog, "Cancel").click();
