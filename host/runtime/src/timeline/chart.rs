@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use pumphouse_admin::{DeploymentMark, TimelineChart, TimelineSeries};
 use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::SubscriptionStatus;
-use pumphouse_store::timeline::{Figures, HandlerChange, MINUTES, MinuteRow, SumQuery, start_of};
+use pumphouse_store::timeline::{DeploymentRow, Figures, MINUTES, MinuteRow, SumQuery, start_of};
 
 use super::recorder::{ALL, Snapshot, SubscriptionKey, total_series};
 
@@ -54,7 +54,7 @@ impl Chart {
         &self,
         tenant: Option<&str>,
         subscriptions: &[SubscriptionStatus],
-        deployments: &[HandlerChange],
+        deployments: &[DeploymentRow],
     ) -> TimelineChart {
         let subscriptions = subscriptions.iter().map(|status| {
             let has_handler = |name: &str| status.bindings.iter().any(|it| it.handler == name);
@@ -72,7 +72,7 @@ impl Chart {
     fn series<'a>(
         &self,
         name: &str,
-        deployments: impl DoubleEndedIterator<Item = &'a HandlerChange>,
+        deployments: impl DoubleEndedIterator<Item = &'a DeploymentRow>,
     ) -> TimelineSeries {
         let deployments = deployments.rev().filter_map(|change| self.mark(change)).collect();
         let mut series = TimelineSeries { deployments, ..TimelineSeries::default() };
@@ -102,7 +102,7 @@ impl Chart {
     }
 
     /// The store may be in the next minute a moment before this host is.
-    fn mark(&self, change: &HandlerChange) -> Option<DeploymentMark> {
+    fn mark(&self, change: &DeploymentRow) -> Option<DeploymentMark> {
         let index = change.minute.min(*self.minutes.end()) - self.minutes.start();
         Some(DeploymentMark {
             minute: index.try_into().ok()?,

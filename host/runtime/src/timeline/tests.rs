@@ -6,7 +6,7 @@ use std::time::Duration;
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::{Activity, BindingStatus, Condition, SubscriptionStatus};
-use pumphouse_store::timeline::{Figures, HandlerChange, start_of};
+use pumphouse_store::timeline::{DeploymentRow, Figures, start_of};
 use tokio::time::advance;
 
 use super::chart::Chart;
@@ -129,7 +129,7 @@ async fn a_subscription_has_the_counts_and_deployments_of_all_its_handlers() {
     for handler in ["acme/work", "acme/audit", "acme/*"] {
         recorder.count(SubscriptionKey::new(handler, "orders"), &handled(2));
     }
-    let deployments = ["acme/audit", "acme/other", "acme/work"].map(|handler| HandlerChange {
+    let deployments = ["acme/audit", "acme/other", "acme/work"].map(|handler| DeploymentRow {
         minute: FIRST,
         handler: handler.into(),
         digest: "0123".into(),

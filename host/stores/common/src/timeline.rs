@@ -100,7 +100,7 @@ pub struct SumQuery {
 
 /// A change of a handler's version.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HandlerChange {
+pub struct DeploymentRow {
     /// The minute in which the first host reported it.
     pub minute: i64,
     /// The handler's full name.
@@ -124,5 +124,5 @@ pub trait Timeline: Send + Sync {
     fn report_versions(&self, digests: BTreeMap<String, String>) -> StoreResult<'_, ()>;
 
     /// The latest deployments of one tenant or of all, newest first.
-    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<HandlerChange>>;
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<DeploymentRow>>;
 }

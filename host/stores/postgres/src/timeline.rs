@@ -6,7 +6,7 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::timeline::{
-    Figures, HandlerChange, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline,
+    DeploymentRow, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline,
 };
 
 use crate::database::{Database, Result, Row};
@@ -118,7 +118,7 @@ impl Timeline for PostgresTimeline {
         })
     }
 
-    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<HandlerChange>> {
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<DeploymentRow>> {
         Box::pin(async move {
             let rows = self.reader.query(SELECT_DEPLOYMENTS, &[&tenant, &MAX_DEPLOYMENTS]).await?;
             rows.iter().map(read_deployment).collect()
@@ -141,8 +141,8 @@ fn read_sum(row: &Row<'_>) -> Result<MinuteRow> {
     Ok(MinuteRow { minute: row.get("minute")?, series: row.get("series")?, figures })
 }
 
-fn read_deployment(row: &Row<'_>) -> Result<HandlerChange> {
-    Ok(HandlerChange {
+fn read_deployment(row: &Row<'_>) -> Result<DeploymentRow> {
+    Ok(DeploymentRow {
         minute: row.get("minute")?,
         handler: row.get("handler")?,
         digest: row.get("digest")?,

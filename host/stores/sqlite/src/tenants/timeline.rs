@@ -6,7 +6,7 @@ use pumphouse_contract::Timestamp;
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::timeline::{
-    Figures, HandlerChange, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, minute_of,
+    DeploymentRow, Figures, MAX_DEPLOYMENTS, MINUTES, MinuteRow, SumQuery, Timeline, minute_of,
 };
 use rusqlite::{Connection, Result, Row, params};
 use serde_json::json;
@@ -69,7 +69,7 @@ impl Timeline for TenantDatabase {
         })
     }
 
-    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<HandlerChange>> {
+    fn deployments(&self, tenant: Option<String>) -> StoreResult<'_, Vec<DeploymentRow>> {
         self.run(move |sql| {
             let mut select = sql.prepare_cached(SELECT_DEPLOYMENTS)?;
             select.query_map(params![tenant, MAX_DEPLOYMENTS], read_deployment)?.collect()
@@ -115,7 +115,7 @@ fn read_sum(row: &Row<'_>) -> Result<MinuteRow> {
     Ok(MinuteRow { minute: row.get(0)?, series: row.get(1)?, figures })
 }
 
-fn read_deployment(row: &Row<'_>) -> Result<HandlerChange> {
+fn read_deployment(row: &Row<'_>) -> Result<DeploymentRow> {
     let (minute, handler, digest) = row.try_into()?;
-    Ok(HandlerChange { minute, handler, digest })
+    Ok(DeploymentRow { minute, handler, digest })
 }
