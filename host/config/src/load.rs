@@ -15,7 +15,8 @@ use crate::sections::root::Config;
 use crate::sections::tenant::{Grants, HandlerConfig};
 
 const MAX_FILE_BYTES: u64 = 16 << 20;
-const SUBSCRIPTIONS_WAIT: &str = "the handler's subscriptions wait until it is available";
+const SUBSCRIPTIONS_WAIT: &str = "the handler's subscriptions wait until it is available, and a \
+    host on which they already work refuses to reload this file";
 
 /// Says why the URL in `host.store` or `grants.database` is invalid, without quoting it. Must not
 /// connect.

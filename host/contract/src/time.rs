@@ -1,6 +1,6 @@
 //! Two clocks: one for ages and dates, one for leases and deadlines.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -12,6 +12,14 @@ use utoipa::ToSchema;
 #[serde(into = "String", try_from = "String")]
 #[schema(value_type = String, format = DateTime, description = "A time in RFC 3339.")]
 pub struct Timestamp(pub u64);
+
+/// A time before 1970 becomes the start of that year.
+impl From<SystemTime> for Timestamp {
+    fn from(time: SystemTime) -> Self {
+        let since_epoch = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        Self(since_epoch.as_millis().try_into().unwrap_or(u64::MAX))
+    }
+}
 
 impl From<Timestamp> for String {
     fn from(at: Timestamp) -> Self {

@@ -116,7 +116,12 @@ fn failing_messages(context: &Context, binding: &Binding) -> Option<(Condition, 
 /// A denial is a problem even if all calls acknowledge, because many handlers only log errors.
 fn missing_grant(binding: &Binding) -> Option<String> {
     let requests = binding.settings().handler.version().failed_requests();
-    requests.into_iter().find(|request| request.is_denied).map(|request| request.detail)
+    let mut denials = requests.into_iter().filter(|request| request.is_denied);
+    let latest = denials.next()?.detail;
+    Some(match denials.count() {
+        0 => latest,
+        others => format!("{latest} (and {others} more among the handler's failed requests)"),
+    })
 }
 
 fn missing_count(context: &Context) -> Option<String> {

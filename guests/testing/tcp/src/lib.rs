@@ -6,6 +6,7 @@
 //! | `open HOST:PORT COUNT` | connects until it has that many connections, but never reconnects |
 //! | `retry HOST:PORT` | tries to connect until that works |
 //! | `close` | drops all connections |
+//! | `sleep MILLISECONDS` | waits |
 //! | `call NUMBER` | fails unless this is that call of the instance, counted from 1 |
 //! | `try HOST:PORT…` | rejects with the result of connecting to each server |
 //! | `send TEXT` | writes to all connections |
@@ -17,6 +18,8 @@
 
 use std::cell::{Cell, RefCell};
 use std::io::{self, Read, Write};
+use std::thread;
+use std::time::Duration;
 
 use pumphouse_sdk::tcp::TcpStream;
 use pumphouse_sdk::{Failure, Message, Outcome};
@@ -55,10 +58,13 @@ fn run(words: &[&str], streams: &mut Vec<TcpStream>) -> io::Result<()> {
         }
         ["retry", server] => {
             while connect(server).is_err() {
-                std::thread::sleep(std::time::Duration::from_millis(100));
+                thread::sleep(Duration::from_millis(100));
             }
         }
         ["close"] => streams.clear(),
+        ["sleep", millis] => {
+            thread::sleep(Duration::from_millis(millis.parse().map_err(io::Error::other)?));
+        }
         ["call", number] => assert_eq!(CALLS.get().to_string(), number),
         ["send", text] => {
             for stream in streams {

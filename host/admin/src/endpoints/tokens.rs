@@ -143,5 +143,5 @@ fn is_name(name: &str) -> bool {
 }
 
 fn now() -> Timestamp {
-    Timestamp(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
+    SystemTime::now().into()
 }

@@ -98,7 +98,7 @@ pub enum DeploymentError {
     /// The version in use starts, but wouldn't with the new settings. The text continues "the
     /// component".
     #[error(
-        "nothing has changed; add --force to change the setting anyway, but then the component {0}"
+        "nothing has changed (--force overrides this), because after the change the component {0}"
     )]
     SettingRefused(String),
     /// This host runs another version than the active one, so its check would prove nothing.

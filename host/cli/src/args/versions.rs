@@ -49,7 +49,7 @@ pub(crate) struct History {
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
     /// A number from `pumphouse history`, or the first six or more digits of a version [default:
-    /// the version that ran before, unless the latest change was a rollback]
+    /// the version that ran before; a second rollback in a row needs a VERSION]
     #[arg(value_name = "VERSION")]
     pub(crate) to: Option<String>,
     /// Return to VERSION even if it was rolled back before

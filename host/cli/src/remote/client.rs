@@ -103,7 +103,7 @@ impl Client {
     }
 
     /// Sends a deployment or a rollback, which can take minutes.
-    pub(crate) fn post_slowly<T: DeserializeOwned>(
+    pub(crate) fn post_version_change<T: DeserializeOwned>(
         &self,
         path: &str,
         content_type: &str,

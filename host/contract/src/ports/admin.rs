@@ -124,6 +124,16 @@ impl SubscriptionStatus {
             Condition::Running | Condition::Paused | Condition::Held | Condition::Undeployed
         ) && self.problem.is_none()
     }
+
+    /// Like [`Self::is_healthy`], but also true if a handler fails messages or lacks a grant. Such a
+    /// subscription still receives, and may handle some of its messages.
+    #[must_use]
+    pub fn is_working(&self) -> bool {
+        let mut requests = self.bindings.iter().flat_map(|it| &it.activity.failed_requests);
+        self.is_healthy()
+            || self.condition == Condition::Failing
+            || (self.condition == Condition::Running && requests.any(|request| request.is_denied))
+    }
 }
 
 /// The subscriptions of a running host, for the admin API.

@@ -4,6 +4,8 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::{ParentSpan, Queryable};
 use crate::activity::FailedRequest;
 use crate::canary::{CanaryRecorder, is_chosen};
@@ -51,17 +53,24 @@ impl fmt::Debug for Effects {
     }
 }
 
-/// Follows the destination's name in an error of [`Outbox::add`], if the handler lacks its grant.
-pub const DESTINATION_NOT_GRANTED: &str = "isn't granted; `grants.publish` has";
+/// Why an [`Outbox`] didn't add a message. The texts are for the handler's author.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum OutboxError {
+    /// The handler has no grant for the destination.
+    #[error("{0}")]
+    NotGranted(String),
+    /// The destination would refuse the message, or the outbox is full.
+    #[error("{0}")]
+    Refused(String),
+}
 
 /// Collects the messages that a handler publishes during one call.
 pub trait Outbox: Send + Sync {
     /// Adds a message for the destination with this name.
     ///
     /// # Errors
-    /// The destination isn't granted or would refuse the message, or the outbox is full. The text
-    /// is for the handler's author.
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), String>;
+    /// The destination isn't granted or would refuse the message, or the outbox is full.
+    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError>;
 
     /// Counts all later messages in `memory`, and keeps that as long as it has them.
     fn count_in(&self, _memory: Arc<dyn CallMemory>) {}

@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
-use pumphouse_contract::ports::{CallMemory, DESTINATION_NOT_GRANTED, Outbox, Sink};
+use pumphouse_contract::ports::{CallMemory, Outbox, OutboxError, Sink};
 use pumphouse_contract::{Message, Outgoing, TextError, TraceContext};
 use sha2::{Digest, Sha256};
 
@@ -52,7 +52,7 @@ struct Contents {
 }
 
 impl Outbox for CallOutbox {
-    fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), String> {
+    fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
         // With an empty key, the handler asks for no key at all.
         let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
         message.ordering_key = key.filter(|key| !key.is_empty());
@@ -127,7 +127,7 @@ impl CallOutbox {
     /// same checks as during a call (T-5).
     pub(crate) fn restore(&self, stored: Bytes) -> Result<(), TextError> {
         stored::decode(stored, |destination, message| {
-            self.insert(destination, message).map_err(TextError::new)
+            self.insert(destination, message).map_err(|error| TextError::new(error.to_string()))
         })
     }
 
@@ -141,7 +141,7 @@ impl CallOutbox {
         }
     }
 
-    fn insert(&self, destination: &str, mut message: Outgoing) -> Result<(), String> {
+    fn insert(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
         let sink = self.sink(destination)?;
         let mut contents = self.contents.lock();
 
@@ -151,10 +151,11 @@ impl CallOutbox {
         set_identity(&mut message, self.identity(destination, position));
 
         let bytes = contents.bytes + destination.len() + size_of_message(&message);
-        check_limits(contents.messages.len() + 1, bytes)?;
+        check_limits(contents.messages.len() + 1, bytes).map_err(OutboxError::Refused)?;
         if let Some(sink) = sink {
-            sink.check(&message)
-                .map_err(|why| format!("can't publish to `{destination}`: {why}"))?;
+            sink.check(&message).map_err(|why| {
+                OutboxError::Refused(format!("can't publish to `{destination}`: {why}"))
+            })?;
         }
 
         if let Some(memory) = self.memory.get() {
@@ -168,7 +169,7 @@ impl CallOutbox {
     }
 
     /// The destination with this name. `None` if the outbox accepts any name.
-    fn sink(&self, name: &str) -> Result<Option<&dyn Sink>, String> {
+    fn sink(&self, name: &str) -> Result<Option<&dyn Sink>, OutboxError> {
         let Some(destinations) = &self.destinations else { return Ok(None) };
         if let Some(sink) = destinations.get(name) {
             return Ok(Some(&**sink));
@@ -177,7 +178,8 @@ impl CallOutbox {
         let name = shorten(name, MAX_NAME_BYTES);
         let granted: Vec<_> = destinations.keys().map(|name| format!("`{name}`")).collect();
         let granted = if granted.is_empty() { "none".to_owned() } else { granted.join(", ") };
-        Err(format!("destination `{name}` {DESTINATION_NOT_GRANTED} {granted}"))
+        let problem = format!("destination `{name}` isn't granted; `grants.publish` has {granted}");
+        Err(OutboxError::NotGranted(problem))
     }
 
     /// The identity of a call's message (P-3). Changing this formula would make the repeats of

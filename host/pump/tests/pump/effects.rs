@@ -111,12 +111,12 @@ fn p_5_a_call_can_publish_only_so_much() {
     let outbox = new_outbox();
     (0..1_000).for_each(|_| outbox.add("events", Outgoing::default()).unwrap());
     let error = outbox.add("other", Outgoing::default()).unwrap_err();
-    assert_eq!(error, "a call can publish at most 1000 messages");
+    assert_eq!(error.to_string(), "a call can publish at most 1000 messages");
 
     let (outbox, half) = (new_outbox(), "x".repeat(5 << 20));
     outbox.add("events", Outgoing { body: half.clone().into(), ..Outgoing::default() }).unwrap();
     let error = outbox.add("events", with_headers(&[("large", &half)])).unwrap_err();
-    assert_eq!(error, "a call can publish at most 10 MiB, including headers");
+    assert_eq!(error.to_string(), "a call can publish at most 10 MiB, including headers");
     outbox.add("events", Outgoing::default()).unwrap();
 }
 

@@ -180,7 +180,13 @@ impl Activator {
             let settings = self.settings_of_new(&version, &purpose, &self.data())?;
             self.check_start(&version, &settings).await?;
         }
-        self.activate(&mut self.values.lock(), Some((version, purpose)))
+        self.activate(&mut self.values.lock(), Some((version, purpose)))?;
+
+        // Nothing refuses a rollback, but the status must show if its version doesn't start.
+        if matches!(code, Code::Rollback(_)) {
+            self.loaded.check_start_in_background();
+        }
+        Ok(())
     }
 
     /// Compiles the code, unless the cache has it. Runs none of it.
@@ -228,8 +234,13 @@ impl Activator {
 
         let grants = values.operator.to_grants(&self.config);
         let grants = add_tenant_values(grants, &self.config, &settings, &data);
+        let keeps_code = version.is_none();
         if self.loaded.switch(version, grants)? {
             self.values_changed.notify_one();
+            // A secret or a forced setting has changed without a start check.
+            if keeps_code {
+                self.loaded.check_start_in_background();
+            }
         }
 
         (values.settings, values.generation) = (settings, Some(generation));

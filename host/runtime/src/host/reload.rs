@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use pumphouse_config::{Changes, Code, Config, Delta, HandlerConfig, Loaded, Subscription};
 use pumphouse_contract::Rule;
-use pumphouse_contract::ports::{Condition, SubscriptionStatus};
 use tokio::time::timeout;
 
 use crate::connections::databases;
@@ -128,7 +127,7 @@ fn protect_working_subscriptions(
         let name = &attempt.subscription.name;
         let url_error = || unreadable_url(&attempt.subscription, unreadable_urls);
         if let Some(error) = attempt.fatal_error().map(str::to_owned).or_else(url_error)
-            && registry.get(name).is_some_and(|running| is_working(&running.status()))
+            && registry.get(name).is_some_and(|running| running.status().is_working())
         {
             problems.push(format!("subscription {name}: {error}"));
         }
@@ -137,14 +136,6 @@ fn protect_working_subscriptions(
         return Err(Error::Unusable(problems));
     }
     Ok(())
-}
-
-/// A subscription whose handler fails messages, or lacks a grant, still handles the others.
-fn is_working(status: &SubscriptionStatus) -> bool {
-    let mut requests = status.bindings.iter().flat_map(|it| &it.activity.failed_requests);
-    status.is_healthy()
-        || status.condition == Condition::Failing
-        || (status.condition == Condition::Running && requests.any(|request| request.is_denied))
 }
 
 fn unreadable_url(

@@ -2,7 +2,7 @@
 //! they add their lines to their tenant's buffer in the sandbox.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use pumphouse_admin::LogEntry;
 use pumphouse_contract::Timestamp;
@@ -87,9 +87,8 @@ impl Writer {
     }
 
     fn to_entry(&self, line: LogLine) -> LogEntry {
-        let since_epoch = line.at.duration_since(UNIX_EPOCH).unwrap_or_default();
         LogEntry {
-            at: Timestamp(since_epoch.as_millis().try_into().unwrap_or(u64::MAX)),
+            at: Timestamp::from(line.at),
             host: self.services.host_name.to_string(),
             level: line.level.to_owned(),
             text: line.text,

@@ -23,6 +23,7 @@ use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 use crate::call::Call;
 use crate::connection::{Connection, SendError};
 use crate::errors::{self, Failure};
+use crate::log::MIN_TIMEOUT;
 use crate::open_requests::count_bytes;
 use crate::request_body::{Progress, RequestBody};
 use crate::response_body::{ResponseBody, Source};
@@ -35,9 +36,6 @@ const MAX_INTERIM_RESPONSES: usize = 16;
 /// An early response stops waiting for an upload that has made no progress for this long. The server
 /// may not want the rest, or the guest may wait for the response before it writes more.
 const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(1);
-
-/// If a request is dropped after it has waited this long for a response, its server was too slow.
-const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
 pub(crate) type Driver = Box<dyn Future<Output = Result<(), Error>> + Send>;

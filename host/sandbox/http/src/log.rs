@@ -1,6 +1,11 @@
 //! Where a call reports its requests.
 
+use std::time::Duration;
+
 use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
+
+/// If a guest gives up after it has waited this long for an answer, the server was too slow.
+pub(crate) const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The log of one call. `()` logs nothing.
 pub trait RequestLog: Send + Sync {

@@ -8,8 +8,8 @@ use bytes::Bytes;
 use pumphouse_contract::event_source::EventSource;
 use pumphouse_contract::lambda::LambdaMetadata;
 use pumphouse_contract::ports::{
-    AwsKeys, Effects, GoogleToken, GoogleTokenError, Invocation, QueryResult, SqlError,
-    TransactionStatus,
+    AwsKeys, Effects, GoogleToken, GoogleTokenError, Invocation, OutboxError, QueryResult,
+    SqlError, TransactionStatus,
 };
 use pumphouse_contract::{Count, Headers, Message, Timestamp, TraceContext};
 use serde::{Deserialize, Serialize};
@@ -233,7 +233,7 @@ impl InvocationData {
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
     /// The call's outbox has accepted the message, or says why not. Nothing is sent yet.
-    Published(Result<(), String>),
+    Published(Result<(), OutboxError>),
     /// A statement's result, and the transaction's status after it.
     Rows(Result<QueryResult, Box<SqlError>>, TransactionStatus),
     /// The context of the new span.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Version as _;
+use pumphouse_contract::ports::{Handler as _, Version as _};
 use pumphouse_sandbox::{HandlerSpec, InstancePolicy, LoadedHandler, TcpRule};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
@@ -173,4 +173,31 @@ async fn a_server_can_answer_all_commands_of_a_dropped_instance() {
         assert_eq!(stream.read_u8().await.unwrap(), *command);
         stream.write_all(b"ok").await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn a_server_that_never_answers_is_named() {
+    // The kernel accepts the connections, and nothing reads from them.
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let silent = EchoServer { address, ..EchoServer::default() };
+    let working = EchoServer::start().await;
+
+    let mut spec = silent.spec("silent", 64);
+    spec.grants.tcp.extend(working.spec("silent", 64).grants.tcp);
+    spec.limits.deadline = Duration::from_secs(4);
+    let handler = load(spec).await;
+    let failure = format!("{} didn't answer in time", silent.address);
+    let failures =
+        || handler.version().failed_requests().into_iter().map(|it| (it.detail, it.times));
+
+    call(&handler, &format!("open {} 1;send unread;sleep 1200;defer", working.address)).await;
+    assert_eq!(failures().count(), 0);
+
+    let missed_deadline = call(&handler, &silent.ping(1)).await.result.unwrap_err();
+    assert!(missed_deadline.detail.starts_with(&failure), "{missed_deadline:?}");
+
+    // A client's own timeout closes the connection, and the handler ignores the error.
+    expect_ack(&handler, &format!("open {} 1;send ping;sleep 1200;close", silent.address)).await;
+    assert_eq!(Vec::from_iter(failures()), [(failure, 2)]);
 }

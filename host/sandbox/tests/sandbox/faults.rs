@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{Handler, Outbox};
+use pumphouse_contract::ports::{Handler, Outbox, OutboxError};
 use pumphouse_contract::{FaultKind, Outcome, Outgoing};
 use pumphouse_sandbox::{HandlerSpec, Limits};
 
@@ -118,7 +118,7 @@ async fn the_size_of_an_answer_is_limited() {
 struct Sizes(Mutex<Vec<usize>>);
 
 impl Outbox for Sizes {
-    fn add(&self, _: &str, message: Outgoing) -> Result<(), String> {
+    fn add(&self, _: &str, message: Outgoing) -> Result<(), OutboxError> {
         self.0.lock().unwrap().push(message.body.len());
         Ok(())
     }

@@ -59,7 +59,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
     let mut body = Progress { rest: &component, size, spinner: spinner("uploading") };
     let lines = ProgressLines::start_if_hidden(&body.spinner, "deploying");
     let entry: HistoryEntry =
-        client.post_slowly(&path, "application/octet-stream", size, &mut body)?;
+        client.post_version_change(&path, "application/octet-stream", size, &mut body)?;
     drop((body, lines));
 
     let (version, number) = (entry.digest.short(), entry.number);
@@ -137,8 +137,12 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     }
     let spinner = spinner(CHECKING);
     let lines = ProgressLines::start_if_hidden(&spinner, "rolling back");
-    let RollbackResult { entry, settings, warnings } =
-        client.post_slowly(&path, "application/json", request.len(), &mut request.as_slice())?;
+    let RollbackResult { entry, settings, warnings } = client.post_version_change(
+        &path,
+        "application/json",
+        request.len(),
+        &mut request.as_slice(),
+    )?;
     drop((spinner, lines));
 
     let (version, number) = (entry.digest.short(), entry.number);

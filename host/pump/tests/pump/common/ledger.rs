@@ -172,7 +172,7 @@ impl Ledger {
         };
         for (to, message) in messages.unwrap_or((0..MESSAGES_PER_CALL).map(event).collect()) {
             let error = effects.outbox.as_ref().unwrap().add(to, message).err();
-            self.records().errors.extend(error);
+            self.records().errors.extend(error.map(|error| error.to_string()));
         }
         let is_slow = matches!(ending, Ending::Slow | Ending::SlowCommit);
         sleep(if is_slow { SLOW_CALL } else { STEP }).await;

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::BoxFuture;
@@ -18,7 +19,7 @@ use super::client::TcpClient;
 use super::stream::Stream;
 use super::types::{Direction, Failure, FailureKind, TlsOptions};
 use crate::dialer::Socket;
-use crate::log::RequestLog;
+use crate::log::{MIN_TIMEOUT, RequestLog};
 use crate::traffic::Traffic;
 
 /// Each buffer counts as if it were full.
@@ -59,6 +60,8 @@ struct Connection {
     has_output_ended: bool,
     /// Whether the guest has dropped it. It may still have to send data.
     is_dropped: bool,
+    /// When this call connected or wrote, if the guest has read nothing since.
+    unanswered_since: Option<Instant>,
     /// Woken when the connection is established and has sent its output. The socket's events aren't
     /// enough, because a check of the other direction may consume them.
     waiter: Option<Waker>,
@@ -89,6 +92,7 @@ impl TcpConnection {
             tls_memory: None,
             has_output_ended: false,
             is_dropped: false,
+            unanswered_since: Some(Instant::now()),
             waiter: None,
         };
         match dial {
@@ -134,6 +138,9 @@ impl TcpConnection {
             State::Failed(failure) => return Err(failure.clone()),
             State::Closed => None,
         };
+        if bytes.as_ref().is_none_or(|bytes| !bytes.is_empty()) {
+            connection.unanswered_since = None;
+        }
         connection.shared.traffic.add_received(bytes.as_ref().map_or(0, Vec::len));
         Ok(bytes)
     }
@@ -172,11 +179,21 @@ impl TcpConnection {
     /// Closes the connection for the guest, after the accepted bytes.
     pub fn close(&self) {
         let mut connection = self.0.lock();
+        connection.report_if_silent();
         connection.is_dropped = true;
         connection.end_output();
         if !connection.has_unsent_data() {
             connection.state = State::Closed;
         }
+    }
+
+    /// Forgets the last call's writes, because the time between calls is no wait for the server.
+    pub(super) fn begin_call(&self) {
+        self.0.lock().unanswered_since = None;
+    }
+
+    pub(super) fn report_if_silent(&self) {
+        self.0.lock().report_if_silent();
     }
 
     /// Connects and sends while the guest does something else.
@@ -233,6 +250,7 @@ impl Connection {
         };
 
         let accepted = result.map_err(|error| self.fail_with(&error))?;
+        self.unanswered_since.get_or_insert_with(Instant::now);
         self.shared.traffic.add_sent(accepted);
         Ok(accepted)
     }
@@ -356,6 +374,15 @@ impl Connection {
         self.report_server(failure.kind);
         self.state = State::Failed(failure.clone());
         failure
+    }
+
+    /// Reports a timeout if the server has sent nothing for a while. Call it when the guest gives up.
+    fn report_if_silent(&mut self) {
+        let is_overdue = self.unanswered_since.take().is_some_and(|it| it.elapsed() >= MIN_TIMEOUT);
+        // The guest may not have read an answer that has arrived.
+        if is_overdue && !self.check(Direction::Read) {
+            self.report_server(FailureKind::Timeout);
+        }
     }
 
     /// Ignores a reset, because servers and routers end idle connections.

@@ -125,8 +125,14 @@ impl TcpConnections {
         }
     }
 
+    /// Reports the servers that haven't answered this call. Call it if the call has failed.
+    pub fn report_silent_servers(&self) {
+        self.open.lock().iter().for_each(TcpConnection::report_if_silent);
+    }
+
     /// Forgets the traffic and the refusals of the last call.
     pub fn begin_call(&self) {
+        self.open.lock().iter().for_each(TcpConnection::begin_call);
         self.shared.traffic.reset();
         self.shared.is_used_by_call.store(false, Relaxed);
         *self.shared.last_refusal.lock() = None;

@@ -176,6 +176,14 @@ impl LoadedHandler {
         call::check_start(LoadedVersion::new(version.0.clone(), &spec)?.context.clone()).await
     }
 
+    /// Starts one instance of the version in use, without waiting for it. If it doesn't start, the
+    /// status says so, and messages wait.
+    pub fn check_start_in_background(&self) {
+        if let Some(version) = self.current().filter(|_| self.has_grants()) {
+            version.spawn_start_check(());
+        }
+    }
+
     /// Like [`Self::prepare`], but runs none of the component's code. Use it for a version that
     /// another host has just started.
     ///

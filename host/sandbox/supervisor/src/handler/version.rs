@@ -108,14 +108,19 @@ impl LoadedVersion {
     /// in the background.
     pub(super) fn is_waiting_for_start(&self) -> bool {
         if let Some(guard) = self.context.starts.begin_retry() {
-            let context = self.context.clone();
-            self.component().handler.resources.call_runtime.spawn(async move {
-                let result = check_start(context.clone()).await;
-                context.starts.record(&context.spec.name, result);
-                drop(guard);
-            });
+            self.spawn_start_check(guard);
         }
         self.start_problem().is_some()
+    }
+
+    /// Starts one instance in the background, and records whether that works. Holds `guard` until then.
+    pub(super) fn spawn_start_check(&self, guard: impl Send + 'static) {
+        let context = self.context.clone();
+        self.component().handler.resources.call_runtime.spawn(async move {
+            let result = check_start(context.clone()).await;
+            context.starts.record(&context.spec.name, result);
+            drop(guard);
+        });
     }
 
     pub(super) fn component(&self) -> &Arc<LazyComponent> {

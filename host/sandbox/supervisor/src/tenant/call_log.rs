@@ -274,7 +274,7 @@ impl CallLog {
 }
 
 fn now() -> Timestamp {
-    Timestamp(SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64)
+    SystemTime::now().into()
 }
 
 /// Whether the operator's log includes this level.

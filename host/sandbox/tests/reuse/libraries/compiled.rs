@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pumphouse_contract::ports::{Effects, Handler, Invocation, Outbox};
+use pumphouse_contract::ports::{Effects, Handler, Invocation, Outbox, OutboxError};
 use pumphouse_contract::{Outcome, Outgoing};
 use pumphouse_sandbox::{Grants, InstancePolicy, SecretText};
 
@@ -43,7 +43,7 @@ async fn a_source_file_is_not_bundled_and_the_error_says_what_is(language: &'sta
 struct Published(Mutex<Vec<(String, Outgoing)>>);
 
 impl Outbox for Published {
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), String> {
+    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {
         self.0.lock().unwrap().push((destination.to_owned(), message));
         Ok(())
     }

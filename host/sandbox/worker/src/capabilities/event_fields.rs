@@ -1,7 +1,7 @@
 //! What the events of AWS Lambda and Cloud Run functions have in common.
 
 use std::collections::BTreeMap;
-use std::time::UNIX_EPOCH;
+use std::time::SystemTime;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -78,13 +78,8 @@ pub(super) fn is_redriven(message: &Message) -> bool {
 pub(super) fn event_time(message: &Message) -> Timestamp {
     match message.published_at {
         Some(time) if !is_redriven(message) => time,
-        _ => now(),
+        _ => SystemTime::now().into(),
     }
-}
-
-fn now() -> Timestamp {
-    let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
-    Timestamp(since_epoch.as_millis().try_into().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
-use pumphouse_contract::ports::DESTINATION_NOT_GRANTED;
+use pumphouse_contract::ports::OutboxError;
 use wasmtime::component::HasSelf;
 
 use super::{Capability, Versions, WIT_VERSION};
@@ -46,11 +46,11 @@ impl publisher::Host for Guest {
             ..Outgoing::default()
         };
         let result = outbox.add(&destination, message);
-        if result.as_ref().is_err_and(|error| error.contains(DESTINATION_NOT_GRANTED)) {
+        if let Err(OutboxError::NotGranted(_)) = result {
             let problem =
                 format!("a destination is not granted; add `grants.publish.{destination}`");
             self.log.warn_missing_grant(&problem);
         }
-        Ok(result)
+        Ok(result.map_err(|error| error.to_string()))
     }
 }

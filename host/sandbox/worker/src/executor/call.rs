@@ -46,6 +46,9 @@ impl Code {
             let guest = pin!(run_within_allowance(guest, &memory, request_memory));
             slicer.run(pin!(self.executor.ticker.run(guest)), deadline).await
         };
+        if !matches!(result, Ok(Ok(Outcome::Ack))) {
+            tcp.report_silent_servers();
+        }
 
         let mut report = report(result, instance.guest(), &slicer.meter, instantiation_time);
         let has_returned =

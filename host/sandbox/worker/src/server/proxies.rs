@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
     BoxFuture, ChildSpan, GoogleToken, GoogleTokenError, GoogleTokenKind, Operation,
-    OperationResult, Outbox, ParentSpan, QueryResult, Queryable, SqlError, Statement,
+    OperationResult, Outbox, OutboxError, ParentSpan, QueryResult, Queryable, SqlError, Statement,
     TransactionStatus,
 };
 use pumphouse_contract::{Outgoing, TraceContext};
@@ -43,18 +43,19 @@ impl LogSink for CallProxy {
 }
 
 impl Outbox for CallProxy {
-    fn add(&self, destination: &str, message: Outgoing) -> Result<(), String> {
+    fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {
         let Outgoing { headers, content_type, ordering_key, delay, body, .. } = message;
         let headers =
             headers.iter().filter_map(|(name, it)| Some((name.into(), it.as_str()?.into())));
-        let headers =
-            Bounded::new(headers.collect()).ok_or("the message has more than 1,000 headers")?;
+        let headers = Bounded::new(headers.collect()).ok_or_else(|| {
+            OutboxError::Refused("the message has more than 1,000 headers".to_owned())
+        })?;
         let message = Publication { headers, content_type, ordering_key, delay, body };
 
         let (call, destination) = (self.call, destination.to_owned());
         match self.connection.request_blocking(Request::Publish { call, destination, message }) {
             (_, Reply::Published(result)) => result,
-            _ => Err("the message is too large".to_owned()),
+            _ => Err(OutboxError::Refused("the message is too large".to_owned())),
         }
     }
 }
