@@ -8,12 +8,12 @@ use std::{env, fs, io};
 const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("WIT", "wit", &["", "README.md", "other-hosts/README.md"]),
     ("C_SDK", "guests/c/sdk", &[""]),
-    ("GO_SDK", "guests/go/orders/pumphouse", &[""]),
+    ("GO_SDK", "guests/go/sdk", &[""]),
     ("PYTHON_SDK", "guests/python/pumphouse", &[""]),
     ("RUST_SDK", "guests/rust", &["Cargo.toml", "src"]),
-    ("GO_OVERLAY", "guests/go/overlay", &[""]),
-    ("GO_GOOGLE", "guests/go/google", &[""]),
-    ("GO_LAMBDA", "guests/go/lambda", &[""]),
+    ("GO_PLATFORM", "guests/go/platform", &[""]),
+    ("GO_CLOUD_RUN", "guests/go/triggers/cloud-run", &[""]),
+    ("GO_LAMBDA", "guests/go/triggers/lambda", &[""]),
     (
         "PYTHON_BUILDER",
         "guests/python",

@@ -80,7 +80,7 @@ pub(crate) fn node() -> Result<()> {
 fn go_modules() -> Result<()> {
     let mut go = Command::new("go");
     go.args(["list", "-deps", "./..."]).env("GOOS", "wasip1").env("GOARCH", "wasm");
-    check(go.current_dir(root().join("guests/go/probes")))
+    check(go.current_dir(root().join("guests/go/tests/probes")))
 }
 
 fn build_project(project: &Path, component: &Path) -> Result<()> {
@@ -96,18 +96,18 @@ fn build_command(project: &Path, component: &Path) -> Command {
 }
 
 fn c(component: &Path) -> Result<()> {
-    build_project(&root().join("guests/c/probe"), &folder().join("probe-c.wasm"))?;
-    build_project(&root().join("guests/c/orders"), component)
+    build_project(&root().join("guests/c/tests/probe"), &folder().join("probe-c.wasm"))?;
+    build_project(&root().join("guests/c/examples/orders"), component)
 }
 
 fn go(component: &Path) -> Result<()> {
-    build_project(&root().join("guests/go/probes"), &folder().join("probes-go.wasm"))?;
-    build_project(&root().join("guests/go/sql"), &folder().join("sql-go.wasm"))?;
+    build_project(&root().join("guests/go/tests/probes"), &folder().join("probes-go.wasm"))?;
+    build_project(&root().join("guests/go/tests/sql"), &folder().join("sql-go.wasm"))?;
 
-    let google = root().join("guests/go/google-probes");
+    let google = root().join("guests/go/tests/cloud-run");
     build_project(&google.join("registered"), &folder().join("registered-go.wasm"))?;
     build_project(&google.join("background"), &folder().join("background-go.wasm"))?;
-    build_project(&root().join("guests/go/orders"), component)
+    build_project(&root().join("guests/go/examples/orders"), component)
 }
 
 /// Builds the probe for each of its entries. The components have the same code.

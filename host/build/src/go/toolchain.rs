@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::guests::{GO_GOOGLE, GO_LAMBDA, GO_OVERLAY, GO_SDK};
+use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
 /// Files of the standard library that the overlay needs changed, with a text and its replacement.
@@ -140,8 +140,8 @@ fn create_root(real: &Path, root: &Path) -> Result<()> {
     }
 
     let folders = [
-        ("", GO_OVERLAY),
-        (GOOGLE_PACKAGE, GO_GOOGLE),
+        ("", GO_PLATFORM),
+        (GOOGLE_PACKAGE, GO_CLOUD_RUN),
         (LAMBDA_PACKAGE, GO_LAMBDA),
         (SDK_PACKAGE, GO_SDK),
     ];

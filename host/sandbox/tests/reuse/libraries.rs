@@ -52,8 +52,8 @@ impl Probe {
         let (component, source) = match language {
             "python" => ("orders-python.wasm", "python/orders/probe.py"),
             "javascript" => ("orders-javascript.wasm", "javascript/probe.js"),
-            "go" => ("orders-go.wasm", "go/orders/probe.go"),
-            _ => ("probe-c.wasm", "c/probe/probe.c"),
+            "go" => ("orders-go.wasm", "go/examples/orders/probe.go"),
+            _ => ("probe-c.wasm", "c/tests/probe/probe.c"),
         };
         let component = built(component);
         let spec = HandlerSpec {

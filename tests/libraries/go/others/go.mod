@@ -28,4 +28,4 @@ require (
 	github.com/aws/smithy-go v1.31.2 // indirect
 )
 
-replace orders => ../../../../guests/go/orders
+replace orders => ../../../../guests/go/examples/orders

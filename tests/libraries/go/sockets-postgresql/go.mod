@@ -21,4 +21,4 @@ require (
 	golang.org/x/text v0.41.0 // indirect
 )
 
-replace orders => ../../../../guests/go/orders
+replace orders => ../../../../guests/go/examples/orders

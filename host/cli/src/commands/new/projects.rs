@@ -40,8 +40,8 @@ const RUST: Files = &[
 
 const C: Files = &[
     ("handler.c", template!("c/handler.c.in")),
-    ("pricing.h", guests!("c/probe/pricing.h")),
-    ("pricing.c", guests!("c/probe/pricing.c")),
+    ("pricing.h", guests!("c/tests/probe/pricing.h")),
+    ("pricing.c", guests!("c/tests/probe/pricing.c")),
     ("test.c", template!("c/test.c.in")),
     ("Makefile", template!("c/Makefile.in")),
     (".gitignore", "/build\n/state\n*.wasm\n"),
@@ -52,7 +52,7 @@ const GO: Files = &[
     ("go.mod", template!("go/go.mod.in")),
     ("main.go", template!("go/main.go.in")),
     ("handler.go", template!("go/handler.go.in")),
-    ("pricing.go", guests!("go/orders/pricing.go")),
+    ("pricing.go", guests!("go/examples/orders/pricing.go")),
     ("handler_test.go", template!("go/handler_test.go.in")),
     (".gitignore", "/state\n*.wasm\n"),
     ("README.md", template!("go/README.md.in")),
@@ -181,8 +181,8 @@ mod tests {
         for (example, start) in [
             (guests!("python/orders/pricing.py"), "import"),
             (guests!("javascript/probe/pricing.js"), "export"),
-            (guests!("go/orders/pricing.go"), "func"),
-            (guests!("c/probe/pricing.c"), "const"),
+            (guests!("go/examples/orders/pricing.go"), "func"),
+            (guests!("c/tests/probe/pricing.c"), "const"),
             (template!("rust/pricing.rs.in"), "use"),
         ] {
             let (_, code) = example.split_once(start).unwrap();

@@ -1,5 +1,5 @@
-//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/probes`. Cloud Run
-//! functions are in `guests/go/google-probes`.
+//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/tests/probes`. Cloud Run
+//! functions are in `guests/go/tests/cloud-run`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,4 +4,4 @@ go 1.25
 
 require orders v0.0.0
 
-replace orders => ../orders
+replace orders => ../../examples/orders
