@@ -58,7 +58,7 @@ pub(crate) enum Client {
 }
 
 #[derive(Debug)]
-struct Connection {
+struct TrackedConnection {
     stage: Stage,
     client: Client,
     /// Its part of [`MAX_BODY_MEMORY`].
@@ -68,10 +68,10 @@ struct Connection {
 
 /// The connections of one listener, in the order in which they reached their stages.
 #[derive(Debug, Default)]
-pub(crate) struct Stages(Mutex<Vec<Connection>>);
+pub(crate) struct Stages(Mutex<Vec<TrackedConnection>>);
 
 /// Returns the position of the connection that must close, if the stage has too many.
-fn find_excess(all: &[Connection], stage: Stage) -> Option<usize> {
+fn find_excess(all: &[TrackedConnection], stage: Stage) -> Option<usize> {
     let at_stage = || all.iter().filter(|it| it.stage == stage);
     if at_stage().count() <= stage.max_connections() {
         return None;
@@ -84,7 +84,7 @@ fn find_excess(all: &[Connection], stage: Stage) -> Option<usize> {
 }
 
 /// Whether a client may have another body of this size. It may hold as much as it leaves free.
-fn has_room(all: &[Connection], client: &Client, bytes: usize) -> bool {
+fn has_room(all: &[TrackedConnection], client: &Client, bytes: usize) -> bool {
     let total: usize = all.iter().map(|it| it.body_bytes).sum();
     let own: usize = all.iter().filter(|it| it.client == *client).map(|it| it.body_bytes).sum();
 
@@ -115,7 +115,7 @@ impl StageTracker {
         let earlier = all.iter().position(|it| self.tracks(it)).map(|index| all.remove(index));
         let (client, body_bytes) =
             earlier.map_or((Client::Unknown, 0), |it| (it.client, it.body_bytes));
-        all.push(Connection { stage, client, body_bytes, evicted: self.evicted.clone() });
+        all.push(TrackedConnection { stage, client, body_bytes, evicted: self.evicted.clone() });
 
         if let Some(excess) = find_excess(&all, stage) {
             all.remove(excess).evicted.notify_one();
@@ -151,7 +151,7 @@ impl StageTracker {
         Ok(())
     }
 
-    fn tracks(&self, connection: &Connection) -> bool {
+    fn tracks(&self, connection: &TrackedConnection) -> bool {
         Arc::ptr_eq(&connection.evicted, &self.evicted)
     }
 

@@ -32,7 +32,7 @@ const MAX_MESSAGE_BYTES: usize = 500;
 #[derive(Debug, Default)]
 pub struct IamClient {
     /// Created at the first use, because most hosts have no such credentials.
-    connection: OnceCell<Connection>,
+    connection: OnceCell<IamConnection>,
 }
 
 impl GoogleIam for IamClient {
@@ -72,7 +72,7 @@ impl IamClient {
 }
 
 #[derive(Debug)]
-struct Connection {
+struct IamConnection {
     endpoint: String,
     credentials: Credentials,
     /// Uses the proxy and the certificate authorities that the environment names.
@@ -80,7 +80,7 @@ struct Connection {
     metadata: Client,
 }
 
-async fn connect() -> Result<Connection, TextError> {
+async fn connect() -> Result<IamConnection, TextError> {
     install_crypto_provider();
     check_variables(&UNTRIMMED_VARIABLES).map_err(TextError::new)?;
     let http = Client::builder().build().map_err(credentials::describe)?;
@@ -88,10 +88,10 @@ async fn connect() -> Result<Connection, TextError> {
     let credentials = credentials::rotating(None)
         .await
         .map_err(|error| text_error!("the host has no Google credentials: {error}"))?;
-    Ok(Connection { endpoint: ENDPOINT.to_owned(), credentials, http, metadata })
+    Ok(IamConnection { endpoint: ENDPOINT.to_owned(), credentials, http, metadata })
 }
 
-impl Connection {
+impl IamConnection {
     async fn is_own_account(&self, account: &str) -> Result<bool, GoogleTokenError> {
         if let Some(path) = credentials::default_file()
             && let Ok(text) = tokio::fs::read_to_string(path).await
@@ -220,7 +220,7 @@ mod tests {
         install_crypto_provider();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let http = Client::builder().no_proxy().build().unwrap();
-        let connection = Connection {
+        let connection = IamConnection {
             endpoint: format!("http://{}", listener.local_addr().unwrap()),
             credentials: google_cloud_auth::credentials::api_key_credentials::Builder::new(
                 "own-key",

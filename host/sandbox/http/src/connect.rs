@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::io::InspectReader;
 use wasmtime_wasi_http::Error;
 
-use crate::connection::{Connection, Stream};
+use crate::connection::{HttpConnection, Stream};
 use crate::dialer::{Dialer, Socket};
 use crate::errors::Failure;
 use crate::tls;
@@ -34,7 +34,7 @@ impl HttpConnector {
         target: &Target,
         rule: &HttpRule,
         deadline: Instant,
-    ) -> Result<Connection, Failure> {
+    ) -> Result<HttpConnection, Failure> {
         let Target { scheme, host, port } = target.clone();
         let timeout = deadline.saturating_duration_since(Instant::now());
         let allows_private = rule.allows_private();
@@ -54,7 +54,7 @@ impl HttpConnector {
                 stream.map_err(|_| Error::ConnectionTimeout)??
             }
         };
-        Ok(Connection::new(stream, target.clone(), is_private).await?)
+        Ok(HttpConnection::new(stream, target.clone(), is_private).await?)
     }
 }
 

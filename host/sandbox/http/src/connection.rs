@@ -29,7 +29,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 /// Contains the request if none of it was sent.
 pub(crate) type SendError = TrySendError<Request<RequestBody>>;
 
-pub(crate) struct Connection {
+pub(crate) struct HttpConnection {
     pub(crate) target: Target,
     /// Whether the server had a private address when this was opened.
     pub(crate) is_private: bool,
@@ -38,7 +38,7 @@ pub(crate) struct Connection {
     io: Option<Box<http1::Connection<TokioIo<Box<dyn Stream>>, RequestBody>>>,
 }
 
-impl Connection {
+impl HttpConnection {
     pub(crate) async fn new(
         stream: Box<dyn Stream>,
         target: Target,
@@ -92,8 +92,8 @@ impl Connection {
     }
 }
 
-impl fmt::Debug for Connection {
+impl fmt::Debug for HttpConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Connection").field(&self.target).finish()
+        f.debug_tuple("HttpConnection").field(&self.target).finish()
     }
 }

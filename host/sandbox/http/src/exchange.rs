@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 
 use crate::call::Call;
-use crate::connection::{Connection, SendError};
+use crate::connection::{HttpConnection, SendError};
 use crate::errors::{self, Failure};
 use crate::log::MIN_TIMEOUT;
 use crate::open_requests::count_bytes;
@@ -221,7 +221,7 @@ impl Exchange<'_> {
         &self,
         mut request: Request<RequestBody>,
         rule: &HttpRule,
-    ) -> Result<(Response<Incoming>, Connection), Failure> {
+    ) -> Result<(Response<Incoming>, HttpConnection), Failure> {
         let client = &self.call.client;
         if let Some(mut connection) = client.pool.take(self.target, rule) {
             let copy = copy_if_idempotent(&request);
@@ -251,7 +251,7 @@ impl Exchange<'_> {
     /// The outer error is the timeout, or too many 1xx responses.
     async fn send_on(
         &self,
-        connection: &mut Connection,
+        connection: &mut HttpConnection,
         mut request: Request<RequestBody>,
     ) -> Result<Result<Response<Incoming>, SendError>, Error> {
         let flooded = watch_interim_responses(&mut request);
@@ -270,7 +270,7 @@ impl Exchange<'_> {
     fn finish(
         &self,
         body: Incoming,
-        mut connection: Connection,
+        mut connection: HttpConnection,
         permit: Permit,
         idle_timeout: Duration,
     ) -> (Source, Driver) {

@@ -9,7 +9,7 @@ use pumphouse_net::{Limit, Permit, Target};
 use pumphouse_protocol::network::HttpRule;
 use tokio::time::Instant;
 
-use crate::connection::Connection;
+use crate::connection::HttpConnection;
 
 /// Maximum number of idle connections of one handler.
 const MAX_IDLE: usize = 512;
@@ -28,7 +28,7 @@ pub(crate) struct Pool {
 
 #[derive(Debug)]
 struct IdleConnection {
-    connection: Connection,
+    connection: HttpConnection,
     expires: Instant,
     permit: Permit,
 }
@@ -39,7 +39,7 @@ impl Pool {
     }
 
     /// Takes the most recently used connection that the rule allows, so that the others can expire.
-    pub(crate) fn take(&self, target: &Target, rule: &HttpRule) -> Option<Connection> {
+    pub(crate) fn take(&self, target: &Target, rule: &HttpRule) -> Option<HttpConnection> {
         let now = Instant::now();
         let is_usable = |IdleConnection { connection, expires, .. }: &IdleConnection| {
             connection.target == *target
@@ -53,7 +53,7 @@ impl Pool {
     }
 
     /// Keeps a connection if it can be reused. At a limit, it replaces the handler's oldest one.
-    pub(crate) fn put(&self, connection: Connection, idle_timeout: Duration) {
+    pub(crate) fn put(&self, connection: HttpConnection, idle_timeout: Duration) {
         if !connection.is_reusable() {
             return;
         }

@@ -22,7 +22,7 @@ const MIN_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A connection that a grant allows.
 #[derive(Debug)]
-pub struct Connection {
+pub struct GrantedSocket {
     /// In non-blocking mode.
     pub stream: std::net::TcpStream,
     /// Whether the server has a private address.
@@ -59,7 +59,7 @@ impl Connector {
     ///
     /// # Errors
     /// No rule allows the server, or it can't be reached.
-    pub async fn connect(&self, request: SocketRequest) -> Result<Connection, DialError> {
+    pub async fn connect(&self, request: SocketRequest) -> Result<GrantedSocket, DialError> {
         let SocketRequest { scheme, host, port, allows_private, timeout } = request;
         let target = Target { scheme, host: host.to_ascii_lowercase(), port };
         let rules = self.grant.rules.iter().filter(|rule| target.matches(rule));
@@ -75,7 +75,7 @@ impl Connector {
         let (addresses, is_private) = self.find_addresses(&server, deadline).await?;
         let stream = try_each(&addresses, deadline, |ip| self.open(&target, ip, deadline)).await?;
         let stream = stream.into_std().map_err(|error| convert_error(&error))?;
-        Ok(Connection { stream, is_private, permit })
+        Ok(GrantedSocket { stream, is_private, permit })
     }
 
     /// Connects to the port of a rule in `grants.tcp`, without the proxy. The caller counts the
@@ -88,7 +88,7 @@ impl Connector {
         rule: &TcpRule,
         host: &str,
         timeout: Duration,
-    ) -> Result<Connection, DialError> {
+    ) -> Result<GrantedSocket, DialError> {
         let (host, port) = (host.to_ascii_lowercase(), rule.port);
         if !rule.host.matches(&host) {
             return Err(Refusal::NoRule.into());
@@ -105,7 +105,7 @@ impl Connector {
         let open = |ip| tcp::connect(SocketAddr::new(ip, port));
         let stream = try_each(&addresses, deadline, open).await?;
         let stream = stream.into_std().map_err(|error| convert_error(&error))?;
-        Ok(Connection { stream, is_private, permit })
+        Ok(GrantedSocket { stream, is_private, permit })
     }
 
     /// The host doesn't know when the connection is idle, so either kind of permit will do.

@@ -21,7 +21,7 @@ mod roots;
 mod target;
 mod tcp;
 
-pub use connector::{Connection, Connector};
+pub use connector::{Connector, GrantedSocket};
 pub use limit::{Limit, Permit};
 pub use network::{Network, NetworkSettings};
 pub use reserved::ReservedServers;

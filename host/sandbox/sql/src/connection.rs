@@ -68,7 +68,7 @@ const START_RESET: &str = "
         pg_catalog.setseed($1)
     FROM pg_catalog.pg_prepared_statement()";
 
-pub(crate) struct Connection {
+pub(crate) struct DatabaseConnection {
     pub(crate) backend: Backend,
     pub(crate) role: Arc<RoleGuard>,
     /// The server and the database, for errors.
@@ -85,7 +85,7 @@ pub(crate) struct Connection {
     is_reset_requested: bool,
 }
 
-impl Connection {
+impl DatabaseConnection {
     /// Connects to the first suitable server of the URL, and checks the role.
     pub(crate) async fn open(
         grant: &DatabaseGrant,

@@ -5,7 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
-use crate::connection::Connection;
+use crate::connection::DatabaseConnection;
 use crate::marks_table::{INSUFFICIENT_PRIVILEGE, MarksTable, advise};
 use crate::pool::PooledConnection;
 use crate::reply::WireError;
@@ -62,7 +62,7 @@ pub(crate) async fn find_or_create(pooled: &mut PooledConnection) -> Result<Mark
 
 /// `own` is the table that the role would create.
 async fn find(
-    connection: &mut Connection,
+    connection: &mut DatabaseConnection,
     handler: &str,
     search_path: &[u8],
     own: &MarksTable,

@@ -17,7 +17,7 @@ use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::address::ANSWER_TIMEOUT;
-use crate::connection::Connection;
+use crate::connection::DatabaseConnection;
 use crate::find_table;
 use crate::marks_table::{EXPIRY, MAX_MESSAGES_BYTES, MarkStatements};
 use crate::pool::{Pool, PooledConnection};
@@ -90,7 +90,7 @@ impl MarkStatements {
     /// Inserts the mark. If an earlier one stops the message, returns it and delays its removal.
     pub(crate) async fn insert(
         &self,
-        connection: &mut Connection,
+        connection: &mut DatabaseConnection,
         mark: &MarkRow,
     ) -> Result<Option<StoredMark>, WireError> {
         let [insert, _] = self.all();
@@ -119,7 +119,7 @@ impl MarkStatements {
 
     async fn find_replaced(
         &self,
-        connection: &mut Connection,
+        connection: &mut DatabaseConnection,
         mark: &MarkRow,
     ) -> Result<Option<StoredMark>, WireError> {
         let table = &self.table.name;
@@ -137,7 +137,7 @@ impl MarkStatements {
     /// Moves the expired mark of the message `old` to a separate row, and gives its row to `mark`.
     async fn replace(
         &self,
-        connection: &mut Connection,
+        connection: &mut DatabaseConnection,
         old: IdHash,
         mark: &MarkRow,
     ) -> Result<(), WireError> {
@@ -161,7 +161,7 @@ impl MarkStatements {
     /// Stores the messages in the mark, and commits.
     pub(crate) async fn commit(
         &self,
-        connection: &mut Connection,
+        connection: &mut DatabaseConnection,
         mark: &MarkRow,
         messages: &[u8],
     ) -> Result<Reply, WireError> {

@@ -18,7 +18,7 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use crate::backend::Backend;
-use crate::connection::Connection;
+use crate::connection::DatabaseConnection;
 use crate::login_backoff::LoginBackoff;
 use crate::roles::{RoleGuard, Roles};
 
@@ -41,7 +41,7 @@ pub(crate) struct Pool {
     /// Reserves the role for this handler, even while no connection is open.
     role: Mutex<Option<Arc<RoleGuard>>>,
     permits: Arc<Semaphore>,
-    idle: Mutex<Vec<Connection>>,
+    idle: Mutex<Vec<DatabaseConnection>>,
     /// Connections from before this time aren't used again.
     last_outage: Mutex<Option<Instant>>,
     /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
@@ -155,16 +155,16 @@ impl Pool {
         }
     }
 
-    async fn connect(&self) -> Result<Connection, DatabaseUnavailable> {
+    async fn connect(&self) -> Result<DatabaseConnection, DatabaseUnavailable> {
         let connection =
-            Connection::open(&self.grant, &self.shared.roles, &self.login_backoff).await;
+            DatabaseConnection::open(&self.grant, &self.shared.roles, &self.login_backoff).await;
         let connection = connection.map_err(|error| self.report_outage(error))?;
         *self.role.lock() = Some(connection.role.clone());
         Ok(connection)
     }
 
     /// Only new connections notice that the role's privileges have changed.
-    fn is_expired(&self, connection: &Connection) -> bool {
+    fn is_expired(&self, connection: &DatabaseConnection) -> bool {
         connection.opened_at.elapsed() > MAX_CONNECTION_AGE
             || self.last_outage.lock().is_some_and(|outage| connection.opened_at <= outage)
     }
@@ -172,7 +172,7 @@ impl Pool {
 
 /// A connection in use. Dropping it rolls back, and returns it to the pool in the background.
 pub(crate) struct PooledConnection {
-    parts: Option<(Box<Connection>, OwnedSemaphorePermit, TaskTrackerToken)>,
+    parts: Option<(Box<DatabaseConnection>, OwnedSemaphorePermit, TaskTrackerToken)>,
     pub(crate) pool: Arc<Pool>,
     /// The sandbox may drop it on a thread outside the runtime.
     runtime: Handle,
@@ -206,16 +206,16 @@ impl Drop for PooledConnection {
 
 #[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
 impl Deref for PooledConnection {
-    type Target = Connection;
+    type Target = DatabaseConnection;
 
-    fn deref(&self) -> &Connection {
+    fn deref(&self) -> &DatabaseConnection {
         &self.parts.as_ref().expect("the pooled has a connection").0
     }
 }
 
 #[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
 impl DerefMut for PooledConnection {
-    fn deref_mut(&mut self) -> &mut Connection {
+    fn deref_mut(&mut self) -> &mut DatabaseConnection {
         &mut self.parts.as_mut().expect("the pooled has a connection").0
     }
 }

@@ -71,12 +71,12 @@ pub(crate) struct Connector {
     schema_version: Arc<AtomicI32>,
 }
 
-pub(crate) struct Connection {
+pub(crate) struct StoreConnection {
     pub(crate) session: Session,
     statements: HashMap<&'static str, Statement>,
 }
 
-impl Connection {
+impl StoreConnection {
     /// Prepares the statement at its first use.
     pub(crate) async fn query_prepared(
         &mut self,
@@ -111,7 +111,7 @@ impl Connector {
         check_version(self.schema_version.load(Ordering::Relaxed))
     }
 
-    async fn connect(&self, timeout: Duration) -> Result<Connection, TextError> {
+    async fn connect(&self, timeout: Duration) -> Result<StoreConnection, TextError> {
         let mut session = log_in(self.read_url.clone(), timeout).await.map_err(|it| it.text)?;
         let client = &mut session.client;
 
@@ -128,7 +128,7 @@ impl Connector {
 
         self.set_schema_version(schema::create_if_new(client).await.map_err(|it| describe(&it))?);
         self.check_schema().map_err(TextError::new)?;
-        Ok(Connection { session, statements: HashMap::new() })
+        Ok(StoreConnection { session, statements: HashMap::new() })
     }
 }
 
@@ -137,15 +137,15 @@ pub(crate) struct PoolManager {
     pub(crate) connector: Connector,
     /// The time limit of a request.
     pub(crate) timeout: Duration,
-    /// Whether the connections are for [`Connection::query_prepared`].
+    /// Whether the connections are for [`StoreConnection::query_prepared`].
     pub(crate) keeps_plans: bool,
 }
 
 impl Manager for PoolManager {
-    type Type = Connection;
+    type Type = StoreConnection;
     type Error = TextError;
 
-    async fn create(&self) -> Result<Connection, TextError> {
+    async fn create(&self) -> Result<StoreConnection, TextError> {
         let connection = self.connector.connect(self.timeout).await?;
         if self.keeps_plans {
             let client = &connection.session.client;
@@ -156,7 +156,7 @@ impl Manager for PoolManager {
 
     async fn recycle(
         &self,
-        connection: &mut Connection,
+        connection: &mut StoreConnection,
         used: &Metrics,
     ) -> RecycleResult<TextError> {
         let is_usable = !connection.session.client.is_closed()

@@ -51,7 +51,7 @@ pub(crate) struct StreamSource {
 
 /// The state of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Connection {
+enum StreamStatus {
     /// The stream is being opened for the first time, or after the service's regular disconnect.
     Opening,
     /// The service is available.
@@ -66,7 +66,7 @@ enum Connection {
 
 struct StreamState {
     backlog: Backlog,
-    connection: Connection,
+    status: StreamStatus,
     /// Cancelled to end the current stream, for a pause or permanently.
     stop: CancellationToken,
 }
@@ -83,7 +83,7 @@ struct Stream {
     /// Buffered messages are extended when less than this remains of their leases.
     min_remaining: Duration,
     state: Mutex<StreamState>,
-    /// Notified if a message can be delivered or the connection state changed.
+    /// Notified if a message can be delivered or the status changed.
     changed: Notify,
     /// Allows one request at a time to release messages, to keep their order.
     release_lock: tokio::sync::Mutex<()>,
@@ -138,7 +138,7 @@ impl Stream {
                     spec.ordered,
                     settler.pubsub.message_memory.add_holder(),
                 ),
-                connection: Connection::Opening,
+                status: StreamStatus::Opening,
                 stop: CancellationToken::new(),
             }),
             changed: Notify::new(),
@@ -157,21 +157,21 @@ impl Stream {
         &self.settler.subscription
     }
 
-    fn set_connection(&self, connection: Connection) {
+    fn set_status(&self, status: StreamStatus) {
         let mut state = self.state.lock();
-        let is_stopped = matches!(state.connection, Connection::Paused | Connection::Closed);
-        if !is_stopped && state.connection != connection {
-            state.connection = connection;
+        let is_stopped = matches!(state.status, StreamStatus::Paused | StreamStatus::Closed);
+        if !is_stopped && state.status != status {
+            state.status = status;
             drop(state);
             self.changed.notify_waiters();
         }
     }
 
     /// Ends the current stream. The background task then releases all buffered messages.
-    fn stop(&self, connection: Connection) {
+    fn stop(&self, status: StreamStatus) {
         let mut state = self.state.lock();
-        if state.connection != Connection::Closed {
-            state.connection = connection;
+        if state.status != StreamStatus::Closed {
+            state.status = status;
         }
         state.stop.cancel();
         drop(state);
@@ -180,8 +180,8 @@ impl Stream {
 
     fn resume(&self) {
         let mut state = self.state.lock();
-        if state.connection == Connection::Paused {
-            state.connection = Connection::Opening;
+        if state.status == StreamStatus::Paused {
+            state.status = StreamStatus::Opening;
         }
         drop(state);
         self.changed.notify_waiters();
@@ -189,14 +189,14 @@ impl Stream {
 
     fn poll_backlog(&self, max: usize) -> PollResult {
         let mut state = self.state.lock();
-        match &state.connection {
-            Connection::Failed(error) => return PollResult::Failed(error.clone()),
-            Connection::Paused | Connection::Closed => return PollResult::Ready(Vec::new()),
-            Connection::Opening | Connection::Connected => {}
+        match &state.status {
+            StreamStatus::Failed(error) => return PollResult::Failed(error.clone()),
+            StreamStatus::Paused | StreamStatus::Closed => return PollResult::Ready(Vec::new()),
+            StreamStatus::Opening | StreamStatus::Connected => {}
         }
         let messages = state.backlog.take(max, self.now());
         match messages.is_empty() {
-            true => PollResult::Empty { is_connected: state.connection == Connection::Connected },
+            true => PollResult::Empty { is_connected: state.status == StreamStatus::Connected },
             false => PollResult::Ready(messages),
         }
     }
@@ -378,11 +378,11 @@ impl Source for StreamSource {
 
     /// Stops delivering, and releases buffered messages immediately.
     fn interrupt(&self) {
-        self.stream.stop(Connection::Closed);
+        self.stream.stop(StreamStatus::Closed);
     }
 
     fn set_paused(&self, is_paused: bool) {
-        if is_paused { self.stream.stop(Connection::Paused) } else { self.stream.resume() }
+        if is_paused { self.stream.stop(StreamStatus::Paused) } else { self.stream.resume() }
     }
 
     fn buffered(&self) -> usize {

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{Connection, Stream};
+use super::{Stream, StreamStatus};
 use crate::calls::{CallError, from_status};
 use crate::client::MAX_SILENCE;
 
@@ -80,10 +80,10 @@ impl Stream {
             let changed = self.changed.notified();
             {
                 let mut state = self.state.lock();
-                if state.connection == Connection::Closed {
+                if state.status == StreamStatus::Closed {
                     return None;
                 }
-                if state.connection != Connection::Paused {
+                if state.status != StreamStatus::Paused {
                     state.backlog.reopen();
                     state.stop = CancellationToken::new();
                     return Some(state.stop.clone());
@@ -108,13 +108,11 @@ impl Stream {
             if start.elapsed() >= STABLE_AFTER {
                 failures = 0;
             }
-            let was_connected = self.state.lock().connection == Connection::Connected;
-            self.set_connection(
-                match was_connected && failures == 0 && error.kind.is_retryable() {
-                    true => Connection::Opening,
-                    false => Connection::Failed(error.into_receive_error(self.name())),
-                },
-            );
+            let was_connected = self.state.lock().status == StreamStatus::Connected;
+            self.set_status(match was_connected && failures == 0 && error.kind.is_retryable() {
+                true => StreamStatus::Opening,
+                false => StreamStatus::Failed(error.into_receive_error(self.name())),
+            });
             tokio::select! {
                 () = sleep(backoff(failures)) => {}
                 () = stop.cancelled() => return,
@@ -148,12 +146,12 @@ impl Stream {
                 response = &mut probe, if !is_probed => {
                     response?;
                     is_probed = true;
-                    self.set_connection(Connection::Connected);
+                    self.set_status(StreamStatus::Connected);
                 }
                 _ = keepalive.tick() => send_keepalive(sender.as_ref()),
             }
         };
-        self.set_connection(Connection::Connected);
+        self.set_status(StreamStatus::Connected);
         loop {
             // Dropping these futures is safe: the next call continues to read a message that was
             // incomplete.

@@ -48,9 +48,9 @@ pub(super) struct Shared {
 /// The non-blocking functions poll with a no-op waker, which replaces the task's waker. That is safe,
 /// because only the instance's task uses the connection, and it polls again before it sleeps.
 #[derive(Clone)]
-pub struct TcpConnection(Arc<Mutex<Connection>>);
+pub struct TcpConnection(Arc<Mutex<Inner>>);
 
-struct Connection {
+struct Inner {
     shared: Arc<Shared>,
     host: String,
     port: u16,
@@ -84,7 +84,7 @@ impl TcpConnection {
         port: u16,
         dial: Result<Dial, (FailureKind, String)>,
     ) -> Self {
-        let mut connection = Connection {
+        let mut connection = Inner {
             shared,
             host,
             port,
@@ -215,7 +215,7 @@ impl TcpConnection {
     }
 }
 
-impl Connection {
+impl Inner {
     fn start_tls(&mut self, options: &TlsOptions) {
         self.shared.is_used_by_call.store(true, Relaxed);
         if matches!(self.state, State::Failed(_)) {

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_http::{Dialer, HttpClient, HttpClients, HttpSettings, Socket};
-use pumphouse_net::{Connection, Connector, Network, NetworkSettings};
+use pumphouse_net::{Connector, GrantedSocket, Network, NetworkSettings};
 use pumphouse_protocol::network::{DialError, HttpGrant, SocketRequest};
 
 pub(crate) struct Host {
@@ -53,7 +53,7 @@ struct DirectDialer(Connector);
 impl Dialer for DirectDialer {
     fn dial(&self, request: SocketRequest) -> BoxFuture<'_, Result<Socket, DialError>> {
         Box::pin(async move {
-            let Connection { stream, is_private, permit } = self.0.connect(request).await?;
+            let GrantedSocket { stream, is_private, permit } = self.0.connect(request).await?;
             Ok(Socket { stream, is_private, guard: Some(Box::new(permit)) })
         })
     }

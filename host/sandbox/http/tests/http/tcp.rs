@@ -9,7 +9,7 @@ use pumphouse_http::tcp::{
     Direction, Failure, FailureKind, TcpConnection, TcpConnections, TcpDialer, TlsOptions,
 };
 use pumphouse_http::{HttpClients, Socket};
-use pumphouse_net::{Connection, Connector, Network, NetworkSettings};
+use pumphouse_net::{Connector, GrantedSocket, Network, NetworkSettings};
 use pumphouse_protocol::network::{DialError, HttpGrant, TcpRule};
 use pumphouse_test_support::within_a_minute;
 use rustls::pki_types::PrivateKeyDer;
@@ -48,7 +48,7 @@ impl TcpDialer for Instance {
         let rule = TcpRule::find(&self.rules, &host, port).unwrap().1.clone();
         let connector = self.connector.clone();
         Box::pin(async move {
-            let Connection { stream, is_private, permit } =
+            let GrantedSocket { stream, is_private, permit } =
                 connector.connect_tcp(&rule, &host, Duration::from_secs(60)).await?;
             assert!(stream.nodelay().unwrap());
             Ok(Socket { stream, is_private, guard: Some(Box::new(permit)) })

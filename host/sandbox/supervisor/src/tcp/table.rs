@@ -40,7 +40,7 @@ struct Version {
 struct Instance {
     version: u64,
     state: State,
-    connections: Vec<Connection>,
+    connections: Vec<ConnectionEntry>,
     /// For each rule, the most connections and requests that it had during this call.
     peaks: BTreeMap<usize, usize>,
     is_in_first_call: bool,
@@ -57,7 +57,7 @@ enum State {
     Retired,
 }
 
-struct Connection {
+struct ConnectionEntry {
     id: u64,
     rule: usize,
     /// False while the request waits.
@@ -267,7 +267,7 @@ impl ConnectionTable {
         let id = self.next_id();
         if let Some(instance) = self.instances.get_mut(&instance) {
             instance.has_connected = true;
-            instance.connections.push(Connection { id, rule, is_allowed: false, signal });
+            instance.connections.push(ConnectionEntry { id, rule, is_allowed: false, signal });
             let count = instance.count(rule);
             instance.peaks.entry(rule).and_modify(|it| *it = count.max(*it)).or_insert(count);
             self.may_have_waiting = true;

@@ -5,7 +5,7 @@ use std::future::pending;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use pumphouse_net::{Connection, Connector};
+use pumphouse_net::{Connector, GrantedSocket};
 use pumphouse_protocol::network::{DialError, Refusal, SocketRequest};
 use pumphouse_protocol::{Command, Id, Reply};
 use tokio::sync::{OwnedSemaphorePermit, watch};
@@ -141,11 +141,11 @@ async fn wait_until_revoked(signal: &mut watch::Receiver<()>) {
 async fn connect_and_reply(
     worker: Arc<Worker>,
     id: Id,
-    connect: impl Future<Output = Result<Connection, DialError>>,
+    connect: impl Future<Output = Result<GrantedSocket, DialError>>,
     reply_permit: OwnedSemaphorePermit,
 ) -> Option<CloseGuard> {
     let frame = |reply| Frame::new(&Command::Reply(id, reply)).holding(reply_permit);
-    let Connection { stream, is_private, permit } = match worker.charge(connect).await {
+    let GrantedSocket { stream, is_private, permit } = match worker.charge(connect).await {
         Ok(connected) => connected,
         Err(error) => {
             worker.send(frame(Reply::NotConnected(error)));

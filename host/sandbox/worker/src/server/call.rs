@@ -17,7 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::AbortHandle;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::connection::Connection;
+use super::connection::SupervisorConnection;
 use super::proxies::{CallProxy, ParentSpanProxy, TransactionProxy};
 use crate::executor::{Code, GuestCall, Instance};
 use crate::guest::Services;
@@ -39,12 +39,16 @@ pub(super) struct Calls {
     running: Mutex<HashMap<Id, AbortHandle>>,
     run_queue: RunQueue,
     waiting: Arc<WaitingCalls>,
-    connection: Arc<Connection>,
+    connection: Arc<SupervisorConnection>,
     _reporter: AbortOnDropHandle<()>,
 }
 
 impl Calls {
-    pub(super) fn new(setup: &Setup, runtime: Handle, connection: Arc<Connection>) -> Arc<Self> {
+    pub(super) fn new(
+        setup: &Setup,
+        runtime: Handle,
+        connection: Arc<SupervisorConnection>,
+    ) -> Arc<Self> {
         let waiting = Arc::new(WaitingCalls::default());
         let output = connection.clone();
         let reports = waiting.clone().report_changes(move |in_host_call, is_late| {
@@ -157,7 +161,10 @@ fn forward_effects(invocation: &InvocationData, proxy: &Arc<CallProxy>) -> Effec
 }
 
 /// Sends a call's log lines whenever it yields or waits. Its last ones share a write with its answer.
-async fn flush_at_yields<F: Future>(connection: &Connection, mut call: Pin<&mut F>) -> F::Output {
+async fn flush_at_yields<F: Future>(
+    connection: &SupervisorConnection,
+    mut call: Pin<&mut F>,
+) -> F::Output {
     poll_fn(|cx| {
         let result = call.as_mut().poll(cx);
         if result.is_pending() {

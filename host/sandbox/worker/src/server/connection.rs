@@ -81,7 +81,7 @@ impl Read for SocketReader {
 }
 
 /// Sends events, and passes replies to their requests.
-pub(super) struct Connection {
+pub(super) struct SupervisorConnection {
     socket: Socket,
     /// The frames that wait for the next write. Locked during a write.
     unwritten: Mutex<Vec<u8>>,
@@ -95,7 +95,7 @@ struct Requests {
     is_closed: bool,
 }
 
-impl Connection {
+impl SupervisorConnection {
     pub(super) fn new(input: &Input) -> Arc<Self> {
         let socket = input.0.get_ref().socket.clone();
         Arc::new(Self { socket, unwritten: Mutex::default(), requests: Mutex::default() })
@@ -193,15 +193,15 @@ impl Connection {
     }
 }
 
-impl std::fmt::Debug for Connection {
+impl std::fmt::Debug for SupervisorConnection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connection").finish_non_exhaustive()
+        f.debug_struct("SupervisorConnection").finish_non_exhaustive()
     }
 }
 
 /// Dropping this gives up on the reply, and closes the socket that the request has opened.
 pub(super) struct OpenRequest {
-    connection: Arc<Connection>,
+    connection: Arc<SupervisorConnection>,
     id: Id,
     is_dial: bool,
 }

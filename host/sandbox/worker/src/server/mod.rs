@@ -30,7 +30,7 @@ use crate::files::Bundle;
 use crate::guest::{Identity, Services};
 use crate::schedule::ComputingCalls;
 use call::{CallObjects, Calls, InstanceCell};
-use connection::Connection;
+use connection::SupervisorConnection;
 use proxies::{DialerProxy, TokenProxy};
 
 pub(crate) use connection::Input;
@@ -45,7 +45,7 @@ type ObjectCell<T> = Arc<OnceLock<Arc<T>>>;
 /// Dropping this aborts its calls.
 pub(crate) struct Server {
     input: Input,
-    connection: Arc<Connection>,
+    connection: Arc<SupervisorConnection>,
     executor: Arc<Executor>,
     http_clients: Arc<HttpClients>,
     calls: Arc<Calls>,
@@ -68,7 +68,7 @@ impl Server {
         threads: &GuestThreads,
         mock: Option<Arc<dyn HttpMock>>,
     ) -> Result<Self, ThreadError> {
-        let connection = Connection::new(&input);
+        let connection = SupervisorConnection::new(&input);
         let calls = Calls::new(&setup, threads.runtime.handle().clone(), connection.clone());
         let http = HttpSettings {
             admin_addresses: setup.admin_addresses,

@@ -17,7 +17,7 @@ use pumphouse_protocol::{
     Bounded, Event, Id, LogEntry, Publication, Reply, Request, SpanOperation, SpanResult,
 };
 
-use super::connection::Connection;
+use super::connection::SupervisorConnection;
 use crate::guest::{LogSink, TokenSource};
 
 /// The SQLSTATE `program_limit_exceeded`.
@@ -27,7 +27,7 @@ const MAX_SPAN_TEXT_BYTES: usize = 1024;
 
 /// The log, the outbox and the TCP sockets of one call.
 pub(super) struct CallProxy {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<SupervisorConnection>,
     pub(super) call: Id,
     pub(super) logs_requests: bool,
 }
@@ -62,7 +62,7 @@ impl Outbox for CallProxy {
 
 /// The transaction of one call.
 pub(super) struct TransactionProxy {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<SupervisorConnection>,
     pub(super) call: Id,
     /// Each reply updates it.
     pub(super) status: Mutex<TransactionStatus>,
@@ -96,7 +96,7 @@ impl Queryable for TransactionProxy {
 
 /// The span of a call's delivery.
 pub(super) struct ParentSpanProxy {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<SupervisorConnection>,
     pub(super) call: Id,
     pub(super) context: TraceContext,
 }
@@ -132,7 +132,7 @@ impl ParentSpan for ParentSpanProxy {
 }
 
 struct ChildSpanProxy {
-    connection: Arc<Connection>,
+    connection: Arc<SupervisorConnection>,
     call: Id,
     span: Id,
     context: TraceContext,
@@ -166,7 +166,7 @@ impl Drop for ChildSpanProxy {
 
 /// Gets the Google tokens of one version.
 pub(super) struct TokenProxy {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<SupervisorConnection>,
     pub(super) version: Id,
 }
 
@@ -185,7 +185,7 @@ impl TokenSource for TokenProxy {
 /// Gets the sockets of one version.
 #[derive(Debug)]
 pub(super) struct DialerProxy {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<SupervisorConnection>,
     pub(super) version: Id,
 }
 
@@ -204,7 +204,7 @@ impl TcpDialer for CallProxy {
 }
 
 async fn request_socket(
-    connection: Arc<Connection>,
+    connection: Arc<SupervisorConnection>,
     request: Request,
 ) -> Result<Socket, DialError> {
     match connection.request(request).await {
