@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use ignore::WalkBuilder;
-use pumphouse_sandbox::FILES_SECTION;
+use pumphouse_protocol::bundle::FILES_SECTION;
 use wasm_encoder::{CustomSection, Section as _};
 
 use crate::project::Project;

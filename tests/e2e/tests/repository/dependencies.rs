@@ -53,7 +53,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
         ],
     ),
     (CLOUD_BROKERS, BROKER),
-    ("pumphouse-build", &["pumphouse-sandbox"]),
+    ("pumphouse-build", &["pumphouse-protocol"]),
     (
         "pumphouse",
         &[
