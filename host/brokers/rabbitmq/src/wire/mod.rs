@@ -9,6 +9,7 @@ mod original;
 mod outgoing;
 #[cfg(test)]
 mod tests;
+mod values;
 
 use std::iter::from_fn;
 

@@ -10,7 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use pumphouse_contract::copy::names::AMQP_ORIGINAL;
 use pumphouse_contract::{HeaderValue, Headers};
 
-use super::incoming::{MAX_JSON_BYTES, MAX_JSON_DEPTH, to_header, to_id};
+use super::values::{MAX_JSON_BYTES, MAX_JSON_DEPTH, to_header, to_id};
 use super::{DELIVERY_ANNOTATIONS, MAX_PROPERTY_BYTES, OWN_PREFIX, QUEUE_PREFIX, Sections};
 use crate::amqp::Field::{Bool, Encoded, List, Map, Null};
 use crate::amqp::{Data, Value};
