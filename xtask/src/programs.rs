@@ -32,8 +32,12 @@ const STORE_TESTS: &str = "test-store/store";
 
 /// These tests reach more code in the full build, so the group `features` runs them again. Each
 /// entry is a program, or a program and a module.
-const RUN_IN_BOTH_BUILDS: &[&str] =
-    &["pumphouse/unit", "fuzzing/short", "e2e/embedded commands::", "e2e/embedded configuration::"];
+const RUN_IN_BOTH_BUILDS: &[&str] = &[
+    "pumphouse/unit",
+    "fuzzing/short",
+    "e2e/embedded operate::commands::",
+    "e2e/embedded operate::configuration::",
+];
 
 /// This program selects its own trials, because it compares their results with a table.
 const CONFORMANCE: &str = "conformance/conformance";

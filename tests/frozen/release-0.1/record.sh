@@ -1,6 +1,6 @@
 #!/bin/bash
 # Records what the `pumphouse` on the search path stores and answers, as a single host and with a
-# shared store. tests/e2e/tests/embedded/upgrades.rs continues from there.
+# shared store. tests/e2e/tests/embedded/operate/upgrades.rs continues from there.
 #
 # The first release freezes this folder. Never record it again afterwards: a release that changes a
 # format gets a copy. ack.wasm is guests/testing/hostile/wat/handlers/ack.wat, because it is small.

@@ -1,0 +1,4 @@
+//! Dead letters, and the jobs that work on them.
+
+pub(crate) mod jobs;
+pub(crate) mod redrive;

@@ -1,0 +1,10 @@
+//! The documentation and the packages agree with the program.
+
+pub(crate) mod any_component;
+pub(crate) mod consumers;
+#[cfg(feature = "cloud")]
+pub(crate) mod packages;
+pub(crate) mod pages;
+#[cfg(feature = "cloud")]
+pub(crate) mod postgres_queues;
+pub(crate) mod words;

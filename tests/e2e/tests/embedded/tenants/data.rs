@@ -1,0 +1,188 @@
+//! How much a tenant may store, and what remains when it is reset or removed.
+
+use std::collections::BTreeSet;
+
+use pumphouse_e2e::script::{done, hang_once, reject};
+use pumphouse_e2e::{
+    Host, Output, Signal, TIMEOUT, TestEnv, get, get_with_token, guest, run, workers_of,
+};
+
+use crate::support::common::work;
+use crate::tenants::tokens::create_token;
+
+pumphouse_e2e::tests! {
+    the_tokens_of_a_removed_tenant_never_work_again,
+    a_later_tenant_gets_nothing_of_an_erased_one,
+    a_tenant_that_returns_waits_until_it_is_restored,
+    on_linux_a_reset_replaces_the_worker_and_the_compiled_code,
+    an_upload_beyond_the_quota_is_refused,
+}
+
+const HANDLER: &str = "acme/work";
+
+fn config(tenants: &[&str]) -> String {
+    let section = |name: &&str| {
+        format!(
+            "[tenants.{name}.handlers.work]
+            [subscriptions.{name}]
+            handler = '{name}/work'
+            source.embedded.queue = '{name}'
+            dead_letter.embedded.queue = '{name}-dead'"
+        )
+    };
+    Vec::from_iter(tenants.iter().map(section)).join("\n")
+}
+
+fn start(env: &TestEnv) -> Host {
+    let host = env.spawn();
+    host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
+    host
+}
+
+fn reload(env: &TestEnv, host: &Host, text: &str) {
+    let reloads = || host.log.text().matches("configuration reloaded").count();
+    let before = reloads();
+    env.configure(text);
+    host.signal(Signal::HUP);
+    host.wait_until(TIMEOUT, "the reload", || reloads() > before);
+}
+
+fn deploy(env: &TestEnv, name: &str) -> Output {
+    env.for_handler(HANDLER, &["deploy", guest(name).to_str().unwrap()])
+}
+
+fn the_tokens_of_a_removed_tenant_never_work_again() {
+    let tenants = ["kept", "restarted", "reloaded"];
+    let env = TestEnv::new(&config(&tenants));
+    let host = start(&env);
+    let tokens = tenants.map(|name| create_token(&env, &format!("{name}/ci"), "deploy"));
+    let status = |token: &String| get_with_token(&(env.admin() + "/status"), token).unwrap().status;
+
+    env.configure("[tenants.kept");
+    host.signal(Signal::HUP);
+    host.wait_for_line("configuration rejected");
+    assert_eq!(tokens.each_ref().map(status), [200, 200, 200]);
+
+    reload(&env, &host, &config(&tenants[..2]));
+    assert_eq!(tokens.each_ref().map(status), [200, 200, 401]);
+    reload(&env, &host, &config(&tenants));
+    host.kill();
+
+    env.configure(&config(&["kept", "reloaded"]));
+    let host = start(&env);
+    reload(&env, &host, &config(&tenants));
+    assert_eq!(tokens.each_ref().map(status), [200, 401, 401]);
+}
+
+fn a_later_tenant_gets_nothing_of_an_erased_one() {
+    let (with, without) = (config(&["acme", "beta"]), config(&["beta"]));
+    let env = TestEnv::new(&with);
+    env.use_separate_compile_cache();
+    let cached = || std::fs::read_dir(env.path("state/cache")).unwrap().count();
+    let host = start(&env);
+    let erase = || run(&mut env.pumphouse(&["tenants", "erase", "acme"]), "");
+    let has_data = || {
+        [
+            ("handlers/acme/work/versions", "operator"),
+            ("handlers/acme/work/settings", "REGION"),
+            ("handlers/acme/work/logs", "level"),
+            ("dead-letters", HANDLER),
+        ]
+        .map(|(path, text)| get(&format!("{}/v1/{path}", env.admin())).unwrap().text.contains(text))
+    };
+
+    let _ = env.for_handler(HANDLER, &["settings", "set", "REGION", "eu"]).ok();
+    let _ = deploy(&env, "conformance").ok();
+    env.publish("acme", &reject());
+    host.wait_until(TIMEOUT, "the data", || has_data() == [true; 4]);
+    assert!(erase().stderr.contains("still has the tenant"));
+
+    // A removal by mistake loses no data.
+    reload(&env, &host, &without);
+    host.wait_for_line("tenant suspended");
+    assert!(!env.path("state/components/acme").exists());
+    reload(&env, &host, &with);
+    let _ = run(&mut env.pumphouse(&["tenants", "restore", "acme"]), "").ok();
+    assert_eq!(has_data(), [true; 4]);
+    host.wait_until(TIMEOUT, "the version", || {
+        env.path("state/components/acme/work/last-run").exists()
+    });
+
+    reload(&env, &host, &without);
+    assert_ne!(cached(), 0);
+    let _ = erase().ok();
+    assert_eq!(cached(), 0);
+    assert!(erase().stderr.contains("no data"));
+    reload(&env, &host, &with);
+    assert_eq!(has_data(), [false; 4]);
+    let _ = deploy(&env, "version_one").ok();
+    assert!(env.for_handler(HANDLER, &["rollback"]).stderr.contains("no earlier version"));
+}
+
+fn a_tenant_that_returns_waits_until_it_is_restored() {
+    let env = TestEnv::new(&config(&["acme"]));
+    let host = start(&env);
+    let command = |arguments: &[&str]| run(&mut env.pumphouse(arguments), "");
+    let _ = deploy(&env, "conformance").ok();
+    reload(&env, &host, &config(&["beta"]));
+    reload(&env, &host, &config(&["acme"]));
+    env.publish("acme", &done());
+    host.kill();
+
+    let host = start(&env);
+    let advice = "pumphouse tenants restore acme";
+    assert!(command(&["status"]).stdout.contains(advice));
+    assert!(command(&["tokens", "create", "acme/ci", "--role", "read"]).stderr.contains(advice));
+    assert!(deploy(&env, "version_one").stderr.contains(advice));
+    assert_eq!(env.peek("acme").len(), 1);
+
+    let _ = command(&["tenants", "restore", "acme"]).ok();
+    host.wait_until(TIMEOUT, "the call", || env.done_ids().len() == 1);
+}
+
+fn on_linux_a_reset_replaces_the_worker_and_the_compiled_code() {
+    // The deadline must not end the call first.
+    let env = TestEnv::new(&work("retry.backoff = \"0s\"").replace("\"2s\"", "\"2m\""));
+    env.use_separate_compile_cache();
+    let cached = || -> BTreeSet<_> {
+        std::fs::read_dir(env.path("state/cache")).unwrap().map(|it| it.unwrap().path()).collect()
+    };
+    let reset = |tenant: &str| run(&mut env.pumphouse(&["tenants", "reset", tenant]), "");
+
+    let host = env.start();
+    let _ = env.for_handler(HANDLER, &["settings", "set", "REGION", "eu"]).ok();
+    let ids = env.publish_all("work", &[], &[hang_once()]);
+    host.wait_for_calls(&ids);
+    let (old_workers, old_files) = (workers_of(host.id(), "acme"), cached());
+    assert!(!old_workers.is_empty() && !old_files.is_empty());
+
+    assert!(reset("nobody").stderr.contains("unknown tenant"));
+    assert!(reset("acme").ok().stdout.contains("acme is reset"));
+    assert!(cached().is_disjoint(&old_files));
+    assert_eq!(host.wait_for_line("reset of tenant started").field("tenant"), "acme");
+
+    host.wait_until_done(TIMEOUT, &ids);
+    host.wait_until(TIMEOUT, "a new worker and new code", || {
+        let workers = workers_of(host.id(), "acme");
+        matches!(workers.as_slice(), [it] if !old_workers.contains(it)) && !cached().is_empty()
+    });
+    let settings = get(&format!("{}/v1/handlers/{HANDLER}/settings", env.admin())).unwrap();
+    assert!(settings.text.contains("REGION"));
+}
+
+fn an_upload_beyond_the_quota_is_refused() {
+    let limited =
+        |bytes| format!("{}\n[tenants.acme.limits]\nstorage = '{bytes}B'", config(&["acme"]));
+    let size = |name| guest(name).metadata().unwrap().len();
+    let larger = size("version_one").max(size("version_two"));
+    let env = TestEnv::new(&limited(larger));
+    let host = start(&env);
+
+    let _ = deploy(&env, "version_one").ok();
+    let refused = deploy(&env, "version_two");
+    assert!(refused.stderr.contains("limits.storage"), "{refused:?}");
+
+    // The first version counts compressed.
+    reload(&env, &host, &limited(larger * 7 / 4));
+    let _ = deploy(&env, "version_two").ok();
+}

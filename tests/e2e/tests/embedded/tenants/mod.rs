@@ -1,0 +1,7 @@
+//! What tenants can do, and what keeps them apart.
+
+pub(crate) mod data;
+pub(crate) mod limits;
+pub(crate) mod sandbox;
+pub(crate) mod test_messages;
+pub(crate) mod tokens;
