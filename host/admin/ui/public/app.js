@@ -429,7 +429,7 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(zf,o=>o==="{"||o==="["?o+n(1
               <//>`}
       ${l}
     </div>
-  `}function Ts({handler:e}){let[t,n]=Jd(e);return u`<${zt} level=${t}>${n}<//>`}function Jd(e){return e.problem?["error","has a problem"]:e.compiling?["info","compiling"]:e.canary?["info",`canary at ${e.canary.percent}%`]:e.canary_error?["warning","canary rolled back"]:xs(e)?["warning","no version yet"]:["ok","ready"]}function Qd({problem:e,canary_error:t,last_error:n}){let o=e??t;return o?u`<${O} value=${o} max=${200} />`:n?u`<${O} value=${n.detail} max=${200} />
+  `}function Ts({handler:e}){let[t,n]=Jd(e);return u`<${zt} level=${t}>${n}<//>`}function Jd(e){return e.problem?["error","has a problem"]:e.compiling?["info","compiling"]:e.canary?["info",`canary at ${e.canary.percent}%`]:e.canary_error?["warning","canary rolled back"]:xs(e)?["warning","no version yet"]:["info","loaded"]}function Qd({problem:e,canary_error:t,last_error:n}){let o=e??t;return o?u`<${O} value=${o} max=${200} />`:n?u`<${O} value=${n.detail} max=${200} />
     <div class="secondary"><${ot} value=${n.at} /></div>`:u`<span class="muted">none</span>`}var Zd=1e3,lc=200,Xd=2e3,ep=5,tp=[{title:"Error",kind:"main long",cell:e=>u`<${O} value=${e.detail} max=${600} />`},{title:"Fault",cell:e=>u`<${O} value=${e.fault} />`},{title:"Times",kind:"number",cell:e=>u`<${Mt} value=${e.times} />`},{title:"Last",cell:e=>u`<${ot} value=${e.at} />`}];function rc({handler:{name:e,last_error:t}}){let n=`${Mn(e)}/logs`,o=Re(n,{load:(r,s)=>np(n,r,s)}),l=op(o.data?.lines??[],t);return u`
     ${l.length>0&&u`<${Me} title="Last errors">
         <${Ze}

@@ -61,7 +61,7 @@ function describeState(handler) {
   if (handler.compiling) return ["info", "compiling"];
   if (handler.canary) return ["info", `canary at ${handler.canary.percent}%`];
   if (handler.canary_error) return ["warning", "canary rolled back"];
-  return isUndeployed(handler) ? ["warning", "no version yet"] : ["ok", "ready"];
+  return isUndeployed(handler) ? ["warning", "no version yet"] : ["info", "loaded"];
 }
 
 function LastProblem({ problem, canary_error, last_error }) {

@@ -468,7 +468,7 @@ async fn a_missed_deadline_names_the_server_that_did_not_answer() {
     for options in [r#""fetch":true"#, r#""fetch":false"#] {
         let plan = format!(r#"{{{options},"requests":[{{"authority":"{silent}"}}]}}"#);
         let fault = call(&handler, &plan).await.result.unwrap_err();
-        assert!(fault.detail.starts_with(&format!("{failure}; after that, ")), "{fault:?}");
+        assert_eq!(fault.detail, format!("the deadline of 4s passed, and {failure}"));
     }
     assert_eq!(failed_requests(&handler), [(failure, 2)]);
 }

@@ -195,7 +195,7 @@ async fn a_server_that_never_answers_is_named() {
     assert_eq!(failures().count(), 0);
 
     let missed_deadline = call(&handler, &silent.ping(1)).await.result.unwrap_err();
-    assert!(missed_deadline.detail.starts_with(&failure), "{missed_deadline:?}");
+    assert!(missed_deadline.detail.ends_with(&failure), "{missed_deadline:?}");
 
     // A client's own timeout closes the connection, and the handler ignores the error.
     expect_ack(&handler, &format!("open {} 1;send ping;sleep 1200;close", silent.address)).await;

@@ -53,7 +53,7 @@ impl VersionContext {
         let log = call.log.clone();
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
         if let Err(fault) = &mut finished.report.result {
-            log.explain_deadline(fault);
+            log.explain_deadline(fault, finished.report.usage.cpu);
         }
 
         if let Some(identity) = &self.remote.identity

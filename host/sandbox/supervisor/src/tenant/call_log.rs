@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
 use pumphouse_contract::activity::FailedRequest;
@@ -132,13 +132,15 @@ impl CallLog {
         *self.usage.lock()
     }
 
-    /// Adds the last server that failed to a missed deadline. Many clients retry until the deadline,
-    /// so a longer one wouldn't help.
-    pub(crate) fn explain_deadline(&self, fault: &mut Fault) {
+    /// Blames a missed deadline on the last server that failed, unless the call mostly computed. Many
+    /// clients retry until the deadline, so the usual advice to raise it wouldn't help.
+    pub(crate) fn explain_deadline(&self, fault: &mut Fault, cpu: Duration) {
+        let deadline = self.version.spec.limits.deadline;
         if fault.kind == FaultKind::Deadline
+            && cpu < deadline / 2
             && let Some(failure) = self.last_server_failure.lock().take()
         {
-            fault.detail = format!("{failure}; after that, {}", fault.detail);
+            fault.detail = format!("the deadline of {deadline:?} passed, and {failure}");
         }
     }
 

@@ -88,8 +88,10 @@ fn a_server_that_refuses_is_named_only_to_its_tenant() {
     env.publish("cache", &json!("retry 127.0.0.1:1"));
     wait_for_count(&host, "cache", "rejected", 1);
     let error = host.status_of("handlers", "beta/cache")["last_error"].clone();
-    let start = "127.0.0.1:1 refused the connection; after that, the handler did not answer";
-    assert!(error["detail"].as_str().unwrap().starts_with(start), "{error}");
+    assert_eq!(
+        error["detail"],
+        "the deadline of 2s passed, and 127.0.0.1:1 refused the connection"
+    );
 
     for (tenant, is_shown) in [("beta", true), ("acme", false)] {
         let token = create_token(&env, &format!("{tenant}/reader"), "read");
