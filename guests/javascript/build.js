@@ -6,7 +6,7 @@
 //   WORK/component.wasm  the snapshot: the engine's memory, with our runtime and the libraries already loaded
 //   WORK/files/          files that an instance can read, among them the handler's own code
 //
-// So a change to the handler's own code needs no new snapshot. runtime/main.js describes what runs in the component.
+// So a change to the handler's own code needs no new snapshot. engine/main.js describes what runs in the component.
 //
 // The steps are in build/:
 //

@@ -112,11 +112,12 @@ fn go(component: &Path) -> Result<()> {
 
 /// Builds the probe for each of its entries. The components have the same code.
 fn javascript(component: &Path) -> Result<()> {
-    let project = folder().join("js");
-    for part in ["orders", "probe", "probe.js", "s3", "webhook"] {
-        copy(&root().join("guests/javascript").join(part), &project.join(part))?;
+    let sources = folder().join("js");
+    for part in ["examples", "tests"] {
+        copy(&root().join("guests/javascript").join(part), &sources.join(part))?;
     }
 
+    let project = sources.join("tests");
     fs::write(project.join("package.json"), r#"{ "main": "probe.js" }"#)?;
 
     for (entry, output) in [

@@ -5,7 +5,7 @@ import fs from "node:fs";
 const EXPECTED_IMPORT = "const { buildQueryString, HttpResponse } = require(";
 const ADDITION = `__require_external("pumphouse/aws-sdk").speedUp(exports, { buildQueryString, HttpResponse });`;
 
-/** Connects the SDK to ../node/aws-sdk.js. */
+/** Connects the SDK to ../libraries/aws-sdk/direct.js. */
 export const directRequests = {
   name: "direct requests",
   setup(builder) {

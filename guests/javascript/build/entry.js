@@ -4,7 +4,7 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
-import { FRAMEWORK, httpFunctionAdvice } from "../runtime/google/framework.js";
+import { FRAMEWORK, httpFunctionAdvice } from "../triggers/cloud-run/framework.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { readManifest } from "./install.js";
 

@@ -7,7 +7,7 @@ import { transform } from "esbuild";
 
 import { patchFiles } from "./patches.js";
 
-/** ../runtime/google/clients.js */
+/** ../libraries/google-gax/rest.js */
 const RUNTIME = '__require_external("pumphouse/google")';
 
 const CLIENT = /\/(@google[\w-]*\/[^/]+)\/build\/(\w+\/)?src\/v\w+\/\w+_client\.js$/;
@@ -65,7 +65,7 @@ const PATCHES = [
   [AUTH, "gcpMetadata.getGCPResidency()", "Boolean(process.env.GCE_METADATA_HOST)"],
 ];
 
-/** Other packages that would keep the clients out of the snapshot. See ../runtime/libraries.js. */
+/** Other packages that would keep the clients out of the snapshot. See ../engine/libraries.js. */
 const SNAPSHOT_PATCHES = [
   // It only tests how many bits a random number has. The answer that we give works for any number of bits.
   [/\/bignumber\.js\/bignumber\.js$/, "(Math.random() * pow2_53) & 0x1fffff", "false"],

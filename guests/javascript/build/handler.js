@@ -5,7 +5,7 @@ import path from "node:path";
 
 import { transform } from "esbuild";
 
-import { FRAMEWORK } from "../runtime/google/framework.js";
+import { FRAMEWORK } from "../triggers/cloud-run/framework.js";
 import { describe, explainFailure } from "./errors.js";
 import { installProvided, providedModules, readTsconfig } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
@@ -86,7 +86,7 @@ function markDestructuring(code, sourceMap) {
 }
 
 /**
- * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in runtime/main.js
+ * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in engine/main.js
  * calls that function, which runs the project's modules and passes the handler to `__export_handler`.
  */
 function bundle(project, work, { file, name, signature }, imports) {

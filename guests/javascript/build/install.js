@@ -5,11 +5,11 @@ import fs from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { FRAMEWORK } from "../runtime/google/framework.js";
+import { FRAMEWORK } from "../triggers/cloud-run/framework.js";
 import { BuildError } from "./errors.js";
 
 /** The folder of build.js. */
-export const SDK = fileURLToPath(new URL("..", import.meta.url));
+export const BUILDER = fileURLToPath(new URL("..", import.meta.url));
 
 /** How much newer than the last installation a list of packages must be to count as changed. */
 const TOLERANCE_MILLISECONDS = 1000;
@@ -43,9 +43,9 @@ function install(folder, root, ...values) {
   }
 }
 
-/** Installs our own packages once for all projects, and links them into the SDK's folder. */
+/** Installs our own packages once for all projects, and links them into the builder's folder. */
 export function installTools(tools) {
-  const lock = fs.readFileSync(path.join(SDK, "package-lock.json"));
+  const lock = fs.readFileSync(path.join(BUILDER, "package-lock.json"));
   const folder = path.join(tools, `javascript-${createHash("sha256").update(lock).digest("hex").slice(0, 16)}`);
 
   if (!fs.existsSync(folder)) {
@@ -54,7 +54,7 @@ export function installTools(tools) {
     const draft = fs.mkdtempSync(`${folder}-`);
     try {
       for (const name of ["package.json", "package-lock.json"])
-        fs.copyFileSync(path.join(SDK, name), path.join(draft, name));
+        fs.copyFileSync(path.join(BUILDER, name), path.join(draft, name));
       npm(draft, "ci");
       fs.renameSync(draft, folder);
     } catch (error) {
@@ -64,7 +64,7 @@ export function installTools(tools) {
     }
   }
 
-  const link = path.join(SDK, "node_modules");
+  const link = path.join(BUILDER, "node_modules");
   fs.rmSync(link, { force: true });
   fs.symlinkSync(path.join(folder, "node_modules"), link);
 }

@@ -1,7 +1,7 @@
 // Lowering is esbuild's word for rewriting syntax into older syntax. We lower everything that creates native promises.
 //
 // QuickJS never runs their callbacks during a call from the host, so a handler would stop at its first `await`.
-// Instead, each `async` function becomes a generator, which uses the class in runtime/promise.js.
+// Instead, each `async` function becomes a generator, which uses the class in engine/promise.js.
 
 const FEATURES = ["async-await", "async-generator", "for-await", "dynamic-import", "using"];
 
@@ -32,11 +32,11 @@ const requireComputed = (loaders) => (name) => {
 
 /** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
-  // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of runtime/promise.js, which
+  // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of engine/promise.js, which
   // is faster and leaves no cycles for the garbage collector. We match only the start of the helper's definition, so
   // the rest stays in the code, assigned to `__unused`.
   //
-  // runtime/globals.js publishes `runAsync` as `__run_async`. In the runtime's own bundle, `var __async` runs before
+  // platform/globals.js publishes `runAsync` as `__run_async`. In the runtime's own bundle, `var __async` runs before
   // that, so it falls back to an arrow function that looks up the global at each call.
   return code
     .replace(

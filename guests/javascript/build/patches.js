@@ -13,7 +13,8 @@ const PATCHES = [
     "exports.AbortSignal = AbortSignal;",
     '$& Object.defineProperty(AbortSignal, "name", { value: "AbortSignal" });',
   ],
-  // Versions 2 and 3 of node-redis have only callbacks. ../runtime/tcp/commands.js needs a promise to see a queued command.
+  // Versions 2 and 3 of node-redis have only callbacks. ../platform/node/tcp/commands.js needs a promise to see a
+  // queued command.
   [
     /\/node_modules\/redis\/index\.js$/,
     "self.offline_queue.push(command_obj);",
@@ -32,7 +33,7 @@ const PATCHES = [
 
 /**
  * Runs in the handler. Middy turns a record's error into an entry of `batchItemFailures`. This attaches the error to
- * that response, for ../runtime/lambda.js.
+ * that response, for ../triggers/lambda.js.
  */
 function keepCause(createMiddleware) {
   const wrap = (step) => async (request) => {

@@ -1,4 +1,4 @@
-// Turns a source map into the table with which runtime/stack.js translates stack traces. An instance can search that
+// Turns a source map into the table with which engine/stack.js translates stack traces. An instance can search that
 // table as it is, while a source map would have to be decoded first.
 import fs from "node:fs";
 

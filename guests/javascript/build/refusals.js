@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import path from "node:path";
 
-import { UNSUPPORTED } from "../node/unsupported.js";
+import { UNSUPPORTED } from "../platform/node/unsupported.js";
 import { BROKER_ADVICE, BROKER_CLIENTS } from "./brokers.js";
 import { readManifest } from "./install.js";
 

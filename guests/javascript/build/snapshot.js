@@ -5,13 +5,13 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
-import { FRAMEWORK } from "../runtime/google/framework.js";
+import { FRAMEWORK } from "../triggers/cloud-run/framework.js";
 import { directRequests, roleAddress } from "./aws-sdk.js";
 import { warnAboutBrokerClients } from "./brokers.js";
 import { BuildError, explainFailure } from "./errors.js";
 import { googleClients } from "./google.js";
 import { likeNode } from "./handler.js";
-import { SDK, lockFiles } from "./install.js";
+import { BUILDER, lockFiles } from "./install.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { buildLibraries } from "./optional.js";
 import { patches } from "./patches.js";
@@ -51,7 +51,7 @@ export async function updateSnapshot(project, work, requests) {
 
   const { componentize } = await import("componentize-qjs");
   const options = {
-    witPath: path.join(SDK, "wit"),
+    witPath: path.join(BUILDER, "wit"),
     jsSource: MAIN,
     jsPath: path.join(modules, "main.js"),
     moduleRoot: modules,
@@ -68,11 +68,11 @@ export async function updateSnapshot(project, work, requests) {
 function fingerprint(project, libraries, inputs) {
   const hash = createHash("sha256")
     .update(JSON.stringify(libraries))
-    .update(fs.readFileSync(path.join(SDK, "package-lock.json")));
-  for (const folder of ["build", "node", "runtime", "wit"]) {
+    .update(fs.readFileSync(path.join(BUILDER, "package-lock.json")));
+  for (const folder of ["build", "engine", "libraries", "platform", "sdk", "triggers", "wit"]) {
     const files = fs
-      .readdirSync(path.join(SDK, folder), { recursive: true })
-      .map((name) => path.join(SDK, folder, name));
+      .readdirSync(path.join(BUILDER, folder), { recursive: true })
+      .map((name) => path.join(BUILDER, folder, name));
     for (const file of files.sort()) if (fs.statSync(file).isFile()) hash.update(fs.readFileSync(file));
   }
 
@@ -90,8 +90,8 @@ async function bundleRuntime() {
   const { outputFiles } = await build({
     ...LOWERING,
     ...COMPACT,
-    absWorkingDir: SDK,
-    entryPoints: ["runtime/main.js"],
+    absWorkingDir: BUILDER,
+    entryPoints: ["engine/main.js"],
     bundle: true,
     format: "esm",
     external: ["wasi:*", "pumphouse:*"],
@@ -122,13 +122,13 @@ const ownModules = {
     builder.onLoad({ filter: /./, namespace: "own" }, ({ path: name }) => ({
       contents: `module.exports = ${modules[name]};`,
     }));
-    builder.onResolve({ filter: /^qs$/ }, () => ({ path: path.join(SDK, "node/querystring.js") }));
+    builder.onResolve({ filter: /^qs$/ }, () => ({ path: path.join(BUILDER, "platform/node/querystring.js") }));
   },
 };
 
 /**
  * The bundle is a function that returns a loader for each library. Each call starts with nothing loaded, which lets
- * runtime/libraries.js discard libraries and load them again.
+ * engine/libraries.js discard libraries and load them again.
  */
 async function bundleLibraries(project, work, libraries, requests) {
   const files = path.join(work, "files", ".pumphouse");

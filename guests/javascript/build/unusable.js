@@ -3,12 +3,12 @@
 // - A library may name a package that isn't installed, for a feature that the handler never uses.
 // - A guarded import of something that can't work must fail, so that the code takes its fallback.
 //
-// ../node/unsupported.js handles the remaining case: a library imports one of Node's modules without a guard.
+// ../platform/node/unsupported.js handles the remaining case: a library imports one of Node's modules without a guard.
 import fs from "node:fs";
 
 import { build } from "esbuild";
 
-import { UNSUPPORTED } from "../node/unsupported.js";
+import { UNSUPPORTED } from "../platform/node/unsupported.js";
 import { missingFolder, unresolvedName } from "./errors.js";
 import { refuseModule } from "./refusals.js";
 

@@ -8,7 +8,18 @@ use crate::project::Project;
 use crate::script;
 
 pub(crate) fn build(project: &Project) -> Result<Built> {
-    script::build(project, "node", "build.js", JAVASCRIPT_BUILDER)
+    let files: Vec<_> =
+        JAVASCRIPT_BUILDER.iter().map(|&(path, text)| (installed_path(path), text)).collect();
+    script::build(project, "node", "build.js", &files)
+}
+
+/// Projects refer to these two files, and expect them directly in `.pumphouse/sdk`.
+fn installed_path(path: &str) -> &str {
+    match path {
+        "sdk/pumphouse.d.ts" => "pumphouse.d.ts",
+        "sdk/testing.js" => "testing.js",
+        _ => path,
+    }
 }
 
 #[cfg(test)]
@@ -21,7 +32,7 @@ mod tests {
     #[test]
     fn every_file_of_the_runtime_is_embedded() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/javascript");
-        for folder in ["build", "node", "runtime", "wit"] {
+        for folder in ["build", "engine", "libraries", "platform", "sdk", "triggers", "wit"] {
             let entries = ignore::Walk::new(root.join(folder)).map(Result::unwrap);
             for entry in entries.filter(|entry| entry.path().is_file()) {
                 let path = entry.path().strip_prefix(&root).unwrap();

@@ -57,7 +57,7 @@ fn pack_folder(folder: &Path, mut fields: Vec<(&str, Value)>, dist: &Path) -> Re
 
 /// The SDK's types as a module. A second `declare module` would conflict with the project's copy.
 fn types() -> Result<&'static str> {
-    include_str!("../../../guests/javascript/pumphouse.d.ts")
+    include_str!("../../../guests/javascript/sdk/pumphouse.d.ts")
         .strip_prefix("declare module \"pumphouse\" {\n")
         .and_then(|text| text.strip_suffix("}\n"))
         .context("pumphouse.d.ts must consist of one `declare module`")

@@ -51,7 +51,7 @@ impl Probe {
     async fn load(language: &'static str, grants: Grants, instances: InstancePolicy) -> Self {
         let (component, source) = match language {
             "python" => ("orders-python.wasm", "python/orders/probe.py"),
-            "javascript" => ("orders-javascript.wasm", "javascript/probe.js"),
+            "javascript" => ("orders-javascript.wasm", "javascript/tests/probe.js"),
             "go" => ("orders-go.wasm", "go/examples/orders/probe.go"),
             _ => ("probe-c.wasm", "c/tests/probe/probe.c"),
         };

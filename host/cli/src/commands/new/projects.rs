@@ -76,7 +76,7 @@ const NPM: Files = &[
     (".gitignore", "/node_modules\n/state\n*.wasm\n"),
     ("README.md", template!("js/README.md.in")),
     // Each build writes these too, but an editor needs the types before the first one.
-    (".pumphouse/sdk/pumphouse.d.ts", guests!("javascript/pumphouse.d.ts")),
+    (".pumphouse/sdk/pumphouse.d.ts", guests!("javascript/sdk/pumphouse.d.ts")),
     (".pumphouse/.gitignore", "*\n"),
 ];
 
@@ -168,7 +168,7 @@ mod tests {
         {
             let files = std::collections::BTreeMap::from_iter(files(language, "orders"));
             assert!(files[config].contains(types), "{config}");
-            assert_eq!(files[types], guests!("javascript/pumphouse.d.ts"));
+            assert_eq!(files[types], guests!("javascript/sdk/pumphouse.d.ts"));
         }
     }
 
@@ -180,7 +180,7 @@ mod tests {
         );
         for (example, start) in [
             (guests!("python/orders/pricing.py"), "import"),
-            (guests!("javascript/probe/pricing.js"), "export"),
+            (guests!("javascript/tests/probe/pricing.js"), "export"),
             (guests!("go/examples/orders/pricing.go"), "func"),
             (guests!("c/tests/probe/pricing.c"), "const"),
             (template!("rust/pricing.rs.in"), "use"),

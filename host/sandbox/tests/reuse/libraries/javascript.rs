@@ -20,7 +20,7 @@ use crate::common::{self, description, root};
 use crate::languages::{self, built};
 
 fn sources() -> PathBuf {
-    root().join("guests/javascript/probe")
+    root().join("guests/javascript/tests/probe")
 }
 
 /// `probe/server.js`. It ends when this is dropped, because that closes its input.

@@ -1,0 +1,109 @@
+// Loads the packages that the handler imports, and decides whether an instance may use the snapshot's copies.
+//
+// The build loads them, so that instances start quickly. But a library that stores something while it loads could then
+// have a wrong value in every instance. snapshot.js records two cases:
+//
+// - It uses the time, random numbers, a file or the host. Then the snapshot has only its compiled code, and each
+//   instance loads it.
+// - It reads an environment variable, which is undefined during the build. Then it stays loaded, but an instance that
+//   has this variable loads all libraries again.
+import { needsEnvFile, withEnvFile } from "../libraries/dotenv/runtime.js";
+import { requireBuiltin } from "../platform/node/modules.js";
+import { runMicrotasks, unhandled } from "./promise.js";
+import { snapshot, throwIfBuilding } from "./snapshot.js";
+
+/** The function from `bundleLibraries` in ../build/snapshot.js. Each call returns new `loaders`. */
+let bundle;
+/** A function for each library, which loads it at its first call. */
+let loaders;
+/** The names of the globals from before any library was loaded. */
+let baseGlobals;
+
+/** The `require` of the handler and the libraries. `name` is a library's file, or one of Node's modules. */
+export function require(name) {
+  // Not `unloadLibraries`: the handler's code is already running, and would lose its globals too.
+  if (snapshot.isOutdated) forgetLoaded();
+  if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
+
+  const library = loaders[name]();
+  return needsEnvFile(name, Object.keys(loaders)) ? withEnvFile(library) : library;
+}
+Object.assign(require, {
+  cache: {},
+  resolve: (name) => {
+    requireBuiltin(name); // throws if there is no such module
+    return name;
+  },
+});
+
+/** Forgets all loaded libraries, and deletes their globals, where a reloaded library would find its old state. */
+export function unloadLibraries() {
+  for (const name of Reflect.ownKeys(globalThis)) if (!baseGlobals.has(name)) Reflect.deleteProperty(globalThis, name);
+  forgetLoaded();
+}
+
+function forgetLoaded() {
+  loaders = bundle(require, {});
+  snapshot.variables.clear();
+  snapshot.isOutdated = false;
+}
+
+/** Runs during the build. Leaves those libraries loaded that all instances can share. */
+export function preloadLibraries(libraries) {
+  bundle = libraries;
+  baseGlobals = new Set(Reflect.ownKeys(globalThis));
+  const restoreDate = watchDate();
+
+  unloadLibraries();
+  const names = new Set(Object.keys(loaders));
+  for (;;) {
+    const failed = [...names].find((name) => !preload(name));
+    if (!failed) break;
+
+    // The failed library may have left a shared dependency half loaded. So we start over without that library.
+    names.delete(failed);
+    unloadLibraries();
+  }
+  restoreDate();
+}
+
+/** Loads a library, and returns whether it may stay loaded. */
+function preload(name) {
+  snapshot.needsInstance = false;
+  try {
+    loaders[name]();
+    runMicrotasks();
+    return !snapshot.needsInstance && unhandled.size === 0;
+  } catch {
+    // The instance will load it, and reports the error if it happens there too.
+    return false;
+  } finally {
+    // Leaves no callbacks or errors behind, which would be blamed on the next library.
+    runMicrotasks(() => {});
+    unhandled.clear();
+  }
+}
+
+/**
+ * Makes `Date.now()`, `Date()` and `new Date()` throw during the build. Returns a function that undoes this. A library
+ * may keep the replacements, so they also work afterwards.
+ */
+function watchDate() {
+  const [original, now] = [Date, Date.now];
+  Date.now = () => {
+    throwIfBuilding();
+    return now();
+  };
+  globalThis.Date = new Proxy(original, {
+    apply() {
+      throwIfBuilding();
+      return original();
+    },
+    construct(_, values, newTarget) {
+      if (values.length === 0) throwIfBuilding();
+      return Reflect.construct(original, values, newTarget);
+    },
+  });
+
+  return () => void (globalThis.Date = Object.assign(original, { now }));
+}

@@ -1,0 +1,218 @@
+// The runtime: the part of a component that connects a handler in JavaScript to the host. Start reading at `handle`.
+//
+// The engine is QuickJS, which has only the language. The runtime adds what handlers expect from Node. It runs at two
+// times:
+//
+// 1. During the build (../build.js), `createHandler` loads the handler's libraries. The engine's memory is then stored
+//    in the component. That is the snapshot. There is no host yet, and no environment variables are set.
+// 2. Every instance starts as a copy of the snapshot. It loads the handler's own code from a file, and then handles one
+//    message after another.
+//
+// The map:
+//
+//   engine/     this file, and:
+//                 the snapshot  libraries.js, snapshot.js, files.js
+//                 waiting       promise.js, event-loop.js, publishes.js
+//                 errors        stack.js, advice.js
+//   sdk/        what a handler imports from "pumphouse"
+//   triggers/   calls each kind of function
+//   platform/   globals.js installs the globals, mostly from web/; node/modules.js lists Node's modules
+//   libraries/  what single packages need, such as our replacement for pg
+//
+// Imports from "wasi:…" and "pumphouse:…" call the host, as ../wit/javascript.wit declares. In all files:
+//
+// - If such a function fails, it throws an error with the host's value in `payload`. Our own errors have no `payload`.
+// - A value with several cases, such as an outcome, is `{ tag, val }`. A number of 64 bits is a BigInt.
+// - A string for the host goes through `toWellFormed()`, because UTF-8 can't express half of a surrogate pair.
+// - A handle refers to an object in the host. We must drop it, with `[Symbol.dispose]()`, to free that object.
+//
+// Three more habits:
+//
+// - QuickJS is an interpreter, so every call and every new object costs time. That is why code that runs for each
+//   message has loops with an index, checks for empty lists first, and sometimes caches its last result.
+// - `require("./file.js")` inside a function delays loading that file until it is needed.
+// - Some functions need a class's private fields, but must not be methods, which handlers could call. We declare them
+//   with `let` before the class, and define them in its `static` block.
+import "../platform/globals.js";
+
+import { startProcess } from "../platform/node/process.js";
+import { describeError, flushOutput } from "../platform/web/console.js";
+import { countUnanswered } from "../platform/web/http/exchange.js";
+import { decode } from "../platform/web/text.js";
+import { Message } from "../sdk/message.js";
+import { DeliveryError, Unacceptable } from "../sdk/pumphouse.js";
+import { registered } from "../triggers/cloud-run/framework.js";
+import { callFunction, findFunction, setVariables } from "../triggers/cloud-run/function.js";
+import { callLambda } from "../triggers/lambda.js";
+import {
+  endMessage,
+  hasTimers,
+  isIdle,
+  openResources,
+  runShortTimers,
+  runUntil,
+  sockets,
+  startLoading,
+  startMessage,
+} from "./event-loop.js";
+import { readFile } from "./files.js";
+import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
+import { Promise, hasMicrotasks } from "./promise.js";
+import { finishPublishes, publishes } from "./publishes.js";
+import { snapshot } from "./snapshot.js";
+
+/** Takes a message's fields, and returns the outcome. While it is undefined, the next message loads the handler. */
+let callHandler;
+let hasWarnedAboutUnfinishedWork = false;
+/** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
+let runModules;
+/** The `name` and `signature` from ../build/entry.js. */
+let entry;
+
+/** Called during the build. */
+export function createHandler(libraries) {
+  const define = (...values) => ([runModules, entry] = values);
+  // The handler's bundle calls these.
+  Object.assign(globalThis, { __require_external: require, __define_handler: define });
+  preloadLibraries(libraries);
+  return { handle };
+}
+
+/** The host calls this to check that a new version of the handler loads. It uses an instance that gets no messages. */
+export function checkLoad() {
+  try {
+    load();
+  } catch (error) {
+    throw describeError(error);
+  } finally {
+    flushOutput();
+  }
+}
+
+/** The host calls this for each message. It is synchronous: the event loop runs inside it. */
+function handle(fields) {
+  let isAcked = false;
+  try {
+    if (sockets && callHandler) checkSockets();
+    callHandler ??= load();
+    startMessage();
+    const outcome = callHandler(fields);
+    runShortTimers();
+    if (publishes.size > 0) finishPublishes();
+    sockets?.finish(outcome.tag === "ack");
+    if (openResources.size > 0 && outcome.tag === "ack") {
+      // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
+      for (const resource of openResources) resource.checkAck?.();
+    }
+    if (!hasWarnedAboutUnfinishedWork && ((!sockets && hasTimers()) || countUnanswered() > 0)) {
+      hasWarnedAboutUnfinishedWork = true;
+      console.warn(
+        "the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?",
+      );
+    }
+    isAcked = outcome.tag === "ack";
+    if (isAcked) sockets?.endWithAck();
+    return outcome;
+  } catch (error) {
+    if (error instanceof Unacceptable) return rejection("unacceptable", error);
+    if (error instanceof DeliveryError) return rejection("delivery-error", error);
+    throw describeError(error); // the host receives a thrown string as the error
+  } finally {
+    if (sockets && callHandler && !isAcked) {
+      sockets.endWithoutAck();
+      // Such a command would leave with the next message, so that one gets new clients.
+      if (sockets.mayHaveQueuedCommands()) callHandler = undefined;
+    }
+    // A publisher that loses its timer or its request never sends again.
+    if (publishes.size > 0) callHandler = undefined;
+    endMessage();
+    flushOutput();
+  }
+}
+
+/** An uncaught error would end Node's process. Here it fails the call, and the host replaces the instance. */
+function checkSockets() {
+  try {
+    sockets.startMessage();
+  } catch (error) {
+    throw toFailure(error);
+  }
+}
+
+/** These two errors must not reject a message that the handler hasn't even seen. */
+function toFailure(error) {
+  const isRejection = error instanceof Unacceptable || error instanceof DeliveryError;
+  return isRejection ? new Error(error.message, { cause: error }) : error;
+}
+
+/** Runs the handler's modules, and returns a value for `callHandler`. If that fails, the next message tries again. */
+function load() {
+  // A new instance is a copy of the build's memory, so `isBuilding` stays true until the first `load`.
+  const isFirstTry = snapshot.isBuilding;
+  snapshot.isBuilding = false;
+  const variables = startProcess();
+  // Reload the libraries if an earlier try may have left state in them. Also reload them if they read a variable during
+  // the build, when it was undefined, and this instance has a value for it.
+  if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
+  startLoading();
+  registered.clear();
+  publishes.clear();
+
+  let handler;
+  try {
+    // Sets `runModules`. Calling `eval` indirectly runs the code in the global scope, where it can't see our variables.
+    (0, eval)(decode(readFile("/.pumphouse/handler.js")));
+    if (entry.signature) setVariables(entry);
+    const exportHandler = (exported) => (handler = exported);
+    wait(runModules(require, exportHandler));
+  } catch (error) {
+    throw toFailure(error);
+  }
+
+  const cloudRunFunction = findFunction(entry, handler);
+  if (cloudRunFunction) return () => callOrUnload(callFunction, cloudRunFunction);
+
+  // An export named `handle` uses our API. An export with any other name is a Lambda function.
+  if (entry.name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
+  // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
+  return () => callOrUnload(callLambda, handler);
+}
+
+/**
+ * Calls a Lambda or Cloud Run function. If it fails with unfinished work, the next message loads the modules again.
+ *
+ * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
+ * The promise then stays pending forever. The next call runs `token.then(work)` without returning that promise. A
+ * Lambda function that returns no promise succeeds when the event loop is idle. So we would acknowledge the message,
+ * although `work` never ran.
+ */
+function callOrUnload(call, handler) {
+  try {
+    return call(handler, wait);
+  } catch (error) {
+    if (!isIdle() || hasMicrotasks()) callHandler = undefined;
+    throw error;
+  }
+}
+
+/** Like `await`, but blocks. It needs no callback for errors, because `runUntil` throws every unhandled rejection. */
+function wait(result) {
+  let finished;
+  Promise.resolve(result).then((value) => void (finished = { value }));
+  if (runUntil(() => finished)) return finished.value;
+
+  // A module may have kept this promise from an earlier message, whose request or timer has ended. All further messages
+  // would fail in the same way, unless the modules load again.
+  callHandler = undefined;
+  throw new Error("the handler waits for a promise that nothing will resolve");
+}
+
+function checkOutcome(outcome) {
+  const tag = outcome?.tag;
+  if (tag === "ack" || tag === "defer" || tag === "reject") return outcome;
+  throw new TypeError("handle() must return ack(), defer() or reject()");
+}
+
+function rejection(reason, error) {
+  return { tag: "reject", val: { reason, description: error.message.toWellFormed() } };
+}

@@ -1,0 +1,54 @@
+// The module "pumphouse/google". Google's libraries call it after ../../build/google.js has changed them.
+import { refuse, refuseOthers, unsupportedError } from "../../platform/node/unsupported.js";
+
+export { trackPublishes } from "../../engine/publishes.js";
+
+const NO_GRPC = "handlers reach Google over REST, so use a method that doesn't stream its requests";
+/** Clients don't retry after this status. */
+const UNIMPLEMENTED = 12;
+
+export function refuseStream() {
+  throw Object.assign(unsupportedError("gRPC", NO_GRPC), { code: UNIMPLEMENTED });
+}
+
+export const refuseSubscriber = refuse("Pub/Sub's subscriber", "receive with a subscription in pumphouse.toml");
+
+/** Replaces @grpc/grpc-js. `members` are the parts that clients also need with REST. */
+export function createGrpc(members) {
+  const credentials = {
+    createInsecure: () => ({ _isSecure: () => false }),
+    createSsl: () => ({ _isSecure: () => true }),
+  };
+  const Client = refuse("gRPC", NO_GRPC);
+  return refuseOthers("grpc", { ...members, credentials, Client, __esModule: true }, NO_GRPC);
+}
+
+/** Takes google-gax's transport for REST. Unlike the one for gRPC, it would use TLS and credentials with an emulator. */
+export function supportEmulators({ prototype }, { OAuth2Client }) {
+  const { createStub } = prototype;
+  prototype.createStub = function (service, options, ...rest) {
+    if (options.sslCreds?._isSecure() === false) {
+      this.auth = this.authClient = new OAuth2Client();
+      // Firestore's emulator expects this token, and the others ignore it.
+      this.auth.setCredentials({ access_token: "owner" });
+      options = { ...options, protocol: "http" };
+    }
+    return createStub.call(this, service, options, ...rest);
+  };
+}
+
+/** Returns the exports of a generated file with classes for messages. It is read when one of `names` is first used. */
+export function loadLazily(file, names, protobuf) {
+  let exported;
+  function load() {
+    const module = { exports: {} };
+    const code = __require_external("fs").readFileSync(file, "utf8");
+    (0, eval)(`(function (module, require) {${code}})`)(module, () => protobuf);
+    return module.exports;
+  }
+
+  const lazy = {};
+  for (const name of names)
+    Object.defineProperty(lazy, name, { get: () => (exported ??= load())[name], enumerable: true });
+  return lazy;
+}

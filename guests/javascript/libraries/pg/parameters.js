@@ -1,0 +1,38 @@
+// Converts parameters to PostgreSQL's text format, as the package pg does.
+import { toBytes } from "../../platform/web/text.js";
+
+// A parameter names its type by an OID, PostgreSQL's number for it. With 0, the server infers the type.
+const INFERRED = 0;
+/**
+ * PostgreSQL's type `unknown`. The host passes such bytes as text, unless the server expects a bytea. If we named
+ * bytea, a text column would silently store their hexadecimal digits.
+ */
+const UNTYPED_BYTES = 705;
+
+const isBytes = (value) => ArrayBuffer.isView(value) || value instanceof ArrayBuffer;
+
+export function toParameter(value) {
+  return { typeOid: isBytes(value) ? UNTYPED_BYTES : INFERRED, value: toText(value)?.toWellFormed() ?? null };
+}
+
+function toText(value) {
+  if (value == null) return null;
+  if (typeof value !== "object") return String(value);
+  if (isBytes(value)) return `\\x${toBytes(value).toHex()}`;
+  if (value instanceof Date) return formatDate(value);
+  if (Array.isArray(value)) return `{${Array.from(value, formatElement).join(",")}}`;
+  return typeof value.toPostgres === "function" ? toText(value.toPostgres(toText)) : JSON.stringify(value);
+}
+
+function formatElement(value) {
+  const text = toText(value);
+  if (text === null) return "NULL";
+  return Array.isArray(value) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
+}
+
+/** PostgreSQL's years have no sign, and its year before 1 is 1 BC. */
+function formatDate(date) {
+  const afterYear = date.toISOString().slice(-"-01-01T00:00:00.000Z".length, -1);
+  const year = date.getUTCFullYear();
+  return `${String(year < 1 ? 1 - year : year).padStart(4, "0")}${afterYear}+00:00${year < 1 ? " BC" : ""}`;
+}

@@ -1,0 +1,88 @@
+// Adds the globals that Node has and QuickJS lacks.
+import "./web/locale.js";
+
+import { clearTimeout, setImmediate, setInterval, setTimeout } from "../engine/event-loop.js";
+import { Promise, queueMicrotask, runAsync } from "../engine/promise.js";
+import { trackProxies } from "../engine/proxies.js";
+import { translateStackProperty } from "../engine/stack.js";
+import { Buffer } from "./node/buffer.js";
+import { performance, process } from "./node/process.js";
+import { structuredClone } from "./web/clone.js";
+import { console } from "./web/console.js";
+import { AbortController, AbortSignal, Event, EventTarget } from "./web/events.js";
+import { Request, Response } from "./web/http/body.js";
+import { fetch } from "./web/http/fetch.js";
+import { Blob, File, FormData } from "./web/http/forms.js";
+import { Headers } from "./web/http/headers.js";
+import { getRandomValues, random, randomUUID } from "./web/random.js";
+import { TextDecoder, TextEncoder } from "./web/text.js";
+import { URL, URLSearchParams } from "./web/url.js";
+
+const crypto = { getRandomValues, randomUUID };
+
+Object.assign(globalThis, { global: globalThis, console, crypto, fetch, process, structuredClone });
+// Every `async` function calls `__run_async`: see ../build/lowering.js.
+Object.assign(globalThis, { __run_async: runAsync, queueMicrotask, setTimeout, setInterval, setImmediate });
+Object.assign(globalThis, { clearTimeout, clearInterval: clearTimeout, clearImmediate: clearTimeout });
+Object.defineProperty(globalThis, "performance", { value: performance, writable: true, configurable: true });
+
+const classes = {
+  AbortController,
+  AbortSignal,
+  Blob,
+  Buffer,
+  Event,
+  EventTarget,
+  File,
+  FormData,
+  Headers,
+  Promise,
+  Request,
+  Response,
+};
+for (const [name, value] of Object.entries({ ...classes, TextDecoder, TextEncoder, URL, URLSearchParams })) {
+  // esbuild may rename a class, for example to `_Blob`. Libraries that check `constructor.name` wouldn't recognize it.
+  globalThis[name] = Object.defineProperty(value, "name", { value: name });
+}
+
+// Each loaded object makes the garbage collector slower, so these load at their first use.
+defineLazily(crypto, ["subtle"], () => require("./web/crypto/subtle.js"));
+defineLazily(globalThis, ["CryptoKey"], () => require("./web/crypto/subtle.js"));
+defineLazily(
+  globalThis,
+  [
+    "ReadableStream",
+    "WritableStream",
+    "TransformStream",
+    "ByteLengthQueuingStrategy",
+    "CountQueuingStrategy",
+    "TextDecoderStream",
+    "TextEncoderStream",
+  ],
+  () => require("./web/streams.js"),
+);
+
+Math.random = random;
+Error.stackTraceLimit = 40;
+translateStackProperty();
+trackProxies();
+
+// The engine's versions of these two use native promises, so they would never finish. See ../engine/promise.js.
+delete globalThis.AsyncDisposableStack;
+Array.fromAsync = async (items, map = (item) => item) => {
+  const all = [];
+  for await (const item of Symbol.asyncIterator in Object(items) ? items : Array.from(items))
+    all.push(await map(item, all.length));
+  return all;
+};
+
+/** Defines properties that call `load` when they are first read, and are ordinary properties from then on. */
+function defineLazily(object, names, load) {
+  for (const name of names) {
+    const set = (value) => {
+      Object.defineProperty(object, name, { value, writable: true, configurable: true });
+      return value;
+    };
+    Object.defineProperty(object, name, { get: () => set(load()[name]), set, configurable: true });
+  }
+}

@@ -1,0 +1,207 @@
+// The functions of node:fs that return their result. fs.js derives the others from them.
+import { fileError, readAt, readFile, withFile, withFolder, withNodeErrors, writeAt } from "../../engine/files.js";
+import { randomUUID } from "../web/random.js";
+import { toBytes } from "../web/text.js";
+import { asBuffer } from "./buffer.js";
+import paths from "./path.js";
+
+// Bits of `mode`, as in `fs.constants`.
+const W_OK = 2;
+const COPYFILE_EXCL = 1;
+
+const resolve = (path) =>
+  paths.resolve(path instanceof URL ? decodeURIComponent(path.pathname) : path instanceof Buffer ? String(path) : path);
+const optionsOf = (options) => (typeof options === "string" ? { encoding: options } : (options ?? {}));
+const bytesOf = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : toBytes(data));
+
+/** What directory entries and the status of a file have in common. */
+class Entry {
+  #type;
+
+  constructor(type, fields) {
+    this.#type = type;
+    Object.assign(this, fields);
+  }
+
+  isFile() {
+    return this.#type === "regular-file";
+  }
+
+  isDirectory() {
+    return this.#type === "directory";
+  }
+
+  isSymbolicLink() {
+    return false;
+  }
+}
+
+function toStatus({ type, size, dataModificationTimestamp: time }) {
+  const mtimeMs = time ? Number(time.seconds) * 1000 + time.nanoseconds / 1e6 : 0;
+  return new Entry(type, { size: Number(size), mtimeMs, mtime: new Date(mtimeMs) });
+}
+
+export function statSync(path, options) {
+  try {
+    return toStatus(withFolder(resolve(path), (folder, name) => folder.statAt({}, name)));
+  } catch (error) {
+    if (options?.throwIfNoEntry !== false || error.code !== "ENOENT") throw error;
+  }
+}
+
+export const lstatSync = statSync;
+export const realpathSync = (path) => {
+  statSync(path); // throws if it doesn't exist
+  return resolve(path);
+};
+
+export function accessSync(path, mode = 0) {
+  statSync(path);
+  if (mode & W_OK && !`${resolve(path)}/`.startsWith("/tmp/")) throw fileError("read-only", path);
+}
+
+export function existsSync(path) {
+  try {
+    return Boolean(statSync(path));
+  } catch {
+    return false;
+  }
+}
+
+/** By descriptor, a number that we make up. 0 to 2 are stdin, stdout and stderr. */
+const openFiles = new Map();
+let lastDescriptor = 2;
+
+function withOpenFile(descriptor, action) {
+  const open = openFiles.get(descriptor);
+  if (!open) throw fileError("bad-descriptor", descriptor);
+  return withNodeErrors(open.path, () => action(open));
+}
+
+export function openSync(path, flags = "r") {
+  if (!/^[rwa]x?\+?$/.test(flags)) throw new TypeError('unsupported flags; use a text such as "r", "w" or "a"');
+  const has = (letter) => flags.includes(letter);
+  const how = { create: !has("r"), truncate: has("w"), exclusive: has("x") };
+  const file = withFolder(resolve(path), (folder, name) =>
+    folder.openAt({}, name, how, { read: has("r") || has("+"), write: flags !== "r" }),
+  );
+  openFiles.set(++lastDescriptor, { file, path, position: 0, appends: has("a") });
+  return lastDescriptor;
+}
+
+export function closeSync(descriptor) {
+  withOpenFile(descriptor, ({ file }) => file[Symbol.dispose]());
+  openFiles.delete(descriptor);
+}
+
+export const fstatSync = (descriptor) => withOpenFile(descriptor, ({ file }) => toStatus(file.stat()));
+export const fsyncSync = () => {};
+
+/** With null or -1, a read or write continues where the last one ended. */
+const isPosition = (position) => position != null && position >= 0;
+
+export function readSync(descriptor, buffer, offset, length, position) {
+  if (typeof offset === "object") ({ offset, length, position } = offset ?? {});
+  const target = toBytes(buffer).subarray(offset).subarray(0, length);
+  return withOpenFile(descriptor, (open) => {
+    const count = readAt(open.file, target, Number(isPosition(position) ? position : open.position));
+    if (!isPosition(position)) open.position += count;
+    return count;
+  });
+}
+
+/**
+ * After text, `rest` is a position and an encoding. After bytes, it is an offset, a length and a position, or an object
+ * with them.
+ */
+export function writeSync(descriptor, data, ...rest) {
+  if (typeof rest[0] === "object" && rest[0]) rest = [rest[0].offset, rest[0].length, rest[0].position];
+  const isText = typeof data === "string";
+  const bytes = isText
+    ? bytesOf(data, rest[1])
+    : toBytes(data)
+        .subarray(rest[0] ?? 0)
+        .subarray(0, rest[1] ?? undefined);
+  const position = isText ? rest[0] : rest[2];
+
+  if (descriptor === 1 || descriptor === 2) {
+    (descriptor === 1 ? process.stdout : process.stderr).write(bytes);
+    return bytes.length;
+  }
+  return withOpenFile(descriptor, (open) => {
+    writeAt(
+      open.file,
+      bytes,
+      Number(open.appends ? open.file.stat().size : isPosition(position) ? position : open.position),
+    );
+    if (!isPosition(position)) open.position += bytes.length;
+    return bytes.length;
+  });
+}
+
+export function readFileSync(path, options) {
+  const [bytes, { encoding }] = [asBuffer(readFile(resolve(path))), optionsOf(options)];
+  return encoding ? bytes.toString(encoding) : bytes;
+}
+
+export function writeFileSync(path, data, options) {
+  const { encoding, flag = "w" } = optionsOf(options);
+  const [bytes, descriptor] = [bytesOf(data, encoding), openSync(path, flag)];
+  try {
+    writeSync(descriptor, bytes);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+export const appendFileSync = (path, data, options) => writeFileSync(path, data, { flag: "a", ...optionsOf(options) });
+export const copyFileSync = (from, to, mode) =>
+  writeFileSync(to, readFileSync(from), { flag: mode & COPYFILE_EXCL ? "wx" : "w" });
+export const unlinkSync = (path) => withFolder(resolve(path), (folder, name) => folder.unlinkFileAt(name));
+export const renameSync = (from, to) =>
+  withFolder(resolve(from), (folder, name) => withFolder(resolve(to), (...target) => folder.renameAt(name, ...target)));
+
+export function readdirSync(path, options) {
+  const entries = withFile(resolve(path), { directory: true }, { read: true }, (folder) => {
+    const [stream, found] = [folder.readDirectory(), []];
+    for (let entry; (entry = stream.readDirectoryEntry());)
+      found.push(new Entry(entry.type, { name: entry.name, parentPath: path }));
+    stream[Symbol.dispose]();
+    return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  });
+
+  const folders = options?.recursive ? entries.filter((entry) => entry.isDirectory()) : [];
+  const all = entries.concat(
+    folders.flatMap(({ name }) => readdirSync(paths.join(path, name), { recursive: true, withFileTypes: true })),
+  );
+  return options?.withFileTypes
+    ? all
+    : all.map(({ name, parentPath }) => paths.relative(resolve(path), paths.join(resolve(parentPath), name)));
+}
+
+export function mkdirSync(path, options) {
+  const folder = resolve(path);
+  if (options?.recursive && statSync(folder, { throwIfNoEntry: false })?.isDirectory()) return undefined;
+
+  // With `recursive`, Node returns the first folder that it had to create.
+  const first = options?.recursive && (mkdirSync(paths.dirname(folder), options) ?? folder);
+  withFolder(folder, (parent, name) => parent.createDirectoryAt(name));
+  return first || undefined;
+}
+
+export function mkdtempSync(prefix) {
+  const path = prefix + randomUUID().slice(0, 6);
+  mkdirSync(path);
+  return path;
+}
+
+export function rmdirSync(path, options) {
+  if (options?.recursive) for (const name of readdirSync(path)) rmSync(paths.join(resolve(path), name), options);
+  withFolder(resolve(path), (folder, name) => folder.removeDirectoryAt(name));
+}
+
+export function rmSync(path, options) {
+  const status = statSync(path, { throwIfNoEntry: !options?.force });
+  if (status?.isDirectory() && options?.recursive) rmdirSync(path, options);
+  else if (status) unlinkSync(path);
+}

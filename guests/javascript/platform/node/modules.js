@@ -1,0 +1,118 @@
+// The modules that the runtime provides: Node's, "pumphouse", and replacements for a few packages, such as pg. Each
+// is loaded when it's first imported.
+//
+// In this folder, a name such as "buffer" or "events" means the package for browsers in ../../package.json.
+import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../../sdk/pumphouse.js";
+import { FRAMEWORK, framework } from "../../triggers/cloud-run/framework.js";
+import { Buffer } from "./buffer.js";
+import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
+
+const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
+const load = (name) => requireBuiltin(name);
+
+let publish, pool;
+
+/** Handlers that don't use `publish` or `sql` never load their code. */
+const pumphouse = {
+  ...{ DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting },
+  get publish() {
+    return (publish ??= require("../../sdk/publish.js").publish);
+  },
+  get sql() {
+    // The runtime owns this pool, so it stays usable after `end()`.
+    return (pool ??= Object.defineProperty(new (load("pg").Pool)(), "ending", { get: () => false, set() {} }));
+  },
+};
+
+const MODULES = {
+  [FRAMEWORK]: () => framework,
+  assert: () => require("assert"),
+  "assert/strict": () => load("assert").strict,
+  async_hooks: () => require("./async_hooks.js"),
+  buffer: () => ({
+    ...require("buffer"),
+    ...globals("Blob", "File", "atob", "btoa"),
+    Buffer,
+    constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 },
+  }),
+  child_process: () => refuseOthers("child_process", { spawnSync }),
+  "cls-hooked": () => require("../../libraries/cls-hooked/namespaces.js"),
+  "cls-hooked/context": () => load("cls-hooked"),
+  console: () => console,
+  constants: () => load("fs").constants,
+  crypto: () => require("./crypto.js"),
+  diagnostics_channel: () => require("./diagnostics_channel.js"),
+  dns: () => require("./dns.js").default,
+  "dns/promises": () => load("dns").promises,
+  events: () => require("./events.js").default,
+  fs: () => require("./fs.js").default,
+  "fs/promises": () => load("fs").promises,
+  http: () => require("./http.js").createModule("http:"),
+  https: () => require("./http.js").createModule("https:"),
+  module: () =>
+    refuseOthers("module", { createRequire: () => __require_external, builtinModules: Object.keys(MODULES) }),
+  net: () => refuseOthers("net", require("./net.js")),
+  os: () => refuseOthers("os", require("./os.js")),
+  path: () => require("./path.js").default,
+  "path/posix": () => load("path"),
+  perf_hooks: () => refuseOthers("perf_hooks", { performance }),
+  pg: () => require("../../libraries/pg/pg.js"),
+  process: () => process,
+  pumphouse: () => pumphouse,
+  "pumphouse/aws-sdk": () => require("../../libraries/aws-sdk/direct.js"),
+  "pumphouse/google": () => require("../../libraries/google-gax/rest.js"),
+  // The package url already brings it.
+  punycode: () => require("punycode"),
+  querystring: () => require("./querystring.js"),
+  readline: () => refuseOthers("readline", require("./readline.js")),
+  stream: () => require("./stream.js").default,
+  "stream/consumers": () => require("./stream.js").consumers,
+  "stream/promises": () => load("stream").promises,
+  "stream/web": () => require("../web/streams.js"),
+  string_decoder: () => require("string_decoder"),
+  timers: () => ({
+    ...globals("setTimeout", "setInterval", "setImmediate", "clearTimeout", "clearInterval", "clearImmediate"),
+    promises: load("timers/promises"),
+  }),
+  "timers/promises": () => require("./timers.js"),
+  tls: () => refuseOthers("tls", require("./tls.js")),
+  tty: () => refuseOthers("tty", { isatty: () => false }),
+  url: () => require("./url.js"),
+  util: () => require("./util.js").default,
+  "util/types": () => load("util").types,
+  v8: () => refuseOthers("v8", { getHeapStatistics }),
+  worker_threads: () =>
+    refuseOthers("worker_threads", { isMainThread: true, parentPort: null, threadId: 0, workerData: null }),
+  zlib: () => require("./zlib.js"),
+};
+
+/** Modules that libraries can import, but of which nothing works. */
+const EMPTY_MODULES = "cluster dgram domain http2 inspector readline/promises repl vm".split(" ");
+
+/** As in Node, a program that can't start is a result, and not an exception. Callers take their fallback from that. */
+function spawnSync() {
+  const error = unsupportedError("child_process.spawnSync", UNSUPPORTED.child_process);
+  return { error, pid: 0, status: null, signal: null, output: null, stdout: null, stderr: null };
+}
+
+/** Clients limit the size of responses by the size of the heap. */
+const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
+
+const loaded = new Map();
+
+export function requireBuiltin(specifier) {
+  const name = specifier.replace(/^node:/, "");
+  if (loaded.has(name)) return loaded.get(name);
+
+  const isKnown = Object.hasOwn(MODULES, name);
+  if (!isKnown && !EMPTY_MODULES.includes(name)) {
+    const reason = name.endsWith(".node") ? "native addons can't run" : "the build didn't bundle it";
+    throw Object.assign(new Error(`Cannot find module '${specifier}': ${reason}`), { code: "MODULE_NOT_FOUND" });
+  }
+
+  const module = isKnown ? MODULES[name]() : refuseOthers(name);
+  // Our files are ES modules, whose exports are read-only. With a plain copy, libraries can patch them, and
+  // `import crypto from "crypto"` gets the whole module, as in Node.
+  loaded.set(name, module.__esModule ? { ...module } : module);
+  return loaded.get(name);
+}

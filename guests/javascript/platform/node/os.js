@@ -1,0 +1,27 @@
+// node:os. It describes the sandbox, never the host's machine.
+import lambda from "pumphouse:aws/lambda@1.0.0";
+
+import { throwIfBuilding } from "../../engine/snapshot.js";
+
+export const EOL = "\n";
+export const constants = { signals: {}, errno: {} };
+export const arch = () => process.arch;
+export const availableParallelism = () => 1;
+export const cpus = () => [];
+export const endianness = () => "LE";
+export const homedir = () => process.env.HOME ?? "/";
+export const hostname = () => "pumphouse";
+export const loadavg = () => [0, 0, 0];
+export const networkInterfaces = () => ({});
+export const platform = () => process.platform;
+export const release = () => "0.0.0";
+export const tmpdir = () => "/tmp";
+export const type = () => "Linux";
+export const uptime = () => process.uptime();
+export const freemem = () => totalmem() - process.memoryUsage().rss;
+
+/** The host gives the handler's limit in MiB. */
+export function totalmem() {
+  throwIfBuilding();
+  return lambda.getContext().memoryLimit * 2 ** 20;
+}

@@ -1,0 +1,115 @@
+// The globals `process` and `performance`.
+import environment from "wasi:cli/environment@0.2.12";
+
+import EventEmitter from "events";
+
+import { now } from "../../engine/event-loop.js";
+import { nextTick } from "../../engine/promise.js";
+import { snapshot, throwIfBuilding } from "../../engine/snapshot.js";
+import { printOutput } from "../web/console.js";
+import { refuse } from "./unsupported.js";
+
+const variables = {};
+let startedAt;
+
+function noteRead(name) {
+  if (snapshot.isBuilding && typeof name === "string") snapshot.variables.add(name);
+}
+
+/**
+ * `process.env`. During the build, it records what libraries read: see engine/libraries.js. It can't be swapped for
+ * a plain object later, because libraries keep a reference to it.
+ */
+const env = new Proxy(variables, {
+  get(_, name) {
+    noteRead(name);
+    return variables[name];
+  },
+  has(_, name) {
+    noteRead(name);
+    return name in variables;
+  },
+  getOwnPropertyDescriptor(_, name) {
+    noteRead(name);
+    return Reflect.getOwnPropertyDescriptor(variables, name);
+  },
+  ownKeys() {
+    // A library that lists the variables may depend on any of them.
+    throwIfBuilding();
+    return Reflect.ownKeys(variables);
+  },
+  set(_, name, value) {
+    throwIfBuilding();
+    if (snapshot.variables.has(name)) snapshot.isOutdated = true;
+    return Reflect.set(variables, name, String(value));
+  },
+});
+
+/** Reads the instance's environment, and returns the names. */
+export function startProcess() {
+  startedAt ??= now();
+  for (const [name, value] of environment.getEnvironment()) variables[name] = value;
+  if (variables.TZ && !/^:?(Etc\/)?(UTC|GMT)$/.test(variables.TZ))
+    throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
+  return Object.keys(variables);
+}
+
+/** Milliseconds since the instance started. */
+const elapsed = () => {
+  throwIfBuilding();
+  return now() - startedAt;
+};
+
+export const performance = {
+  now: elapsed,
+  get timeOrigin() {
+    return Date.now() - elapsed();
+  },
+};
+
+function hrtime([seconds, nanoseconds] = [0, 0]) {
+  const total = Math.round(elapsed() * 1e6) - seconds * 1e9 - nanoseconds;
+  return [Math.floor(total / 1e9), total % 1e9];
+}
+hrtime.bigint = () => BigInt(Math.round(elapsed() * 1e6));
+
+/** Creates `stdout` or `stderr`. Its lines go to the host's log, with this level. */
+function output(fd, level) {
+  function write(chunk, ...rest) {
+    printOutput(level, typeof chunk === "string" ? chunk : Buffer.from(chunk).toString());
+    if (typeof rest.at(-1) === "function") nextTick(rest.at(-1));
+    return true;
+  }
+  return Object.assign(new EventEmitter(), { fd, write, writable: true, isTTY: false });
+}
+
+// The version of Node that we claim to be, because libraries choose their code by it.
+const VERSION = "22.22.0";
+
+export const process = Object.assign(new EventEmitter(), {
+  env,
+  hrtime,
+  nextTick,
+  arch: "wasm32",
+  platform: "linux",
+  title: "pumphouse",
+  pid: 1,
+  argv: ["pumphouse", "/"],
+  execArgv: [],
+  execPath: "/pumphouse",
+  version: `v${VERSION}`,
+  versions: { node: VERSION },
+  release: { name: "node" },
+  stdout: output(1, "info"),
+  stderr: output(2, "error"),
+  cwd: () => "/",
+  uptime: () => elapsed() / 1000,
+  emitWarning: (warning) => console.warn(warning),
+  exit: refuse("process.exit()", "return or throw"),
+  memoryUsage() {
+    // componentize-qjs provides this global.
+    const { mallocSize, memoryUsedSize } = __cqjs.getMemoryUsage();
+    return { rss: mallocSize, heapTotal: mallocSize, heapUsed: memoryUsedSize, external: 0, arrayBuffers: 0 };
+  },
+  [Symbol.toStringTag]: "process",
+});

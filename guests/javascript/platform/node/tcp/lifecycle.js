@@ -1,0 +1,177 @@
+// What happens to connections at the start and the end of a message. ADR 101 has the reasons.
+//
+// engine/main.js reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
+import lambda from "pumphouse:aws/lambda@1.0.0";
+
+import {
+  expireMessageScope,
+  hasShortTimers,
+  hasTimers,
+  hasTimersBetween,
+  isMessageWork,
+  lastTimerId,
+  runBetweenMessages,
+  runShortTimers,
+  runUntil,
+  setSockets,
+  startTimeout,
+} from "../../../engine/event-loop.js";
+import { runMicrotasks, trackPromises, unsettled } from "../../../engine/promise.js";
+import { hasPendingCommands } from "./commands.js";
+
+// A client creates the promise of its first command before it connects.
+trackPromises(isMessageWork);
+
+/** How long an ack waits for a server if no command seems to depend on it. Some protocols have no replies. */
+const MAX_SILENCE_MILLISECONDS = 1000;
+/** We stop waiting this long before the deadline, because the host's error would have no advice. */
+const DEADLINE_MARGIN_MILLISECONDS = 250;
+/** A server may send a last message before it closes. But one that floods must not hold up the handler. */
+const MAX_EVENTS_BETWEEN_MESSAGES = 8;
+
+let open = [];
+/** Has `{ server, timerId }` for each broken connection that no new one has replaced. `timerId` tells when it broke. */
+let losses = [];
+/** These servers didn't answer while an ack waited. Until they send something, later acks wait only for known commands. */
+const silentServers = new Set();
+/** The servers that have sent something since `waitForServers` started. */
+const activeServers = new Set();
+/** Whether this message's ack has found a command that waits for a server. */
+let hasFoundCommand = false;
+/** Whether an ack has given up on a promise that no server seemed to owe. Some promises never settle. */
+let hasStrayPromises = false;
+const warnings = new Set();
+
+export function warnOnce(text) {
+  if (warnings.has(text)) return;
+  warnings.add(text);
+  console.warn(text);
+}
+
+export function noteOpened(connection) {
+  setSockets(lifecycle);
+  open = [...open, connection];
+  const at = losses.findLastIndex(({ server }) => server === connection.server);
+  // Of several clients, we don't know which one this is. The oldest loss covers the timers of all the others.
+  if (at >= 0) losses.splice(at, 1);
+}
+
+export const noteClosed = (connection) => void (open = open.filter((other) => other !== connection));
+
+export const noteLost = ({ server }) => void losses.push({ server, timerId: lastTimerId });
+
+export function noteInput(server) {
+  activeServers.add(server);
+  silentServers.delete(server);
+}
+
+const hasOutput = (connection) => connection.hasOutput;
+const isActive = (connection) => connection.expectsInput || connection.isConnecting || connection.hasOutput;
+const isWaiting = (connection) => connection.isWaiting;
+/** A client queues its commands while it waits to reconnect. We can't tell which timer is its own. */
+const mayReconnect = ({ timerId }) => hasTimersBetween(timerId, Infinity);
+
+/** The servers that owe a reply, or to which a client is about to reconnect. */
+const listAwaitedServers = () => [...open.filter(isWaiting), ...losses.filter(mayReconnect)].map(({ server }) => server);
+
+/** Whether an ack could lose a command. */
+function mustWait() {
+  const waiting = open.filter((connection) => connection.needsServer);
+  if (waiting.some((connection) => connection.isInDialogue)) return true;
+  if (!hasPendingCommands()) return false;
+
+  // Replies may come in parts, so input doesn't end the wait. Only the promises do.
+  if (waiting.length > 0 || losses.some(mayReconnect)) hasFoundCommand = true;
+  return hasFoundCommand || hasShortTimers();
+}
+
+function shouldWait() {
+  if (mustWait() || (!hasStrayPromises && hasPendingCommands())) return true;
+  return listAwaitedServers().some((server) => !silentServers.has(server));
+}
+
+function checkConnections() {
+  const connections = open;
+  for (let at = 0; at < connections.length; at++) {
+    const connection = connections[at];
+    connection.isOpenedByMessage = false;
+    for (let count = 0; count < MAX_EVENTS_BETWEEN_MESSAGES && connection.check(); count++) runMicrotasks();
+    if (connection.isOverdue && connection.hasReceived) connection.failOverdue();
+  }
+}
+
+/** Waits for a limited time. Then gives up on silent servers, unless that could lose a command. */
+function waitForServers() {
+  const untilDeadline = Number(lambda.getContext().remainingMilliseconds);
+  const remaining = Math.max(untilDeadline - DEADLINE_MARGIN_MILLISECONDS, untilDeadline / 2);
+  const isLastWait = remaining <= MAX_SILENCE_MILLISECONDS;
+  const awaited = listAwaitedServers();
+  activeServers.clear();
+
+  let isLate = false;
+  const timer = startTimeout(() => (isLate = true), Math.min(remaining, MAX_SILENCE_MILLISECONDS));
+  runUntil(() => isLate || !shouldWait());
+  timer.close();
+  if (!isLate) return;
+
+  const servers = [...new Set(listAwaitedServers())];
+  if (mustWait()) {
+    if (!isLastWait) return;
+    throw new Error(
+      `the handler answered, but a command for ${servers.join(" or ") || "a socket"} didn't finish before the deadline; ` +
+        "`await` it, with the client's timeout if it may fail, or call unref() on a socket that gets no replies",
+    );
+  }
+
+  if (hasPendingCommands()) {
+    hasStrayPromises = true;
+    warnOnce("the handler answered before one of its promises had settled; is an `await` missing?");
+  }
+  for (const server of servers) {
+    if (!isLastWait && (activeServers.has(server) || !awaited.includes(server))) continue;
+    silentServers.add(server);
+    warnOnce(`the handler answered while ${server} was silent or unreachable; is an \`await\` missing?`);
+  }
+}
+
+const lifecycle = {
+  /** Whether a socket would keep Node running. */
+  hasOpen: () => open.some((connection) => connection.isReferenced),
+
+  /** Lets clients notice the connections that have closed. Throws errors that nothing has caught. */
+  startMessage: () => runBetweenMessages(checkConnections),
+
+  /** Sends what the handler has written. Before an ack, also completes the commands that it didn't await. */
+  finish(isAck) {
+    if (unsettled.size === 0 && losses.length === 0 && !open.some(isActive)) return;
+
+    hasFoundCommand = false;
+    for (;;) {
+      if (open.some(hasOutput)) runUntil(() => !open.some(hasOutput));
+      else if (isAck && shouldWait()) waitForServers();
+      else break;
+      runShortTimers();
+    }
+    losses = losses.filter(mayReconnect);
+  },
+
+  endWithAck() {
+    for (let at = 0; at < open.length; at++) if (open[at].expectsInput) open[at].markOverdue();
+  },
+
+  /** The host now drops the instance, unless the call has rejected its message without connecting or writing. */
+  endWithoutAck() {
+    expireMessageScope();
+    // `endMessage` would drop these tasks, and a client could wait for one of them forever.
+    runMicrotasks((error) => console.error(error));
+  },
+
+  mayHaveQueuedCommands: () => unsettled.size > 0 || hasTimers() || listAwaitedServers().length > 0,
+
+  /** For the cases in which engine/main.js loads the modules again. */
+  abandon() {
+    for (const connection of open) connection.abandon();
+    losses = [];
+    setSockets(undefined);
+  },
+};

@@ -1,0 +1,63 @@
+// node:util: the package `util`, and what Node has added since. `inspect` and `format` come from another package, which
+// has Node's own code.
+import util from "util";
+
+import { isProxy } from "../../engine/proxies.js";
+
+const CUSTOM = Symbol.for("nodejs.util.promisify.custom");
+
+let loaded;
+
+/** Loads that package at its first use. It's large, and many libraries import its functions without calling them. */
+function formatter() {
+  if (loaded) return loaded;
+  // It reads all of the language's globals while it loads, and would throw because QuickJS lacks this one.
+  globalThis.Atomics = {};
+  loaded = require("node-inspect-extracted");
+  delete globalThis.Atomics;
+  return loaded;
+}
+
+const inspect = Object.assign((...values) => formatter().inspect(...values), {
+  custom: Symbol.for("nodejs.util.inspect.custom"),
+  defaultOptions: {},
+});
+
+function promisify(original) {
+  if (typeof original !== "function") throw new TypeError("promisify() takes a function");
+  // These take their callback first, and not last.
+  if (original === setTimeout || original === setImmediate)
+    return require("./timers.js")[original === setTimeout ? "setTimeout" : "setImmediate"];
+
+  function promising(...values) {
+    return new Promise((resolve, reject) =>
+      original.call(this, ...values, (error, value) => (error ? reject(error) : resolve(value))),
+    );
+  }
+  return original[CUSTOM] ?? promising;
+}
+
+function inherits(child, parent) {
+  child.super_ = parent;
+  Object.setPrototypeOf(child.prototype, parent.prototype);
+}
+
+export default {
+  ...util,
+  TextDecoder,
+  TextEncoder,
+  inherits,
+  inspect,
+  promisify: Object.assign(promisify, { custom: CUSTOM }),
+  debuglog: () => Object.assign(() => {}, { enabled: false }),
+  format: (...values) => formatter().format(...values),
+  formatWithOptions: (...values) => formatter().formatWithOptions(...values),
+  stripVTControlCharacters: (text) => formatter().stripVTControlCharacters(text),
+  isDeepStrictEqual: (a, b) => require("assert/build/internal/util/comparisons.js").isDeepStrictEqual(a, b),
+  types: {
+    ...util.types,
+    isProxy,
+    isKeyObject: (value) => value?.[Symbol.toStringTag] === "KeyObject",
+    isCryptoKey: (value) => value?.[Symbol.toStringTag] === "CryptoKey",
+  },
+};

@@ -1,0 +1,79 @@
+// The body of a response while it arrives. It needs no stream unless the handler asks for one.
+import { fail, fulfill, pending } from "../../../engine/promise.js";
+import { concat } from "../text.js";
+
+/**
+ * We read this much before the handler asks. Otherwise a small response that nobody reads would keep its handles and
+ * its connection.
+ */
+const MAX_UNREAD_BYTES = 64 * 1024;
+
+export class Download {
+  #exchange;
+  #chunks = [];
+  #unread = 0;
+  #isComplete = false;
+  #failure;
+  #wantsAll = false;
+  /** Continues the reader, `readAll` or the stream, when it has something to do. */
+  #wake;
+
+  constructor(exchange) {
+    this.#exchange = exchange;
+  }
+
+  add(bytes) {
+    this.#chunks.push(bytes);
+    this.#unread += bytes.length;
+    if (this.#wantsAll) return;
+    if (this.#unread >= MAX_UNREAD_BYTES) this.#exchange.pause();
+    this.#wake?.();
+  }
+
+  end(rest) {
+    if (rest) this.#chunks.push(rest);
+    this.#isComplete = true;
+    this.#exchange = undefined;
+    this.#wake?.();
+  }
+
+  fail(error) {
+    this.#failure = { error };
+    this.#wake?.();
+  }
+
+  /** Returns a promise for what `convert` makes of all bytes. */
+  readAll(convert) {
+    const promise = pending();
+    this.#wantsAll = true;
+    this.#wake = () => {
+      this.#wake = undefined;
+      try {
+        if (this.#failure) throw this.#failure.error;
+        fulfill(promise, convert(concat(this.#chunks.splice(0))));
+      } catch (error) {
+        fail(promise, error);
+      }
+    };
+
+    if (this.#isComplete || this.#failure) this.#wake();
+    else this.#exchange.resume();
+    return promise;
+  }
+
+  toStream() {
+    const pull = async (stream) => {
+      while (this.#chunks.length === 0 && !this.#isComplete && !this.#failure) {
+        this.#exchange.resume();
+        await new Promise((resolve) => (this.#wake = resolve));
+      }
+
+      if (this.#failure) throw this.#failure.error;
+      if (this.#chunks.length === 0) return stream.close();
+      this.#unread -= this.#chunks[0].length;
+      stream.enqueue(this.#chunks.shift());
+    };
+    // This class already reads ahead. `highWaterMark: 0` keeps the stream from buffering even more.
+    return new ReadableStream({ pull, cancel: () => this.#exchange?.close() }, { highWaterMark: 0 });
+  }
+}

@@ -1,0 +1,123 @@
+// Converts between text and bytes. The host does UTF-8, which is much faster than a loop in JavaScript.
+import host from "pumphouse:native/text@1.0.0";
+
+import { snapshot, throwIfBuilding } from "../../engine/snapshot.js";
+
+/** The most that a function of `pumphouse:native` accepts. */
+export const MAX_NATIVE_BYTES = 256 * 1024;
+/** A string of this length always fits, because each of its units needs at most three bytes. */
+const MAX_CHARACTERS = 64 * 1024;
+
+/** One byte for each character. Throws if one is above U+00FF. The way through Base64 uses only native functions. */
+export const encodeLatin1 = (text) => Uint8Array.fromBase64(btoa(text));
+export const decodeLatin1 = (bytes) => atob(bytes.toBase64());
+
+export function encode(text) {
+  text = text.toWellFormed();
+  // The build has no host. `encodeURI` writes the bytes of UTF-8 as `%C3%A9`, and `unescape` makes each a character.
+  if (snapshot.isBuilding) return encodeLatin1(unescape(encodeURI(text)));
+  if (text.length <= MAX_CHARACTERS) return host.encode(text);
+
+  const parts = [];
+  for (let start = 0, end; start < text.length; start = end) {
+    end = start + MAX_CHARACTERS;
+    // Keeps the two halves of a surrogate pair together.
+    if (text.codePointAt(end - 1) > 0xffff) end--;
+    parts.push(host.encode(text.slice(start, end)));
+  }
+  return concat(parts);
+}
+
+/** Invalid bytes become U+FFFD. With `isStrict`, the result is null instead. */
+export function decode(bytes, isStrict = false) {
+  if (snapshot.isBuilding) return decodeWithoutHost(bytes);
+  if (bytes.length <= MAX_NATIVE_BYTES) return host.decode(bytes, isStrict) ?? null;
+
+  const parts = [];
+  for (let start = 0, end; start < bytes.length; start = end) {
+    end = start + MAX_NATIVE_BYTES < bytes.length ? characterBoundary(bytes, start + MAX_NATIVE_BYTES) : bytes.length;
+    parts.push(host.decode(bytes.subarray(start, end), isStrict) ?? null);
+  }
+  return parts.includes(null) ? null : parts.join("");
+}
+
+/** The reverse of the trick in `encode`. It can't replace invalid bytes, so it leaves those to an instance. */
+function decodeWithoutHost(bytes) {
+  try {
+    return decodeURIComponent(escape(decodeLatin1(bytes)));
+  } catch {
+    throwIfBuilding();
+  }
+}
+
+/**
+ * Returns `end`, or the start of the character that `end` would split. In UTF-8, a character of several bytes starts
+ * with a byte from 0xc0 on, which tells its length. Its other bytes are between 0x80 and 0xbf.
+ */
+function characterBoundary(bytes, end) {
+  for (let at = end - 1; at >= end - 3 && bytes[at] >= 0x80; at--) {
+    if (bytes[at] < 0xc0) continue;
+    const length = bytes[at] >= 0xf0 ? 4 : bytes[at] >= 0xe0 ? 3 : 2;
+    return at + length > end ? at : end;
+  }
+  return end;
+}
+
+/** A single part isn't copied. */
+export function concat(parts) {
+  if (parts.length === 1) return parts[0];
+
+  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
+  for (let index = 0, at = 0; index < parts.length; index++) {
+    bytes.set(parts[index], at);
+    at += parts[index].length;
+  }
+  return bytes;
+}
+
+/** Returns a view of the same memory. */
+export function toBytes(data) {
+  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
+  if (data instanceof ArrayBuffer) return new Uint8Array(data);
+  throw new TypeError("expected bytes, such as a Uint8Array");
+}
+
+export class TextEncoder {
+  encoding = "utf-8";
+
+  encode(text = "") {
+    return encode(String(text));
+  }
+
+  encodeInto(text, target) {
+    const bytes = encode(text);
+    const written = bytes.length <= target.length ? bytes.length : characterBoundary(bytes, target.length);
+    target.set(bytes.subarray(0, written));
+    return { read: written === bytes.length ? text.length : decode(bytes.subarray(0, written)).length, written };
+  }
+}
+
+export class TextDecoder {
+  encoding = "utf-8";
+  /** The first bytes of a character that the next chunk completes. */
+  #incomplete = [];
+  /** A byte order mark (BOM) is removed only at the start of a stream. */
+  #isAtStart = true;
+
+  constructor(encoding = "utf-8", { fatal = false, ignoreBOM = false } = {}) {
+    if (!/^utf-?8$/i.test(encoding)) throw new RangeError(`TextDecoder supports only UTF-8, not ${encoding}`);
+    Object.assign(this, { fatal, ignoreBOM });
+  }
+
+  decode(data = new Uint8Array(), { stream = false } = {}) {
+    const bytes = this.#incomplete.length > 0 ? concat([this.#incomplete, toBytes(data)]) : toBytes(data);
+    const end = stream ? characterBoundary(bytes, bytes.length) : bytes.length;
+    const skipsBOM = this.#isAtStart && !this.ignoreBOM;
+    this.#incomplete = bytes.slice(end);
+    this.#isAtStart = !stream || (this.#isAtStart && end === 0);
+
+    const text = decode(bytes.subarray(0, end), Boolean(this.fatal));
+    if (text === null) throw new TypeError("the data isn't UTF-8");
+    return skipsBOM && text[0] === "\ufeff" ? text.slice(1) : text;
+  }
+}

@@ -1,0 +1,47 @@
+// Implements `publish`. The host buffers the message, and sends it when the handler answers `ack`.
+import host from "pumphouse:handler/publisher@1.0.0";
+
+import { throwIfLoading } from "../engine/event-loop.js";
+import { encode, toBytes } from "../platform/web/text.js";
+import { toWholeMilliseconds } from "./pumphouse.js";
+
+const toText = (value) => (value == null ? null : String(value).toWellFormed());
+
+export function publish(destination, body, { headers, contentType, orderingKey, delay, ...others } = {}) {
+  throwIfLoading("publish()");
+  const [unknown] = Object.keys(others);
+  if (unknown)
+    throw new TypeError(`publish() has no option "${unknown}"; expected headers, contentType, orderingKey or delay`);
+
+  const isBytes = ArrayBuffer.isView(body) || body instanceof ArrayBuffer;
+  const isJson = !isBytes && typeof body !== "string";
+  const message = {
+    body: isBytes ? toBytes(body) : encode(isJson ? toJson(body) : body),
+    headers: toPairs(headers ?? []),
+    contentType: toText(contentType ?? (isJson ? "application/json" : null)),
+    orderingKey: toText(orderingKey),
+    delay: delay == null ? null : toWholeMilliseconds(delay, "the option delay"),
+  };
+
+  try {
+    host.publish(String(destination).toWellFormed(), message);
+  } catch (error) {
+    throw typeof error.payload === "string" ? new Error(error.payload) : error;
+  }
+}
+
+function toJson(body) {
+  // A promise, a Map or a Blob would become `{}`.
+  const kind = body?.toJSON ? undefined : body?.[Symbol.toStringTag];
+  const json = kind ? undefined : JSON.stringify(body);
+  if (json === undefined)
+    throw new TypeError(`publish() takes text, bytes or a value for JSON as the body, not ${kind ?? typeof body}`);
+  return json;
+}
+
+function toPairs(headers) {
+  const pairs = Symbol.iterator in headers ? Array.from(headers) : Object.entries(headers);
+  return pairs
+    .filter(([, value]) => value != null)
+    .map(([name, value]) => [String(name).toWellFormed(), toText(value)]);
+}

@@ -1,0 +1,49 @@
+// The answers, settings and secrets that a handler imports from "pumphouse". pumphouse.d.ts documents them.
+import secrets from "pumphouse:handler/secrets@1.0.0";
+import subscription from "pumphouse:handler/subscription@1.0.0";
+import settings from "wasi:config/store@0.2.0-rc.1";
+
+import { throwIfBuilding } from "../engine/snapshot.js";
+
+export class Unacceptable extends Error {}
+export class DeliveryError extends Error {}
+
+export const ack = () => ({ tag: "ack" });
+
+export function defer(milliseconds = null) {
+  return { tag: "defer", val: milliseconds === null ? null : toWholeMilliseconds(milliseconds, "defer()") };
+}
+
+export function hold(milliseconds) {
+  throwIfBuilding();
+  subscription.hold(toWholeMilliseconds(milliseconds, "hold()"));
+}
+
+/** Checks a number of milliseconds, and rounds it up to the host's integer. `caller` is for the error. */
+export function toWholeMilliseconds(milliseconds, caller) {
+  if (typeof milliseconds !== "number" || !(milliseconds >= 0)) {
+    throw new TypeError(`${caller} takes a number of milliseconds, 0 or more`);
+  }
+  return BigInt(Math.min(Math.ceil(milliseconds), Number.MAX_SAFE_INTEGER));
+}
+
+export function reject(description = "") {
+  return { tag: "reject", val: { reason: "none", description: String(description).toWellFormed() } };
+}
+
+export function secret(key) {
+  throwIfBuilding();
+  const value = secrets.get(String(key).toWellFormed());
+  return value ?? missing(`secret "${key}"`);
+}
+
+export function setting(key, fallback) {
+  throwIfBuilding();
+  const value = settings.get(String(key).toWellFormed()) ?? fallback;
+  return value === undefined ? missing(`setting "${key}"`) : value;
+}
+
+// The host adds the advice.
+function missing(what) {
+  throw new Error(`no ${what}`);
+}

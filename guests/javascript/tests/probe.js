@@ -1,0 +1,110 @@
+// For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
+// compile only one component. A case reports its result as a rejection.
+import { handle as orders } from "../examples/orders/handler.ts";
+import { ack, defer, hold, reject, setting } from "pumphouse";
+import { handle as s3 } from "../examples/s3/handler.js";
+import { handle as webhook } from "../examples/webhook/handler.js";
+import { useCrypto } from "./probe/crypto.js";
+import { useGlobals } from "./probe/globals.js";
+import { occupyHandles, useHandles } from "./probe/handles.js";
+import { useHttp } from "./probe/http.js";
+import { assignUndeclared, libraries } from "./probe/libraries.js";
+import { useModules } from "./probe/modules.js";
+import { price } from "./probe/pricing.js";
+import { readNotes, sendBadHeaders, sendOnly } from "./probe/requests.js";
+import { checkSharing } from "./probe/sharing.js";
+import { socketCases } from "./probe/socket-cases.js";
+import { useSockets } from "./probe/sockets.js";
+import { useUnsupported } from "./probe/unsupported.js";
+
+export { background } from "./probe/google.js";
+export { handler } from "./probe/lambda.js";
+
+if (process.env.IMPORT_ERROR) throw new Error(process.env.IMPORT_ERROR); // place: load
+
+const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+let calls = await Promise.resolve(0);
+let isCached = false;
+
+const compare = (use) => async () => reject(await use());
+
+const cases = {
+  s3,
+  webhook,
+  globals: compare(useGlobals),
+  modules: compare(useModules),
+  crypto: compare(useCrypto),
+  http: compare(useHttp),
+  sockets: compare(useSockets),
+  ...socketCases,
+  unsupported: async () => reject(await useUnsupported()),
+  libraries: () => reject(JSON.stringify(libraries)),
+  strict: () => assignUndeclared(),
+  sharing: () => (checkSharing(), ack()),
+  count: () => reject(++calls),
+  cache() {
+    const before = isCached;
+    isCached = true;
+    setTimeout(() => (isCached = false), 5).unref();
+    return reject(before);
+  },
+  abandon() {
+    for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`);
+    return ack();
+  },
+  send: (message) => sendOnly(message.json()).then(() => ack()),
+  notes: async () => reject(await readNotes()),
+  "bad-headers": async (message) => reject(await sendBadHeaders(message.json())),
+  occupy: (message) => (occupyHandles(message.json()), ack()),
+  handles: () => useHandles().then(() => ack()),
+  random: () => reject(Math.random()),
+  json: async (message) => reject(JSON.stringify(message.json()).length),
+  parse: (message) => reject(JSON.parse(message.body).city),
+  size: async (message) => reject(await message.body.length),
+  records(message) {
+    for (const record of message.json().Records) console.log(record); // place: records
+  },
+  async destructuring(message) {
+    await sleep(1);
+    const { city } = message.json().address; // place: destructuring
+  },
+  unawaited() {
+    Promise.reject(new RangeError("lost")); // place: unawaited
+    return ack();
+  },
+  delay: () => defer("5s"), // place: delay
+  fail(message) {
+    throw new Error(message.text()); // place: fail
+  },
+  memory(message) {
+    for (const documents = []; ; ) documents.push(message.body.length > 0 ? message.json() : new Uint8Array(2 ** 20));
+  },
+  print() {
+    for (const line of ["one", "two", "thrée"]) console.log(line);
+    throw "printed";
+  },
+  hold() {
+    hold(2000);
+    return ack();
+  },
+  nothing() {},
+  stuck: () => new Promise(() => {}),
+  async timer() {
+    await sleep(30);
+    setTimeout(() => Promise.reject(new Error("a timer outlived its message")), 20);
+    return ack();
+  },
+  format() {
+    const order = { id: "A", items: [1, new Set([2])] };
+    console.log("order %d:", 7, Object.assign(order, { order }));
+    throw "printed";
+  },
+  price: async () => reject(await price(2)),
+  async post(message) {
+    const response = await fetch(setting("pricing_url"), { method: "post", body: message.text() });
+    return reject(`${response.status} ${(await response.text()).length}`);
+  },
+};
+
+export const handle = (message) => (cases[message.id] ?? orders)(message);

@@ -1,0 +1,142 @@
+// Calls a function that was written for AWS Lambda: `handler(event, context, callback)`.
+//
+// It can answer in three ways: with a promise, through the callback, or by running out of work. Where Lambda would
+// ignore a sign of failure, we don't, because an ack removes the message.
+import host from "pumphouse:aws/lambda@1.0.0";
+
+import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "../engine/event-loop.js";
+import { finishPublishes } from "../engine/publishes.js";
+import { randomUUID } from "../platform/web/random.js";
+import { Unacceptable, ack, defer } from "../sdk/pumphouse.js";
+
+/** `wait` runs the event loop until a promise has its value. */
+export function callLambda(handler, wait) {
+  // `answer` wraps its value, because `undefined` is an answer too.
+  let answer, failure, onAnswer;
+  function callback(error, value) {
+    answer ??= { value };
+    // Lambda ignores an error after the first answer, but that could lose a message.
+    failure ??= error;
+    onAnswer?.();
+  }
+
+  const context = createContext(callback);
+  const { succeed } = context;
+  const returned = handler(readEvent(), context, callback);
+  const isPromise = typeof returned?.then === "function";
+  const hasAgent = isPromise && context.succeed !== succeed;
+  if (hasAgent) {
+    // Lambda passes a promise's result to these two functions, so Elastic APM replaces them to send its events. If the
+    // function that it wraps uses the callback, the promise never settles.
+    returned.then(context.succeed, context.fail);
+    if (!answer) wait(new Promise((resolve) => (onAnswer = resolve)));
+  }
+
+  if (isPromise && !hasAgent) {
+    // If an async function has also called back, that came first and counts.
+    const value = wait(returned);
+    answer ??= { value };
+  } else {
+    // As on Lambda, we wait until all work is done, even after the callback. We stop early if the callback gets an
+    // error, or if it was called and `callbackWaitsForEmptyEventLoop` is false.
+    runUntil(() => {
+      if (!answer) return hasRunOutOfWork();
+      return failure != null || !context.callbackWaitsForEmptyEventLoop || isIdle();
+    });
+    // Lambda ignores what a plain function returns, but it may be a report of failures.
+    answer ??= { value: returned };
+  }
+
+  if (failure != null) throw failure;
+
+  // Many functions don't await their requests, and get by because Lambda continues them during the next call. We end
+  // requests with their message, so they must finish now. Their callbacks may still report a failure.
+  finishRequests();
+  finishPublishes();
+  if (failure != null) throw failure;
+  return toOutcome(answer.value);
+}
+
+/**
+ * The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers, so
+ * without the second check we would acknowledge the message before its work has run. And only an answer tells us that
+ * an open socket has no more work.
+ */
+export const hasRunOutOfWork = () => isIdle() && !hasModuleTimers() && !sockets?.hasOpen();
+
+/** Whether it is the result of our own defer() or reject(). */
+export const isOwnOutcome = (value) => (value?.tag === "defer" || value?.tag === "reject") && "val" in value;
+
+export function throwIfGenerator(value) {
+  const isGenerator = typeof value?.next === "function" && (value[Symbol.iterator] || value[Symbol.asyncIterator]);
+  if (isGenerator)
+    throw new TypeError("the function returned a generator, so its code didn't run; remove `*` and `yield`");
+}
+
+function toOutcome(value) {
+  if (isOwnOutcome(value)) return value;
+  throwIfGenerator(value);
+  if (!hasFailed(value)) return ack();
+
+  // The error that Middy has caught (see ../build/patches.js). After a deferral, all dead letters would look the same.
+  const cause = value[Symbol.for("pumphouse.cause")];
+  if (cause !== undefined) throw cause;
+  return defer();
+}
+
+function readEvent() {
+  let parts;
+  try {
+    parts = host.eventAndBody();
+  } catch (error) {
+    throw typeof error.payload === "string" ? new Unacceptable(error.payload) : error;
+  }
+
+  const event = JSON.parse(parts[0]);
+  const record = event.Records[0];
+  if (record.Sns) record.Sns.Message = parts[1];
+  else record.body = parts[1];
+  return event;
+}
+
+/**
+ * `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record or
+ * is malformed. Lambda retries in both cases.
+ */
+function hasFailed(response) {
+  const isJson = typeof response === "string" && response.includes("batchItemFailures");
+  const failures = (isJson ? JSON.parse(response) : response)?.batchItemFailures;
+  return failures != null && !(Array.isArray(failures) && failures.length === 0);
+}
+
+/** The fields that never change. */
+let constants;
+
+function createContext(callback) {
+  if (!constants) {
+    const { functionName, functionVersion, memoryLimit } = host.getContext();
+    constants = {
+      functionName,
+      functionVersion,
+      memoryLimitInMB: String(memoryLimit),
+      invokedFunctionArn: `arn:pumphouse:lambda:${process.env.AWS_REGION ?? ""}::function:${functionName}`,
+      logGroupName: "",
+      logStreamName: "",
+      callbackWaitsForEmptyEventLoop: true,
+      getRemainingTimeInMillis: () => Number(host.getContext().remainingMilliseconds),
+    };
+  }
+
+  const context = { ...constants, awsRequestId: randomUUID() };
+  // Lambda's older ways to answer. They don't wait for other work.
+  function done(error, value) {
+    context.callbackWaitsForEmptyEventLoop = false;
+    callback(error, value);
+  }
+  context.done = done;
+  // Not through `context.done`: an agent that has replaced all three would see the answer twice.
+  context.succeed = (value) => done(null, value);
+  // Without a default error, `fail()` would count as success.
+  context.fail = (error) => done(error ?? "handled");
+  return context;
+}
