@@ -5,9 +5,9 @@ import path from "node:path";
 
 import { transform } from "esbuild";
 
-import { FRAMEWORK } from "../triggers/cloud-run/framework.js";
 import { describe, explainFailure } from "./errors.js";
 import { installProvided, providedModules, readTsconfig } from "./install.js";
+import { isReplaced } from "./libraries.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { buildWithComputedImports, readSource } from "./optional.js";
 import { writePlaces } from "./places.js";
@@ -134,7 +134,7 @@ const externalImports = (project, { libraries, missing }) => ({
         // An "external-module" has one import, the placeholder in `export * from "exports"` below. We resolve it to
         // the same library in the namespace "external".
         if (namespace === "external-module") return { path: importer, namespace: "external" };
-        if (name === "pumphouse" || name === "pg" || name === FRAMEWORK || isBuiltin(name))
+        if (name === "pumphouse" || isReplaced(name) || isBuiltin(name))
           return refuseModule(name) ? refuse(refuseModule(name)) : external(name, kind);
 
         const found = await builder.resolve(name, { kind, importer, resolveDir, pluginData: "inner" });

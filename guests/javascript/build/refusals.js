@@ -3,16 +3,10 @@ import fs from "node:fs";
 import path from "node:path";
 
 import { UNSUPPORTED } from "../platform/node/unsupported.js";
-import { BROKER_ADVICE, BROKER_CLIENTS } from "./brokers.js";
 import { readManifest } from "./install.js";
+import { LIBRARIES } from "./libraries.js";
 
-const PACKAGES = {
-  bcrypt: "is a native addon; use bcryptjs",
-  sharp: "is a native addon; use jimp",
-  pg: 'is replaced by the runtime, which lacks its inner files; import only "pg"',
-  postgres: 'would write outside the transaction of the call; use pg, or `sql` from "pumphouse"',
-  undici: "needs WebAssembly; use the global fetch()",
-};
+const REFUSED = Object.assign({}, ...LIBRARIES.map(({ refuses }) => refuses));
 
 /**
  * Returns the error for one of Node's modules that can't work, or undefined.
@@ -27,11 +21,20 @@ export function refuseModule(name) {
 /** Returns the error for a package that can't work, or false. `file` is the one that the import leads to. */
 export function refusePackage(file) {
   const [, folder, name] = /^(.*\/node_modules\/((?:@[^/]+\/)?[^/]+))/.exec(file);
-  if (BROKER_CLIENTS.includes(name)) return `${name} ${BROKER_ADVICE}`;
-  if (Object.hasOwn(PACKAGES, name)) return `${name} ${PACKAGES[name]}`;
+  if (Object.hasOwn(REFUSED, name)) return `${name} ${REFUSED[name]}`;
 
   const { gypfile, napi, binary } = readManifest(folder);
   const isNative =
     gypfile || napi || binary || file.endsWith(".node") || fs.existsSync(path.join(folder, "binding.gyp"));
   return isNative && `${name} is a native addon; use a package that is written in JavaScript`;
+}
+
+/** A library may import a refused package without using it, so this only warns. `files` are those of the bundle. */
+export function warnAboutIndirectImports(files) {
+  for (const { refuses } of LIBRARIES.filter((library) => library.warnsIfIndirect)) {
+    for (const [name, reason] of Object.entries(refuses)) {
+      if (files.some((file) => file.includes(`node_modules/${name}/`)))
+        console.error(`warning: a library imports ${name}, which ${reason}`);
+    }
+  }
 }

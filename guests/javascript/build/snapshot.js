@@ -5,17 +5,15 @@ import path from "node:path";
 
 import { build } from "esbuild";
 
-import { FRAMEWORK } from "../triggers/cloud-run/framework.js";
-import { directRequests, roleAddress } from "./aws-sdk.js";
-import { warnAboutBrokerClients } from "./brokers.js";
 import { BuildError, explainFailure } from "./errors.js";
-import { googleClients } from "./google.js";
 import { likeNode } from "./handler.js";
 import { BUILDER, lockFiles } from "./install.js";
+import { LIBRARIES, PROVIDED_MODULES, RUNTIME_ENTRY } from "./libraries.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { buildLibraries } from "./optional.js";
-import { patches } from "./patches.js";
+import { patchLibraries } from "./patches.js";
 import { writePlaces } from "./places.js";
+import { warnAboutIndirectImports } from "./refusals.js";
 import { share } from "./sharing.js";
 import { umdImports } from "./umd.js";
 
@@ -46,7 +44,7 @@ export async function updateSnapshot(project, work, requests) {
   fs.writeFileSync(path.join(modules, "main.js"), MAIN);
   fs.writeFileSync(path.join(modules, "runtime.js"), await bundleRuntime());
   const { code, inputs } = await bundleLibraries(project, work, libraries, requests);
-  warnAboutBrokerClients(inputs);
+  warnAboutIndirectImports(inputs);
   fs.writeFileSync(path.join(modules, "libraries.js"), code);
 
   const { componentize } = await import("componentize-qjs");
@@ -91,7 +89,7 @@ async function bundleRuntime() {
     ...LOWERING,
     ...COMPACT,
     absWorkingDir: BUILDER,
-    entryPoints: ["engine/main.js"],
+    stdin: { contents: RUNTIME_ENTRY, resolveDir: BUILDER },
     bundle: true,
     format: "esm",
     external: ["wasi:*", "pumphouse:*"],
@@ -134,7 +132,14 @@ async function bundleLibraries(project, work, libraries, requests) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
 
-  const google = googleClients(files, libraries);
+  /** Returns the path at which an instance can read the file. */
+  function writeDataFile(name, text) {
+    fs.mkdirSync(path.join(files, "data"), { recursive: true });
+    fs.writeFileSync(path.join(files, "data", name), text);
+    return `/.pumphouse/data/${name}`;
+  }
+
+  const plugins = LIBRARIES.flatMap((library) => library.plugins?.({ writeDataFile }) ?? []);
   const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
   const options = {
     ...likeNode(project, work),
@@ -151,8 +156,8 @@ async function bundleLibraries(project, work, libraries, requests) {
       __filename: '"/node_modules/index.js"',
       "import.meta.url": '"file:///node_modules/index.js"',
     },
-    external: ["*.node", "cls-hooked", "pg", "pumphouse", FRAMEWORK],
-    plugins: [serviceModels(files), directRequests, roleAddress, ...google, patches, umdImports],
+    external: ["*.node", "pumphouse", ...PROVIDED_MODULES],
+    plugins: [patchLibraries(libraries), ...plugins, umdImports],
   };
   const { outputFiles, metafile } = await buildLibraries(options, requests);
 
@@ -160,19 +165,3 @@ async function bundleLibraries(project, work, libraries, requests) {
   writePlaces(path.join(files, "libraries"), output(".map"));
   return { code: finishLowering(output(".js")), inputs: Object.keys(metafile.inputs) };
 }
-
-/** Version 2 of the AWS SDK describes hundreds of services. As files, the unused ones need no memory. */
-const serviceModels = (files) => ({
-  name: "service models",
-  setup(builder) {
-    builder.onLoad(
-      { filter: /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/ },
-      ({ path: file }) => {
-        const name = `data/${path.basename(file)}`;
-        fs.mkdirSync(path.join(files, "data"), { recursive: true });
-        fs.writeFileSync(path.join(files, name), JSON.stringify(JSON.parse(fs.readFileSync(file, "utf8"))));
-        return { contents: `module.exports = JSON.parse(require("fs").readFileSync("/.pumphouse/${name}", "utf8"));` };
-      },
-    );
-  },
-});

@@ -1,4 +1,5 @@
 // Adds advice to the engine's error messages.
+import { hooks } from "./hooks.js";
 
 /** Errors of typical mistakes, and what to do about them. */
 const ADVICE = [
@@ -8,10 +9,6 @@ const ADVICE = [
   ],
   [/\b(WebSocket|WebAssembly|Worker) is not defined/, "handlers don't have it"],
   [/^unexpected token: 'object'$/, "JSON.parse() got an object; to read a message, use message.json()"],
-  [
-    /Could not load the default credentials|Unable to detect a Project Id in the current environment/,
-    "name a service account in `grants.google_service_account`",
-  ],
   [/^not a function$/, "check its name, and whether an `await` is missing"],
 ];
 
@@ -24,4 +21,4 @@ export function addLibraryAdvice(error) {
 }
 
 export const addAdvice = (error) =>
-  ADVICE.reduce((text, [known, advice]) => text.replace(known, `$&; ${advice}`), error);
+  [...ADVICE, ...hooks.errorAdvice].reduce((text, [known, advice]) => text.replace(known, `$&; ${advice}`), error);

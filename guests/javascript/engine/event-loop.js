@@ -30,8 +30,8 @@ const watchers = new Map();
 let alarm;
 let alarmDue = Infinity;
 /**
- * Objects whose handles or state must not outlive the message. `endMessage` calls their `close`. The session of
- * ../libraries/pg/session.js also has `failWaiting` and `checkAck`.
+ * Objects whose handles or state must not outlive the message. `endMessage` calls their `close`. The SQL session
+ * also has `failWaiting` and `checkAck`.
  */
 export const openResources = new Set();
 

@@ -7,8 +7,8 @@
 //   instance loads it.
 // - It reads an environment variable, which is undefined during the build. Then it stays loaded, but an instance that
 //   has this variable loads all libraries again.
-import { needsEnvFile, withEnvFile } from "../libraries/dotenv/runtime.js";
 import { requireBuiltin } from "../platform/node/modules.js";
+import { hooks } from "./hooks.js";
 import { runMicrotasks, unhandled } from "./promise.js";
 import { snapshot, throwIfBuilding } from "./snapshot.js";
 
@@ -25,8 +25,8 @@ export function require(name) {
   if (snapshot.isOutdated) forgetLoaded();
   if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
 
-  const library = loaders[name]();
-  return needsEnvFile(name, Object.keys(loaders)) ? withEnvFile(library) : library;
+  const all = Object.keys(loaders);
+  return hooks.exportWrappers.reduce((exported, wrap) => wrap(exported, name, all), loaders[name]());
 }
 Object.assign(require, {
   cache: {},

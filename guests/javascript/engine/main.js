@@ -14,10 +14,11 @@
 //                 the snapshot  libraries.js, snapshot.js, files.js
 //                 waiting       promise.js, event-loop.js, publishes.js
 //                 errors        stack.js, advice.js
+//                 extensions    hooks.js
 //   sdk/        what a handler imports from "pumphouse"
 //   triggers/   calls each kind of function
 //   platform/   globals.js installs the globals, mostly from web/; node/modules.js lists Node's modules
-//   libraries/  what single packages need, such as our replacement for pg
+//   libraries/  what single packages need; the build adds their modules and hooks to the runtime
 //
 // Imports from "wasi:…" and "pumphouse:…" call the host, as ../wit/javascript.wit declares. In all files:
 //
@@ -39,10 +40,10 @@ import { startProcess } from "../platform/node/process.js";
 import { describeError, flushOutput } from "../platform/web/console.js";
 import { countUnanswered } from "../platform/web/http/exchange.js";
 import { decode } from "../platform/web/text.js";
-import { Message } from "../sdk/message.js";
 import { DeliveryError, Unacceptable } from "../sdk/pumphouse.js";
 import { registered } from "../triggers/cloud-run/framework.js";
 import { callFunction, findFunction, setVariables } from "../triggers/cloud-run/function.js";
+import { callHandle } from "../triggers/handle.js";
 import { callLambda } from "../triggers/lambda.js";
 import {
   endMessage,
@@ -173,7 +174,7 @@ function load() {
   if (cloudRunFunction) return () => callOrUnload(callFunction, cloudRunFunction);
 
   // An export named `handle` uses our API. An export with any other name is a Lambda function.
-  if (entry.name === "handle") return (fields) => checkOutcome(wait(handler(new Message(fields))));
+  if (entry.name === "handle") return (fields) => callHandle(handler, fields, wait);
   // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
   return () => callOrUnload(callLambda, handler);
 }
@@ -205,12 +206,6 @@ function wait(result) {
   // would fail in the same way, unless the modules load again.
   callHandler = undefined;
   throw new Error("the handler waits for a promise that nothing will resolve");
-}
-
-function checkOutcome(outcome) {
-  const tag = outcome?.tag;
-  if (tag === "ack" || tag === "defer" || tag === "reject") return outcome;
-  throw new TypeError("handle() must return ack(), defer() or reject()");
 }
 
 function rejection(reason, error) {

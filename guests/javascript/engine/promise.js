@@ -13,8 +13,7 @@
 //
 // If a task waits for a promise, `subscribe` writes the result to the task's fields `isRejected` and `value`.
 //
-// Libraries such as the AWS SDK spend much of their time here, so this file creates as few objects and closures as it
-// can.
+// Large libraries spend much of their time here, so this file creates as few objects and closures as it can.
 
 // The states of a promise.
 const PENDING = 0;

@@ -7,7 +7,7 @@ export const snapshot = {
   needsInstance: false,
   /** The environment variables that libraries have read. They were all undefined. */
   variables: new Set(),
-  /** Whether the handler's code has just set one of them, as dotenv does. The next `require` loads libraries again. */
+  /** Whether the handler's code has just set one of them. The next `require` loads libraries again. */
   isOutdated: false,
 };
 

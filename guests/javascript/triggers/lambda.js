@@ -78,7 +78,7 @@ function toOutcome(value) {
   throwIfGenerator(value);
   if (!hasFailed(value)) return ack();
 
-  // The error that Middy has caught (see ../build/patches.js). After a deferral, all dead letters would look the same.
+  // The error that a middleware has caught (see libraries/middy). After a deferral, all dead letters would look alike.
   const cause = value[Symbol.for("pumphouse.cause")];
   if (cause !== undefined) throw cause;
   return defer();

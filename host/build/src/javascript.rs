@@ -34,7 +34,8 @@ mod tests {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/javascript");
         for folder in ["build", "engine", "libraries", "platform", "sdk", "triggers", "wit"] {
             let entries = ignore::Walk::new(root.join(folder)).map(Result::unwrap);
-            for entry in entries.filter(|entry| entry.path().is_file()) {
+            let files = entries.filter(|entry| entry.path().is_file());
+            for entry in files.filter(|entry| entry.file_name() != "README.md") {
                 let path = entry.path().strip_prefix(&root).unwrap();
                 assert!(
                     JAVASCRIPT_BUILDER.iter().any(|(name, _)| Path::new(name) == path),

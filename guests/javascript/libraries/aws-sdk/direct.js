@@ -26,7 +26,7 @@ const NONE = new Set();
 /** The SDK decides by the name `TimeoutError` whether it tries again. It gives that name to errors with these codes. */
 const TIMEOUT_CODES = ["ECONNRESET", "EPIPE", "ETIMEDOUT"];
 
-/** Changes the exports of `@smithy/node-http-handler`. `tools` has two of its imports. See ../../build/aws-sdk.js. */
+/** Changes the exports of `@smithy/node-http-handler`. `tools` has two of its imports. See library.js. */
 export function speedUp(sdk, tools) {
   const { handle } = sdk.NodeHttpHandler.prototype;
   sdk.NodeHttpHandler.prototype.handle = function (request, options) {

@@ -1,12 +1,15 @@
 // Gives the package dotenv the handler's variables in place of the file `.env`, which the build never bundles.
 //
 // Without this, code that reads its settings from the result of `dotenv.config()` would get an error instead.
+import { hooks } from "../../engine/hooks.js";
+
+hooks.exportWrappers.push((exported, file, all) => (needsEnvFile(file, all) ? withEnvFile(exported) : exported));
 
 /**
  * Whether `library` is dotenv. We leave it alone if the handler also uses dotenv-expand, which would take a `$` in a
  * value for a reference, and change the variable.
  */
-export const needsEnvFile = (library, all) =>
+const needsEnvFile = (library, all) =>
   isIn("dotenv", library) && !all.some((other) => isIn("dotenv-expand", other));
 
 const isIn = (name, file) => file.includes(`/node_modules/${name}/`);
@@ -14,7 +17,7 @@ const isIn = (name, file) => file.includes(`/node_modules/${name}/`);
 /**
  * Returns a copy of dotenv, so that only the handler's own code sees the change. No parser runs, so values are exact.
  */
-export function withEnvFile(dotenv) {
+function withEnvFile(dotenv) {
   if (typeof dotenv.config !== "function") return dotenv;
 
   function config(options) {

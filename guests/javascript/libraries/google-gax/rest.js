@@ -1,7 +1,5 @@
-// The module "pumphouse/google". Google's libraries call it after ../../build/google.js has changed them.
+// The module "pumphouse/google-gax". Google's libraries call it after the build has changed them.
 import { refuse, refuseOthers, unsupportedError } from "../../platform/node/unsupported.js";
-
-export { trackPublishes } from "../../engine/publishes.js";
 
 const NO_GRPC = "handlers reach Google over REST, so use a method that doesn't stream its requests";
 /** Clients don't retry after this status. */
@@ -10,8 +8,6 @@ const UNIMPLEMENTED = 12;
 export function refuseStream() {
   throw Object.assign(unsupportedError("gRPC", NO_GRPC), { code: UNIMPLEMENTED });
 }
-
-export const refuseSubscriber = refuse("Pub/Sub's subscriber", "receive with a subscription in pumphouse.toml");
 
 /** Replaces @grpc/grpc-js. `members` are the parts that clients also need with REST. */
 export function createGrpc(members) {

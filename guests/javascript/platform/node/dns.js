@@ -2,6 +2,7 @@
 //
 // Grants name hosts, so the name must reach `connect`, and only the host resolves it. Queries therefore fail with
 // ENOTIMP, which makes nodemailer fall back to `lookup`. And `lookup` returns the name in place of an address.
+import { hooks } from "../../engine/hooks.js";
 import { isIP } from "./net.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
 
@@ -9,9 +10,7 @@ const CODES = ["NODATA", "NOTFOUND", "NOTIMP", "SERVFAIL", "CONNREFUSED", "REFUS
 const QUERIES = ["resolve", "resolve4", "resolve6", "resolveCname", "resolveMx", "resolveSrv", "resolveTxt"];
 
 function queryError(name) {
-  const advice = String(name).startsWith("_mongodb.")
-    ? "instead of mongodb+srv://, list the servers in a mongodb:// URL"
-    : UNSUPPORTED.dns;
+  const advice = hooks.dnsAdvice.find(([pattern]) => pattern.test(name))?.[1] ?? UNSUPPORTED.dns;
   return Object.assign(unsupportedError(`a DNS query for ${name}`, advice), { code: "ENOTIMP", hostname: name });
 }
 

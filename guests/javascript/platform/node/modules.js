@@ -1,31 +1,15 @@
-// The modules that the runtime provides: Node's, "pumphouse", and replacements for a few packages, such as pg. Each
-// is loaded when it's first imported.
+// The modules that the runtime provides: Node's, "pumphouse", and those that folders in libraries/ add. Each is loaded
+// when it's first imported.
 //
 // In this folder, a name such as "buffer" or "events" means the package for browsers in ../../package.json.
-import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "../../sdk/pumphouse.js";
-import { FRAMEWORK, framework } from "../../triggers/cloud-run/framework.js";
+import { createSdk } from "../../sdk/index.js";
 import { Buffer } from "./buffer.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
 
 const globals = (...names) => Object.fromEntries(names.map((name) => [name, globalThis[name]]));
 const load = (name) => requireBuiltin(name);
 
-let publish, pool;
-
-/** Handlers that don't use `publish` or `sql` never load their code. */
-const pumphouse = {
-  ...{ DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting },
-  get publish() {
-    return (publish ??= require("../../sdk/publish.js").publish);
-  },
-  get sql() {
-    // The runtime owns this pool, so it stays usable after `end()`.
-    return (pool ??= Object.defineProperty(new (load("pg").Pool)(), "ending", { get: () => false, set() {} }));
-  },
-};
-
 const MODULES = {
-  [FRAMEWORK]: () => framework,
   assert: () => require("assert"),
   "assert/strict": () => load("assert").strict,
   async_hooks: () => require("./async_hooks.js"),
@@ -36,8 +20,6 @@ const MODULES = {
     constants: { MAX_LENGTH: 2 ** 31 - 1, MAX_STRING_LENGTH: 2 ** 29 },
   }),
   child_process: () => refuseOthers("child_process", { spawnSync }),
-  "cls-hooked": () => require("../../libraries/cls-hooked/namespaces.js"),
-  "cls-hooked/context": () => load("cls-hooked"),
   console: () => console,
   constants: () => load("fs").constants,
   crypto: () => require("./crypto.js"),
@@ -56,11 +38,8 @@ const MODULES = {
   path: () => require("./path.js").default,
   "path/posix": () => load("path"),
   perf_hooks: () => refuseOthers("perf_hooks", { performance }),
-  pg: () => require("../../libraries/pg/pg.js"),
   process: () => process,
-  pumphouse: () => pumphouse,
-  "pumphouse/aws-sdk": () => require("../../libraries/aws-sdk/direct.js"),
-  "pumphouse/google": () => require("../../libraries/google-gax/rest.js"),
+  pumphouse: () => createSdk(load),
   // The package url already brings it.
   punycode: () => require("punycode"),
   querystring: () => require("./querystring.js"),
@@ -85,6 +64,9 @@ const MODULES = {
     refuseOthers("worker_threads", { isMainThread: true, parentPort: null, threadId: 0, workerData: null }),
   zlib: () => require("./zlib.js"),
 };
+
+/** The build generates the calls: see `RUNTIME_ENTRY` in build/libraries.js. */
+export const defineModule = (name, create) => void (MODULES[name] = create);
 
 /** Modules that libraries can import, but of which nothing works. */
 const EMPTY_MODULES = "cluster dgram domain http2 inspector readline/promises repl vm".split(" ");

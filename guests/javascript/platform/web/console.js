@@ -2,6 +2,7 @@
 import logging from "wasi:logging/logging@0.1.0-draft";
 
 import { addAdvice, addLibraryAdvice } from "../../engine/advice.js";
+import { hooks } from "../../engine/hooks.js";
 import { throwIfBuilding } from "../../engine/snapshot.js";
 import { translateStack } from "../../engine/stack.js";
 
@@ -30,12 +31,11 @@ export function describeError(error, parents = []) {
   return forHost(chain.map(describe).join("\ncaused by "));
 }
 
-/**
- * The batch processor of AWS Lambda Powertools has its causes in `recordErrors`. Its own text says nothing about them.
- */
 function causeOf(error) {
   if (!(error instanceof Error)) return undefined;
-  return error.cause ?? (error instanceof AggregateError ? error.errors : error.recordErrors)?.[0];
+  if (error.cause != null) return error.cause;
+  if (error instanceof AggregateError) return error.errors?.[0];
+  return hooks.causeFinders.map((findCause) => findCause(error)).find((cause) => cause != null);
 }
 
 function describeWithoutCause(error) {

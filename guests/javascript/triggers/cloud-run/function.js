@@ -3,6 +3,7 @@ import events from "pumphouse:google/events@1.0.0";
 import lambda from "pumphouse:aws/lambda@1.0.0";
 
 import { finishPendingTimers, finishRequestsAndRetries, runUntil, sockets } from "../../engine/event-loop.js";
+import { hooks } from "../../engine/hooks.js";
 import { finishPublishes } from "../../engine/publishes.js";
 import { ack } from "../../sdk/pumphouse.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";
@@ -53,8 +54,7 @@ function chooseSignature(name, handler) {
     );
 
   if (isSignatureSet) return process.env.FUNCTION_SIGNATURE_TYPE;
-  // The package firebase-functions marks its functions.
-  if (readsCloudEvent(handler) || handler.__endpoint?.platform === "gcfv2") return "cloudevent";
+  if (readsCloudEvent(handler) || hooks.cloudEventChecks.some((check) => check(handler))) return "cloudevent";
   return process.env.FUNCTION_SIGNATURE_TYPE;
 }
 

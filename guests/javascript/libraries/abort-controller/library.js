@@ -1,0 +1,10 @@
+export default {
+  patches: [
+    // esbuild renames this class, and node-fetch recognizes a signal by the name.
+    {
+      file: /\/abort-controller\/dist\/abort-controller\.js$/,
+      find: "exports.AbortSignal = AbortSignal;",
+      replace: '$& Object.defineProperty(AbortSignal, "name", { value: "AbortSignal" });',
+    },
+  ],
+};

@@ -1,0 +1,39 @@
+// Versions 2 and 3 of the AWS SDK.
+import fs from "node:fs";
+import path from "node:path";
+
+/** Where the host gives a handler the keys of its role. */
+const ROLE_HOST = '"169.254.170.2"';
+
+/** Version 2 describes hundreds of services. As files, the unused ones need no memory. */
+const serviceModels = (writeDataFile) => ({
+  name: "service models",
+  setup(builder) {
+    const filter = /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/;
+    builder.onLoad({ filter }, ({ path: file }) => {
+      const stored = writeDataFile(path.basename(file), JSON.stringify(JSON.parse(fs.readFileSync(file, "utf8"))));
+      return { contents: `module.exports = JSON.parse(require("fs").readFileSync("${stored}", "utf8"));` };
+    });
+  },
+});
+
+export default {
+  patches: [
+    // Version 2 accepts only a few hosts in the URL for credentials, so it couldn't use the handler's role.
+    {
+      file: /\/aws-sdk\/lib\/credentials\/remote_credentials\.js$/,
+      find: "FULL_URI_ALLOWED_HOSTNAMES = [",
+      replace: `$&${ROLE_HOST},`,
+    },
+    // The same for version 3 until 2024.
+    { file: /\/credential-provider-imds\/.*\.js$/, find: "GREENGRASS_HOSTS = {", replace: `$&${ROLE_HOST}: true,` },
+    // Connects the SDK to direct.js. Other versions of the package lack this import.
+    {
+      file: /node_modules\/@smithy\/node-http-handler\/dist-cjs\/index\.js$/,
+      find: /const \{ buildQueryString, HttpResponse \} = require\([^]*/,
+      replace: '$&\n__require_external("pumphouse/aws-sdk").speedUp(exports, { buildQueryString, HttpResponse });',
+    },
+  ],
+  plugins: ({ writeDataFile }) => [serviceModels(writeDataFile)],
+  modules: { "pumphouse/aws-sdk": "./direct.js" },
+};

@@ -1,0 +1,3 @@
+export default {
+  refuses: { bcrypt: "is a native addon; use bcryptjs" },
+};

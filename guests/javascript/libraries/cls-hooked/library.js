@@ -1,0 +1,3 @@
+export default {
+  modules: { "cls-hooked": "./namespaces.js", "cls-hooked/context": "./namespaces.js" },
+};

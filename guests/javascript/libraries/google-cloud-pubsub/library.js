@@ -1,0 +1,19 @@
+/** The code with which a patched file reaches client.js. */
+const RUNTIME = '__require_external("pumphouse/google-cloud-pubsub")';
+
+export default {
+  patches: [
+    // A publish that the handler didn't await would be lost.
+    {
+      file: /\/@google-cloud\/pubsub\/build\/src\/publisher\/message-queues\.js$/,
+      find: /$/,
+      replace: `\n[Queue, OrderedQueue].forEach(${RUNTIME}.trackPublishes);`,
+    },
+    {
+      file: /\/@google-cloud\/pubsub\/build\/src\/subscriber\.js$/,
+      find: /^ +open\(\) \{/m,
+      replace: `$& ${RUNTIME}.refuseSubscriber();`,
+    },
+  ],
+  modules: { "pumphouse/google-cloud-pubsub": "./client.js" },
+};

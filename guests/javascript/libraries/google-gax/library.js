@@ -1,0 +1,67 @@
+// Makes Google's generated clients use REST, and keeps them small. See docs/adr/0107.
+import { RUNTIME, lazyMessages, withoutGrpc } from "./plugins.js";
+
+const CLIENT = /\/(@google[\w-]*\/[^/]+)\/build\/(\w+\/)?src\/v\w+\/\w+_client\.js$/;
+const TRANSPORT = /\/google-gax\/build\/src\/fallback\.js$/;
+const TRANSCODING = /\/google-gax\/build\/src\/transcoding\.js$/;
+
+const TO_CAMEL_CASE = "replace(/_(.)/g, (_, letter) => letter.toUpperCase())";
+
+export default {
+  patches: [
+    {
+      file: CLIENT,
+      find: /\bconstructor\(opts(, gaxInstance)?\) \{/,
+      replace: '$& opts = { ...opts, fallback: "rest" };',
+    },
+    {
+      file: TRANSPORT,
+      find: /$/,
+      replace: `\n${RUNTIME}.supportEmulators(GrpcClient, require("google-auth-library"));`,
+    },
+    {
+      file: TRANSPORT,
+      find: /throw new Error\('The [^']* not support [^']*streaming[^']*'\)/,
+      replace: `${RUNTIME}.refuseStream()`,
+    },
+    // Each new client would hash the description of its whole API, only to find it in a cache.
+    { file: TRANSPORT, find: /const hash = .*JSON\.stringify\(json\).*/, replace: "const hash = json;" },
+    // Version 1 would use its first token forever.
+    {
+      file: TRANSPORT,
+      find: ": nodeFetch;",
+      replace:
+        ": async (url, it) => nodeFetch(url, { ...it, headers: { ...it.headers, ...await this.authClient.getRequestHeaders() } });",
+    },
+    // Version 1 lists files that only gRPC needs.
+    { file: /\/google-gax\/build\/src\/grpc\.js$/, find: /\bwalk(\s*)\.sync\(googleProtoFilesDir\)/, replace: "[]$1" },
+    // Version 2 converts a request's keys to snake case and back, so a document's `user_id` would be stored as
+    // `userId`. We convert the names in the API's rules instead.
+    { file: TRANSCODING, find: /function requestChangeCaseAndCleanup\([^)]*\) \{/, replace: "$& return request;" },
+    {
+      file: TRANSCODING,
+      find: /const \[.*\] = match;\s+matchedFields\.push\(field\)/,
+      replace: `match[2] = match[2].${TO_CAMEL_CASE}; $&`,
+    },
+    { file: TRANSCODING, find: "const body = httpRule.body", replace: `$&?.${TO_CAMEL_CASE}` },
+    // Older clients don't pass this, and would wait forever for a streamed response.
+    {
+      file: /\/google-gax\/build\/src\/streamingCalls\/streamDescriptor\.js$/,
+      find: "this.rest = rest;",
+      replace: "this.rest = true;",
+    },
+    // Errors would go by HTTP's status. Retries, transactions and handlers expect gRPC's, as in `error.code === 5`.
+    {
+      file: /\/google-gax\/build\/src\/fallbackServiceStub\.js$/,
+      find: "responseType: 'stream',",
+      replace: "$& validateStatus: () => true,",
+    },
+    {
+      file: /\/google-gax\/build\/src\/fallbackRest\.js$/,
+      find: /const error = .*parseHttpError\(json\);/,
+      replace: '$& error.code = require("./status").Status[[json].flat()[0].error?.status] ?? error.code;',
+    },
+  ],
+  plugins: ({ writeDataFile }) => [withoutGrpc, lazyMessages(writeDataFile)],
+  modules: { "pumphouse/google-gax": "./rest.js" },
+};

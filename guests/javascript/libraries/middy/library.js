@@ -1,0 +1,26 @@
+/**
+ * Runs in the handler. Middy turns a record's error into an entry of `batchItemFailures`. This attaches the error to
+ * that response, for ../../triggers/lambda.js.
+ */
+function keepCause(createMiddleware) {
+  const wrap = (step) => async (request) => {
+    const cause = request.response?.[0]?.reason ?? request.error;
+    await step(request);
+    if (cause != null && request.response?.batchItemFailures)
+      Object.defineProperty(request.response, Symbol.for("pumphouse.cause"), { value: cause, configurable: true });
+  };
+  return (options) => {
+    const steps = Object.entries(createMiddleware(options));
+    return Object.fromEntries(steps.map(([name, step]) => [name, wrap(step)]));
+  };
+}
+
+export default {
+  patches: [
+    {
+      file: /\/@middy\/sqs-partial-batch-failure\/index\.js$/,
+      find: /^export default (\w+)/m,
+      replace: `export default (${keepCause})($1)`,
+    },
+  ],
+};

@@ -1,0 +1,3 @@
+export default {
+  refuses: { sharp: "is a native addon; use jimp" },
+};

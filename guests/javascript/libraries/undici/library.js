@@ -1,0 +1,3 @@
+export default {
+  refuses: { undici: "needs WebAssembly; use the global fetch()" },
+};

@@ -1,0 +1,17 @@
+// The module "pumphouse". pumphouse.d.ts documents it.
+import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "./pumphouse.js";
+
+/** `load` returns another module of the runtime. Handlers that don't use `publish` or `sql` never load their code. */
+export function createSdk(load) {
+  let publish, pool;
+  return {
+    ...{ DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting },
+    get publish() {
+      return (publish ??= require("./publish.js").publish);
+    },
+    get sql() {
+      // The runtime owns this pool, so it stays usable after `end()`.
+      return (pool ??= Object.defineProperty(new (load("pg").Pool)(), "ending", { get: () => false, set() {} }));
+    },
+  };
+}
