@@ -27,13 +27,6 @@ export default {
     },
     // The same for version 3 until 2024.
     { file: /\/credential-provider-imds\/.*\.js$/, find: "GREENGRASS_HOSTS = {", replace: `$&${ROLE_HOST}: true,` },
-    // Connects the SDK to direct.js. Other versions of the package lack this import.
-    {
-      file: /node_modules\/@smithy\/node-http-handler\/dist-cjs\/index\.js$/,
-      find: /const \{ buildQueryString, HttpResponse \} = require\([^]*/,
-      replace: '$&\n__require_external("pumphouse/aws-sdk").speedUp(exports, { buildQueryString, HttpResponse });',
-    },
   ],
   plugins: ({ writeDataFile }) => [serviceModels(writeDataFile)],
-  modules: { "pumphouse/aws-sdk": "./direct.js" },
 };

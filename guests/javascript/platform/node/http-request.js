@@ -95,7 +95,7 @@ export class IncomingMessage extends Stream.Readable {
 }
 
 /** The caller pushes the body. `close` must end the exchange. */
-export function createResponse(exchange, statusCode, headers, close) {
+function createResponse(exchange, statusCode, headers, close) {
   const response = new IncomingMessage({
     highWaterMark: 64 * 1024,
     read: () => exchange.resume(),
@@ -113,13 +113,13 @@ export function createResponse(exchange, statusCode, headers, close) {
 }
 
 /** Matches the characters that a path or host must not have. */
-export const UNESCAPED = /[^!-\xff]/;
+const UNESCAPED = /[^!-\xff]/;
 
-export const withoutDefaultPort = (protocol, authority) =>
+const withoutDefaultPort = (protocol, authority) =>
   authority.toWellFormed().replace(protocol === "https:" ? /:443$/ : /:80$/, "");
 
 /** Returns undefined if the URL would mean something else. The path `.example.org` would name another host. */
-export function joinUrl(protocol, authority, path) {
+function joinUrl(protocol, authority, path) {
   if (path[0] !== "/" || path.indexOf("#") >= 0 || /[/?#@\\]/.test(authority)) return undefined;
   return `${protocol === "https:" ? "https" : "http"}://${authority}${path}`;
 }

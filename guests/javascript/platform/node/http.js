@@ -8,9 +8,6 @@ import { refuse } from "./unsupported.js";
 
 const METHODS = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT", "TRACE"];
 
-/** Our functions `request`. libraries/aws-sdk/direct.js checks whether a library has replaced them. */
-export const ownRequests = new Set();
-
 export function createModule(protocol) {
   /**
    * The host keeps the connections, so an agent only holds options. Old libraries inherit with `Agent.call(this)`,
@@ -38,8 +35,6 @@ export function createModule(protocol) {
     const request = new ClientRequest({ ...options, agent: options.agent ?? module.globalAgent });
     return onResponse ? request.once("response", onResponse) : request;
   }
-
-  ownRequests.add(request);
 
   const noServer = refuse("a server", "handlers only send requests");
   const module = {

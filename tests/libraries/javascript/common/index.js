@@ -15,7 +15,6 @@ import { v4, v5, validate } from "uuid";
 import { z } from "zod";
 
 import { callJobs } from "./calls.js";
-import { checkDirectRequests } from "./direct.js";
 import { sqlJobs } from "./sql.js";
 
 const s3 = new S3Client({ forcePathStyle: true });
@@ -58,8 +57,6 @@ const jobs = {
     const hash = createHash("sha256");
     for await (const chunk of (await s3.send(new GetObjectCommand(object))).Body) hash.update(chunk);
     assert.equal(hash.digest("hex"), createHash("sha256").update(large).digest("hex"));
-
-    await checkDirectRequests(s3, object);
   },
 
   async "@aws-sdk/client-dynamodb"() {
