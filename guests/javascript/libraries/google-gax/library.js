@@ -3,9 +3,6 @@ import { RUNTIME, lazyMessages, withoutGrpc } from "./plugins.js";
 
 const CLIENT = /\/(@google[\w-]*\/[^/]+)\/build\/(\w+\/)?src\/v\w+\/\w+_client\.js$/;
 const TRANSPORT = /\/google-gax\/build\/src\/fallback\.js$/;
-const TRANSCODING = /\/google-gax\/build\/src\/transcoding\.js$/;
-
-const TO_CAMEL_CASE = "replace(/_(.)/g, (_, letter) => letter.toUpperCase())";
 
 export default {
   patches: [
@@ -26,24 +23,6 @@ export default {
     },
     // Each new client would hash the description of its whole API, only to find it in a cache.
     { file: TRANSPORT, find: /const hash = .*JSON\.stringify\(json\).*/, replace: "const hash = json;" },
-    // Version 1 would use its first token forever.
-    {
-      file: TRANSPORT,
-      find: ": nodeFetch;",
-      replace:
-        ": async (url, it) => nodeFetch(url, { ...it, headers: { ...it.headers, ...await this.authClient.getRequestHeaders() } });",
-    },
-    // Version 1 lists files that only gRPC needs.
-    { file: /\/google-gax\/build\/src\/grpc\.js$/, find: /\bwalk(\s*)\.sync\(googleProtoFilesDir\)/, replace: "[]$1" },
-    // Version 2 converts a request's keys to snake case and back, so a document's `user_id` would be stored as
-    // `userId`. We convert the names in the API's rules instead.
-    { file: TRANSCODING, find: /function requestChangeCaseAndCleanup\([^)]*\) \{/, replace: "$& return request;" },
-    {
-      file: TRANSCODING,
-      find: /const \[.*\] = match;\s+matchedFields\.push\(field\)/,
-      replace: `match[2] = match[2].${TO_CAMEL_CASE}; $&`,
-    },
-    { file: TRANSCODING, find: "const body = httpRule.body", replace: `$&?.${TO_CAMEL_CASE}` },
     // Older clients don't pass this, and would wait forever for a streamed response.
     {
       file: /\/google-gax\/build\/src\/streamingCalls\/streamDescriptor\.js$/,
