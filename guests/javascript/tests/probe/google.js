@@ -38,20 +38,12 @@ cloudEvent("on-message", (event) => cases[event.id](event));
 const styles = {
   plain: async (message, context) => report(atob(message.data), context.eventId, context.eventType),
   cloudevent: async (event) => reject(atob(event.data.message.data)),
-  "passes-on": async (event) => event.data?.message && styles.cloudevent(event),
-  nested: async ({ data: { message } }) => message && reject(atob(message.data)),
-  both: async (event, context) => reject(atob(event.data.message?.data ?? event.data)),
-  wrapped: (...values) => styles.cloudevent(...values).catch(() => {}),
+  message: async (message) => reject(atob(message.data)),
+  wrapped: (...values) => styles.cloudevent(...values),
+  firebase: Object.assign((event) => styles.cloudevent(event), { __endpoint: { platform: "gcfv2" } }),
   callback(_, { eventId }, callback) {
     if (eventId !== "never") setTimeout(callback, 5, eventId === "fails" && new Error("late"));
   },
-  lambda: async (event) => event.Records?.forEach(console.log),
-  destructured: async ({ Records = [] }) => Records.forEach(console.log),
-  "default-records"(event) {
-    const { Records = [] } = event;
-    Records.forEach(console.log);
-  },
-  http: (request, response) => response.status(204).end(),
 };
 
 export const background = styles[STYLE];

@@ -8,13 +8,8 @@ import { finishPublishes } from "../../engine/publishes.js";
 import { ack } from "../../sdk/pumphouse.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";
 import { httpFunctionAdvice, registered } from "./framework.js";
-import { readsCloudEvent, recognizeKind } from "./signature.js";
 
-const NEEDS_CLOUD_EVENT =
-  "the function reads `data.message`, which only a CloudEvent has; " +
-  'set FUNCTION_SIGNATURE_TYPE to "cloudevent", or to "event" to keep the older event';
-
-/** Whether the user has set FUNCTION_SIGNATURE_TYPE. Then we don't guess. */
+/** Whether the user has set FUNCTION_SIGNATURE_TYPE. Otherwise the variable has our default. */
 let isSignatureSet;
 
 /** Call this before the modules load, because they may read the variables. */
@@ -37,25 +32,26 @@ export function findFunction({ name, signature }, exported) {
     const others = registered.size > 0 ? `; the code registers ${[...registered.keys()].join(", ")}` : "";
     throw new TypeError(`the export "${name}" isn't a function${others}`);
   }
-  if (signature) return { handler: exported, signature: chooseSignature(name, exported) };
-
-  if (name !== "handle" && recognizeKind(exported) === "google")
-    throw new TypeError(`"${name}" reads Google's event, but would get Lambda's; build it with \`--entry ${name}\``);
-  return undefined;
+  return signature ? { handler: exported, signature: chooseSignature(name, exported) } : undefined;
 }
 
-/** On Google, the deployment says what a function gets if it isn't registered. */
+/**
+ * On Google, the deployment says what a function gets if it isn't registered. We ask instead of guessing, because a
+ * function that gets the wrong event may find nothing to do, and acknowledge the message.
+ */
 function chooseSignature(name, handler) {
-  const kind = recognizeKind(handler);
-  if (kind === "http") throw new TypeError(httpFunctionAdvice(name));
-  if (kind === "lambda")
-    throw new TypeError(
-      `"${name}" reads Lambda's event, but would get Google's; name its file too, as in \`--entry index.${name}\``,
-    );
+  if (isSignatureSet) {
+    if (process.env.FUNCTION_SIGNATURE_TYPE === "http") throw new TypeError(httpFunctionAdvice(name));
+    return process.env.FUNCTION_SIGNATURE_TYPE;
+  }
+  if (hooks.cloudEventChecks.some((check) => check(handler))) return "cloudevent";
+  // Only the older event comes with a context. A function for CloudEvents fails if it calls that as its callback.
+  if (handler.length >= 2) return "event";
 
-  if (isSignatureSet) return process.env.FUNCTION_SIGNATURE_TYPE;
-  if (readsCloudEvent(handler) || hooks.cloudEventChecks.some((check) => check(handler))) return "cloudevent";
-  return process.env.FUNCTION_SIGNATURE_TYPE;
+  throw new TypeError(
+    `can't tell which event "${name}" takes; set FUNCTION_SIGNATURE_TYPE in \`grants.settings\` to "cloudevent", ` +
+      'or to "event" for the older (message, context)',
+  );
 }
 
 /** `wait` runs the event loop until a promise has its value. */
@@ -69,9 +65,6 @@ export function callFunction({ handler, signature }, wait) {
     // Google ignores an error after the first answer, but that could lose a message.
     failure ||= error;
   }
-
-  const mayNeedCloudEvent = signature !== "cloudevent" && !isSignatureSet && handler.length < 2;
-  if (mayNeedCloudEvent) failOnMessageRead(values[0].data, callback);
 
   const takesCallback = handler.length > values.length;
   let result = takesCallback ? handler(...values, callback) : handler(...values);
@@ -92,20 +85,6 @@ export function callFunction({ handler, signature }, wait) {
   finishRequestsAndRetries(finishPublishes);
   if (failure) throw failure;
   return isOwnOutcome(result) ? result : ack();
-}
-
-/**
- * Catches a function for CloudEvents that we haven't recognized, such as a wrapped one. The older event's `data` is a
- * string, so only the prototype can notice the read. `fail` gets the error too, because the function may catch it.
- */
-function failOnMessageRead(data, fail) {
-  function get() {
-    if (String(this) !== data) return undefined;
-    const error = new TypeError(NEEDS_CLOUD_EVENT);
-    fail(error);
-    throw error;
-  }
-  Object.defineProperty(String.prototype, "message", { get, configurable: true });
 }
 
 /** Returns the message and the context. */

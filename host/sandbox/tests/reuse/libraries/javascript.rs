@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use pumphouse_contract::event_source::{EventSource, SqsQueue};
 use pumphouse_contract::ports::{Handler as _, Invocation};
-use pumphouse_contract::{FaultKind, Outcome};
+use pumphouse_contract::{CallReport, FaultKind, Outcome};
 use pumphouse_sandbox::{
     Grants, HandlerSpec, HttpGrant, HttpHost, HttpRule, HttpScheme, InstancePolicy, SecretText,
     TcpRule,
@@ -499,19 +499,28 @@ async fn a_plain_cloud_run_function_is_acked_while_its_socket_stays_open() {
     assert!(report.result.unwrap_err().detail.starts_with("SyntaxError"));
 }
 
+/// Calls an exported Cloud Run function, with this value of `FUNCTION_SIGNATURE_TYPE`.
+async fn call_exported(style: &str, signature: Option<&str>) -> CallReport {
+    let mut spec = cloud_run_spec("background", style);
+    if let Some(signature) = signature {
+        spec.name = format!("{}-{signature}", spec.name);
+        let variables = spec.grants.config.as_mut().unwrap();
+        variables.insert("FUNCTION_SIGNATURE_TYPE".into(), signature.into());
+    }
+    let handler = common::shared().load(spec).await.unwrap();
+    handler.version().call(common::invocation("7", "order")).await
+}
+
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn an_exported_cloud_run_function_gets_the_event_that_it_reads() {
-    for (style, expected) in [
-        ("plain", "background event order 7 google.pubsub.topic.publish"),
-        ("cloudevent", "order"),
-        ("passes-on", "order"),
-        ("nested", "order"),
-        ("both", "order"),
+async fn the_setting_or_the_parameters_choose_the_event_of_an_exported_function() {
+    for (style, signature, expected) in [
+        ("plain", None, "background event order 7 google.pubsub.topic.publish"),
+        ("firebase", None, "order"),
+        ("cloudevent", Some("cloudevent"), "order"),
+        ("message", Some("event"), "order"),
     ] {
-        let handler = common::shared().load(cloud_run_spec("background", style)).await.unwrap();
-        let report = handler.version().call(common::invocation("7", "order")).await;
-        assert_eq!(description(&report), expected);
+        assert_eq!(description(&call_exported(style, signature).await), expected, "{style}");
     }
 }
 
@@ -530,18 +539,13 @@ async fn a_cloud_run_function_with_a_callback_must_call_it() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn lambda_and_cloud_run_functions_are_not_called_with_the_wrong_event() {
-    for (kind, style, advice) in [
-        ("lambda", "plain", "`--entry handler`"),
-        ("background", "lambda", "`--entry index.background`"),
-        ("background", "destructured", "`--entry index.background`"),
-        ("background", "default-records", "`--entry index.background`"),
-        ("background", "wrapped", "set FUNCTION_SIGNATURE_TYPE"),
-        ("background", "http", "is an HTTP function"),
+async fn an_exported_function_is_not_called_if_its_event_is_in_doubt() {
+    for (style, signature, advice) in [
+        ("cloudevent", None, "set FUNCTION_SIGNATURE_TYPE"),
+        ("wrapped", None, "set FUNCTION_SIGNATURE_TYPE"),
+        ("plain", Some("http"), "is an HTTP function"),
     ] {
-        let handler = common::shared().load(cloud_run_spec(kind, style)).await.unwrap();
-        let report = handler.version().call(common::invocation("7", "order")).await;
-        let fault = report.result.unwrap_err();
+        let fault = call_exported(style, signature).await.result.unwrap_err();
         assert!(fault.detail.contains(advice), "{style}: {fault:?}");
     }
 }
