@@ -17,8 +17,8 @@
 //   sharing.js   changes the snapshot with wasm.js, so that instances can share its memory
 //
 // Both bundling steps use lowering.js, which replaces `async`, places.js, which writes tables for stack traces, and
-// unusable.js and optional.js, which let some imports fail only when they run. libraries.js reads what the folder
-// libraries/ says about single packages, and patches.js applies their patches. umd.js handles an old module format.
+// unusable.js and optional.js, which let some imports fail only when they run. libraries.js reads the entries in
+// libraries/, and patches.js applies their patches. umd.js handles an old module format.
 import { BuildError } from "./build/errors.js";
 import { installDependencies, installTools, isMissingDevDependency, removeIncompleteProvided } from "./build/install.js";
 

@@ -8,8 +8,8 @@ export const hooks = {
   /** `(error) => cause`, for errors that don't use the property `cause`. It returns undefined for other errors. */
   causeFinders: [],
   /**
-   * `(exported, file, all) => exported`. It can replace what the handler's own code gets from a package. `file` is the
-   * imported file, and `all` lists the files of all packages that the handler imports.
+   * `(exported, file, importedFiles) => exported`. It can replace what the handler's own code gets from a package.
+   * `file` is the imported file, and `importedFiles` lists every file that the handler imports from packages.
    */
   exportWrappers: [],
   /** `(handler) => boolean`: whether a library has marked an exported Cloud Run function as one for CloudEvents. */

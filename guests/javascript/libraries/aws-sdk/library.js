@@ -2,12 +2,12 @@
 import fs from "node:fs";
 import path from "node:path";
 
-/** Where the host gives a handler the keys of its role. */
+/** The address from which a handler fetches its role's credentials. */
 const ROLE_HOST = '"169.254.170.2"';
 
 /** Version 2 describes hundreds of services. As files, the unused ones need no memory. */
-const serviceModels = (writeDataFile) => ({
-  name: "service models",
+const lazyServiceModels = (writeDataFile) => ({
+  name: "lazy service models",
   setup(builder) {
     const filter = /node_modules\/aws-sdk\/apis\/.*\.(min|paginators|waiters2)\.json$/;
     builder.onLoad({ filter }, ({ path: file }) => {
@@ -25,8 +25,8 @@ export default {
       find: "FULL_URI_ALLOWED_HOSTNAMES = [",
       replace: `$&${ROLE_HOST},`,
     },
-    // The same for version 3 until 2024.
+    // Version 3 had such a list until 2024.
     { file: /\/credential-provider-imds\/.*\.js$/, find: "GREENGRASS_HOSTS = {", replace: `$&${ROLE_HOST}: true,` },
   ],
-  plugins: ({ writeDataFile }) => [serviceModels(writeDataFile)],
+  plugins: ({ writeDataFile }) => [lazyServiceModels(writeDataFile)],
 };

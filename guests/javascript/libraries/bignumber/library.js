@@ -3,7 +3,7 @@ import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
 
 export default {
   patches: [
-    // It only tests how many bits a random number has. The answer that we give works for any number of bits.
+    // The number only tests how many bits `Math.random` returns. `false` selects code that works with any count.
     {
       file: /\/bignumber\.js\/bignumber\.js$/,
       find: "(Math.random() * pow2_53) & 0x1fffff",

@@ -3,14 +3,16 @@
 // Without this, code that reads its settings from the result of `dotenv.config()` would get an error instead.
 import { hooks } from "../../engine/hooks.js";
 
-hooks.exportWrappers.push((exported, file, all) => (needsEnvFile(file, all) ? withEnvFile(exported) : exported));
+hooks.exportWrappers.push((exported, file, importedFiles) =>
+  needsEnvFile(file, importedFiles) ? withEnvFile(exported) : exported,
+);
 
 /**
- * Whether `library` is dotenv. We leave it alone if the handler also uses dotenv-expand, which would take a `$` in a
+ * Whether `file` belongs to dotenv. We leave it alone if the handler also uses dotenv-expand, which would take a `$` in a
  * value for a reference, and change the variable.
  */
-const needsEnvFile = (library, all) =>
-  isIn("dotenv", library) && !all.some((other) => isIn("dotenv-expand", other));
+const needsEnvFile = (file, importedFiles) =>
+  isIn("dotenv", file) && !importedFiles.some((other) => isIn("dotenv-expand", other));
 
 const isIn = (name, file) => file.includes(`/node_modules/${name}/`);
 

@@ -1,6 +1,6 @@
 export default {
   patches: [
-    // This would load the classes that `lazyMessages` in ../google-gax/plugins.js leaves out.
+    // Reading `Value` at startup would load all generated classes. See `lazyMessages` in ../google-gax/plugins.js.
     {
       file: /\/@google-cloud\/firestore\/build\/src\/serializer\.js$/,
       find: /^var Value = (.*);/m,

@@ -4,7 +4,7 @@ import { refuse } from "../../platform/node/unsupported.js";
 
 export const refuseSubscriber = refuse("Pub/Sub's subscriber", "receive with a subscription in pumphouse.toml");
 
-/** Takes one of the library's classes of queues. */
+/** Makes one of the library's queue classes report its open publishes, so that an answer waits for them. */
 export function trackPublishes({ prototype }) {
   const { add } = prototype;
   prototype.add = function (message, callback) {

@@ -23,13 +23,13 @@ export default {
     },
     // Each new client would hash the description of its whole API, only to find it in a cache.
     { file: TRANSPORT, find: /const hash = .*JSON\.stringify\(json\).*/, replace: "const hash = json;" },
-    // Older clients don't pass this, and would wait forever for a streamed response.
+    // Older clients don't pass `rest`, and would wait forever for a streamed response.
     {
       file: /\/google-gax\/build\/src\/streamingCalls\/streamDescriptor\.js$/,
       find: "this.rest = rest;",
       replace: "this.rest = true;",
     },
-    // Errors would go by HTTP's status. Retries, transactions and handlers expect gRPC's, as in `error.code === 5`.
+    // Errors would have HTTP's status as their code. Retries, transactions and handlers expect gRPC's, such as 5.
     {
       file: /\/google-gax\/build\/src\/fallbackServiceStub\.js$/,
       find: "responseType: 'stream',",

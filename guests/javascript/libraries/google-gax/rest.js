@@ -1,4 +1,4 @@
-// The module "pumphouse/google-gax". Google's libraries call it after the build has changed them.
+// The module "pumphouse/google-gax". The patches and plugins make Google's libraries call it.
 import { refuse, refuseOthers, unsupportedError } from "../../platform/node/unsupported.js";
 
 const NO_GRPC = "handlers reach Google over REST, so use a method that doesn't stream its requests";
@@ -19,7 +19,7 @@ export function createGrpc(members) {
   return refuseOthers("grpc", { ...members, credentials, Client, __esModule: true }, NO_GRPC);
 }
 
-/** Takes google-gax's transport for REST. Unlike the one for gRPC, it would use TLS and credentials with an emulator. */
+/** Stops google-gax's REST transport from using TLS and credentials with an emulator. Its gRPC transport doesn't. */
 export function supportEmulators({ prototype }, { OAuth2Client }) {
   const { createStub } = prototype;
   prototype.createStub = function (service, options, ...rest) {

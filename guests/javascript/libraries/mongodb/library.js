@@ -1,6 +1,7 @@
 export default {
   patches: [
-    // The monitor always has a pending promise, which isn't a command of the message that has connected.
+    // The monitor always has a pending promise. It runs outside the context of the message that opened the connection,
+    // so that the runtime doesn't take that promise for one of the message's commands.
     {
       file: /\/mongodb\/lib\/sdam\/monitor\.js$/,
       find: /(class MonitorInterval \{[^]*?this\.fn = )fn;/,
