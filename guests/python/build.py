@@ -10,7 +10,8 @@ The command and this script talk through files in WORK:
     component.wasm  from us: the interpreter, with the libraries already imported
     files/          from us: more files to bundle, such as the libraries
 
-builder/ has the steps. pumphouse_runtime/ runs inside the component, and pumphouse/ is what a handler imports.
+The package build/ has the steps, and sdk/ is what a handler imports. engine/, platform/, triggers/ and libraries/ run
+inside the component. platform/ must not get an __init__.py: it would hide Python's module `platform` from this script.
 """
 
 import json
@@ -23,7 +24,7 @@ if sys.version_info < (3, 10):
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
 
-from builder import BuildError, libraries, refusals, snapshot, sources, tools, vendored
+from build import BuildError, libraries, refusals, snapshot, sources, tools, vendored
 
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):

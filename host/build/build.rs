@@ -9,7 +9,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("WIT", "wit", &["", "README.md", "other-hosts/README.md"]),
     ("C_SDK", "guests/c/sdk", &[""]),
     ("GO_SDK", "guests/go/sdk", &[""]),
-    ("PYTHON_SDK", "guests/python/pumphouse", &[""]),
+    ("PYTHON_SDK", "guests/python/sdk/pumphouse", &[""]),
     ("RUST_SDK", "guests/rust", &["Cargo.toml", "src"]),
     ("GO_PLATFORM", "guests/go/platform", &[""]),
     ("GO_CLOUD_RUN", "guests/go/triggers/cloud-run", &[""]),
@@ -17,7 +17,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
     (
         "PYTHON_BUILDER",
         "guests/python",
-        &["build.py", "builder", "pumphouse", "pumphouse_runtime", "wit"],
+        &["build.py", "build", "engine", "libraries", "platform", "sdk", "triggers", "wit"],
     ),
     (
         "JAVASCRIPT_BUILDER",

@@ -137,7 +137,7 @@ fn python_with_pip() -> Result<()> {
 }
 
 fn python(component: &Path) -> Result<()> {
-    build_project(&root().join("guests/python/orders"), component)
+    build_project(&root().join("guests/python/tests/orders"), component)
 }
 
 /// Returns a hash of the files' paths and contents.

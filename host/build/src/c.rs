@@ -12,10 +12,10 @@ use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
 
-/// `guests/python/builder/cargo.py` installs the same version into the same folder.
+/// `guests/python/build/cargo.py` installs the same version into the same folder.
 const ZIG_VERSION: &str = "0.17.1";
 const ZIG_REQUIREMENTS: &str =
-    include_str!("../../../guests/python/builder/requirements/ziglang.txt");
+    include_str!("../../../guests/python/build/requirements/ziglang.txt");
 
 /// The folders with the sources, as in the template's Makefile.
 const SOURCE_FOLDERS: [&str; 2] = ["", "sdk"];

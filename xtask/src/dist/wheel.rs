@@ -13,7 +13,7 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
     let version = VERSION.replace('-', "");
     let folder = staging.join("wheel");
     contents.add_program(&folder.join(format!("pumphouse-{version}.data/scripts")))?;
-    copy_tracked("guests/python", &["pumphouse"], &folder)?;
+    copy_tracked("guests/python/sdk", &["pumphouse"], &folder)?;
     write(&folder.join("pumphouse/py.typed"), "")?;
 
     let info = folder.join(format!("pumphouse-{version}.dist-info"));

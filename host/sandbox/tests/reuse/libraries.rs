@@ -50,7 +50,7 @@ struct Probe {
 impl Probe {
     async fn load(language: &'static str, grants: Grants, instances: InstancePolicy) -> Self {
         let (component, source) = match language {
-            "python" => ("orders-python.wasm", "python/orders/probe.py"),
+            "python" => ("orders-python.wasm", "python/tests/orders/probe.py"),
             "javascript" => ("orders-javascript.wasm", "javascript/tests/probe.js"),
             "go" => ("orders-go.wasm", "go/examples/orders/probe.go"),
             _ => ("probe-c.wasm", "c/tests/probe/probe.c"),

@@ -59,7 +59,7 @@ def raises(kind, text=""):
 
 def assert_from_snapshot(module):
     """Otherwise every instance would import the library's files."""
-    from pumphouse_runtime.imports import packages
+    from pumphouse_runtime.engine.imports import packages
 
     assert packages[module.__name__].modules[module.__name__] is module
 

@@ -54,7 +54,7 @@ def lambda_handler(event, context):
 
 
 def use_pydantic(event, context):
-    from pumphouse_runtime.imports import packages
+    from pumphouse_runtime.engine.imports import packages
 
     assert packages["pydantic"].modules["pydantic"] is pydantic, "not from the snapshot"
 

@@ -21,14 +21,14 @@ def lambda_handler(event, context):
 
 
 def use_psycopg():
-    from pumphouse_runtime.imports import packages
+    from pumphouse_runtime.engine.imports import packages
 
     assert packages["psycopg"].modules["psycopg"] is with_psycopg.psycopg, "not from the snapshot"
     with_psycopg.run()
 
 
 def use_sqlalchemy():
-    from pumphouse_runtime.imports import packages
+    from pumphouse_runtime.engine.imports import packages
 
     assert packages["sqlalchemy"].modules["sqlalchemy.orm"].Session is Session, "not from the snapshot"
 

@@ -82,7 +82,7 @@ const NPM: Files = &[
 
 const PYTHON: Files = &[
     ("handler.py", template!("python/handler.py.in")),
-    ("pricing.py", guests!("python/orders/pricing.py")),
+    ("pricing.py", guests!("python/tests/orders/pricing.py")),
     ("test_handler.py", template!("python/test_handler.py.in")),
     ("requirements.txt", template!("python/requirements.txt")),
     ("mypy.ini", template!("python/mypy.ini")),
@@ -179,7 +179,7 @@ mod tests {
             include_str!("../../../../../docs/guides/compiled.md"),
         );
         for (example, start) in [
-            (guests!("python/orders/pricing.py"), "import"),
+            (guests!("python/tests/orders/pricing.py"), "import"),
             (guests!("javascript/tests/probe/pricing.js"), "export"),
             (guests!("go/examples/orders/pricing.go"), "func"),
             (guests!("c/tests/probe/pricing.c"), "const"),

@@ -1,5 +1,5 @@
-//! What only handlers in Python do. `guests/python/orders/checks.py` has the checks that run inside
-//! the handler.
+//! What only handlers in Python do. `guests/python/tests/orders/checks.py` has the checks that run
+//! inside the handler.
 
 use std::convert::Infallible;
 use std::sync::{Arc, LazyLock};
@@ -234,19 +234,7 @@ async fn a_python_handler_may_be_async() {
 #[ignore = "needs Python 3.10"]
 fn the_tests_in_plain_python_pass() {
     let mut python = std::process::Command::new("python3");
-    python.args([
-        "-B",
-        "-m",
-        "unittest",
-        "builder.compiled_test",
-        "builder.google_test",
-        "builder.libraries_test",
-        "builder.sources_test",
-        "builder.sql_test",
-        "builder.tools_test",
-        "builder.unused_test",
-        "sdk_test",
-    ]);
+    python.args(["-B", "-m", "unittest", "discover", "--pattern", "*_test.py"]);
     let output = python.current_dir(crate::common::root().join("guests/python")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }

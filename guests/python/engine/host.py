@@ -1,0 +1,100 @@
+"""The host's services behind the module `pumphouse`, and its log."""
+
+import logging
+
+from componentize_py_types import Err
+from wit_world.imports import logging as host_log
+from wit_world.imports import publisher, secrets, sql, store, subscription
+
+import pumphouse
+
+from ..libraries import google_publisher
+from ..platform import exchange
+from ..platform.fetch import fetch
+from .errors import to_text
+
+
+class Host:
+    """Becomes `pumphouse._host` in an instance. In a project's tests, that is a `_TestHost`."""
+
+    is_test = False
+    #: False while the handler is imported. Publishing and SQL are refused then: the import runs during an instance's
+    #: first message, so the outcome of that unrelated message would commit or drop its effects.
+    is_in_call = False
+    #: Counts the calls, so that a connection of psycopg notices when it has outlived one.
+    call_number = 0
+    #: The call's state in `pumphouse.sql`, if it has run a statement.
+    savepoints = None
+
+    secret = staticmethod(secrets.get)
+    hold = staticmethod(subscription.hold)
+    fetch = staticmethod(fetch)
+    report_commit = staticmethod(sql.report_commit)
+
+    def advice(self, name):
+        # The host adds the advice for a missing value.
+        return ""
+
+    def setting(self, name):
+        try:
+            return store.get(name)
+        except Err:
+            return None
+
+    def publish(self, message: pumphouse.Published):
+        if not self.is_in_call:
+            raise pumphouse.PublishError("can't publish while the handler is imported; publish in its function")
+
+        fields = message.body, message.headers, message.content_type, message.ordering_key, message.delay
+        try:
+            publisher.publish(message.destination, publisher.OutgoingMessage(*fields))
+        except Err as error:
+            raise pumphouse.PublishError(error.value) from None
+
+    def query(self, statement, parameters):
+        """Returns the result and the error, one of which is None."""
+        try:
+            return sql.query(statement, [sql.Parameter(*it) for it in parameters]), None
+        except Err as error:
+            return None, error.value
+
+    def transaction_status(self) -> str:
+        return sql.get_transaction_status().name
+
+    def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
+        self.call_number += 1
+        self.is_in_call = True
+        try:
+            outcome = google_publisher.call_and_flush(function, message)
+            # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
+            # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
+            if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):
+                raise self.savepoints.error
+            return outcome
+        finally:
+            self.is_in_call, self.savepoints = False, None
+
+
+class LogHandler(logging.Handler):
+    """Passes the records of `logging` to the host, with their level."""
+
+    def emit(self, record):
+        if not exchange.is_host_available:
+            return
+        try:
+            # Python's levels are 0, 10 (debug) and so on up to 50 (critical). The host's are 0 to 5.
+            level = host_log.Level(min(record.levelno // 10, 5))
+            host_log.log(level, "" if record.name == "root" else to_text(record.name), to_text(self.format(record)))
+        except Exception:
+            # As in other log handlers, a wrong format string doesn't stop the program.
+            self.handleError(record)
+
+
+def install():
+    logging.basicConfig(handlers=[LogHandler()], format="%(message)s", level=logging.INFO)
+
+
+def connect():
+    """Allows calls to the host. During the build there is none."""
+    exchange.is_host_available = True
+    pumphouse._host = Host()

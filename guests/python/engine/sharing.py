@@ -1,0 +1,131 @@
+"""Keeps instances from writing to the snapshot.
+
+Instances share each page of the snapshot until they write to it. To change one byte, an instance needs a copy of 4 KiB.
+Python would write to most pages, for three reasons:
+
+- It changes an object's reference count at each use. So we make the objects *immortal*, as `None` is.
+- The garbage collector writes to every object that it visits. So we freeze them.
+- New objects go into the *holes* that freed ones have left between the old. So we fill the small holes, and split the
+  large ones.
+
+An immortal object can still change, but is never freed. Its finalizer never runs, and weak references to it stay alive.
+"""
+
+import gc
+import sys
+from collections import deque
+from types import CodeType
+
+# From ../build/immortal.py. `make_immortal` returns its argument.
+from _immortal import count_pages, make_immortal
+
+#: `malloc` adds a header to each block, and rounds the sum up to a multiple of `ALIGNMENT`.
+ALIGNMENT, HEADER_SIZE = 16, 4
+#: Our largest filler. Holes with room for two of them stay free: they have whole pages for new objects, and filling
+#: them would waste too much of `limits.memory`.
+MAX_FILLER_SIZE = 2048
+#: A *divider* is a block that splits a large hole into *parts*.
+DIVIDER_SIZE = 8 * 1024
+FIRST_PART_SIZE = 64 * 1024
+
+
+def share():
+    """Must run just before the snapshot is taken."""
+    # Otherwise garbage would become immortal too.
+    gc.collect()
+    make_all_immortal()
+    gc.freeze()
+
+    # Both free small objects that would become holes later: the names in the cache of attributes, and the tuples,
+    # floats and so on that the interpreter keeps for reuse.
+    sys._clear_internal_caches()
+    gc.collect()
+
+    split_large_holes()
+    # Large sizes come first, because a block may leave a smaller hole.
+    for size in range(MAX_FILLER_SIZE, 0, -ALIGNMENT):
+        fill_holes(size)
+
+
+def make_all_immortal():
+    """The collector lists only containers, and not all of them. We reach the rest through those.
+
+    We miss objects that only native code knows. They still work, but their pages may be copied.
+    """
+    for container in gc.get_objects():
+        unvisited = [container]
+        while unvisited:
+            parent = make_immortal(unvisited.pop())
+            # A string stores its hash when that is first needed.
+            if type(parent) is str:
+                hash(parent)
+                continue
+
+            children = list_children(parent)
+            # The outer loop gets to the tracked ones.
+            unvisited += [child for child in children if not gc.is_tracked(child) and not sys._is_immortal(child)]
+
+
+def list_children(parent) -> list:
+    """Adds what `get_referents` leaves out because it can't be part of a cycle."""
+    # Not `isinstance`, which would run the code of a proxy's `__class__`.
+    kind = type(parent)
+    if kind is CodeType:
+        return [parent.co_consts, parent.co_names, parent.co_name, parent.co_qualname, parent.co_filename]
+    if issubclass(kind, dict):
+        return [*gc.get_referents(parent), *dict.keys(parent)]
+    return gc.get_referents(parent)
+
+
+def split_large_holes():
+    """Keeps short-lived objects from moving through megabytes of the snapshot.
+
+    Once `malloc` has started to cut small blocks from a hole, it prefers the rest of that hole to all free blocks that
+    don't fit exactly. So each message would write to a few new pages, until the hole ends.
+
+    `malloc` then continues with the smallest hole. It takes turns between equal ones, so each part is larger than the
+    previous one. That also leaves room for larger objects.
+    """
+    part_size = FIRST_PART_SIZE
+    start = end = None
+    for block in occupy_large_holes():
+        if id(block) != end:
+            start = id(block)
+        end = id(block) + DIVIDER_SIZE
+
+        if end - start > part_size:
+            make_immortal(block)
+            start = end
+            part_size += part_size // 8
+
+
+def occupy_large_holes() -> deque[bytes]:
+    """Returns as many blocks of `DIVIDER_SIZE` as fit into the holes, hole by hole."""
+    length = DIVIDER_SIZE - HEADER_SIZE - sys.getsizeof(b"")
+    # A growing list would need large blocks too.
+    blocks = deque()
+    pages = count_pages()
+    while count_pages() == pages:
+        blocks.append(bytes(length))
+
+    # The last adjacent blocks are in the free end of the heap. That can stay whole, because `malloc` never prefers it.
+    last = blocks.pop()
+    while blocks and id(blocks[-1]) + DIVIDER_SIZE == id(last):
+        last = blocks.pop()
+    return blocks
+
+
+def fill_holes(size: int):
+    """Allocates blocks that are never freed, until no hole of this size is left.
+
+    `malloc` prefers a hole that fits exactly, and two holes are never adjacent. So if it returns two adjacent blocks,
+    it has started to cut up a larger area. We free those two again.
+    """
+    length = size - HEADER_SIZE - sys.getsizeof(b"")
+    # Even the shortest `bytes` is too large for the smallest holes.
+    allocate = (lambda: bytes(length)) if length > 0 else object
+
+    previous, block = allocate(), allocate()
+    while id(block) != id(previous) + size:
+        make_immortal(previous)
+        previous, block = block, allocate()

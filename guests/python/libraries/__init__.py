@@ -1,0 +1,1 @@
+"""Changes that other people's libraries need in a handler."""

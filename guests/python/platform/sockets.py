@@ -1,0 +1,363 @@
+"""Stands in for sockets and `select`. A `Socket` works in one of two ways, depending on who connects it.
+
+For an HTTP client, it connects to nothing. It gives its bytes to a `Connection` (connection.py), and adds the blocking
+and the timeouts that clients expect. For other callers, it has a `Stream` (tcp.py), which needs `grants.tcp`.
+"""
+
+import errno
+import itertools
+import select
+import selectors
+import socket
+import sys
+import time
+import weakref
+
+from ..engine import imports
+from . import exchange, tcp, tls
+from .connection import Connection, normalize, unsupported
+
+ONLY_TCP = "a handler can't listen, bind, or use UDP or Unix sockets; connect to a server in `grants.tcp`"
+
+#: These modules use `grants.http`. Their `connect` succeeds without reaching the server.
+HTTP_CLIENTS = ("http.client", "urllib3", "httpcore", "httplib2")
+
+#: Made-up file descriptors, far above those of real files. `find_socket` finds a socket by its number.
+_numbers = itertools.count(1_000_000)
+_by_number = weakref.WeakValueDictionary()
+
+
+def refuse(*_args, **_kwargs):
+    raise unsupported(ONLY_TCP)
+
+
+class Socket:
+    #: A connected socket has one of these.
+    connection = stream = None
+    #: Set by `start_tls`.
+    context = server_hostname = None
+
+    _number = None
+    # The standard library's `makefile` needs these two names. The first counts the socket's open files.
+    _io_refs = 0
+    _closed = False
+
+    def __init__(self, family=socket.AF_INET, type=socket.SOCK_STREAM, proto=0, fileno=None):
+        if fileno is not None:
+            raise unsupported("a handler can't create a socket from a file descriptor")
+        self.family, self.proto = family, proto
+        self.type = type & ~(socket.SOCK_CLOEXEC | socket.SOCK_NONBLOCK)
+        self.timeout = 0.0 if type & socket.SOCK_NONBLOCK else socket.getdefaulttimeout()
+        self._options = {}
+
+    def connect(self, address):
+        if self.type != socket.SOCK_STREAM or isinstance(address, (str, bytes)):
+            refuse()
+        if not exchange.is_host_available:
+            imports.depend_on_instance()
+            raise OSError(errno.ENETDOWN, "there is no network during the build")
+        if self._closed:
+            raise self._unconnected_error()
+        if self.stream:
+            raise OSError(errno.EISCONN if self.stream.is_established() else errno.EALREADY, "already connected")
+
+        self._address = address[:2]
+        if is_called_by_http_client():
+            self.connection = Connection(address[0], int(address[1]), self.timeout)
+            if self.context:
+                self._start_https()
+        else:
+            self._connect_stream(address[0], int(address[1]))
+
+    def _connect_stream(self, host: str, port: int):
+        stream = tcp.Stream(host, port)
+        try:
+            if self.context:
+                stream.start_tls(self.context, self.server_hostname)
+            if self.timeout != 0:
+                stream.establish(self.timeout)
+        except BaseException:
+            stream.close()
+            raise
+
+        self.stream = stream
+        if self.timeout == 0:
+            raise BlockingIOError(errno.EINPROGRESS, "Operation now in progress")
+
+    def connect_ex(self, address):
+        return error_number(self.connect, address)
+
+    def start_tls(self, context, server_name, should_wait: bool):
+        """Called by tls.py, before or after `connect`. The host does the handshake."""
+        if self.context:
+            raise unsupported("a handler can't use TLS inside TLS")
+        self.context, self.server_hostname = context, server_name
+        try:
+            if self.connection:
+                self._start_https()
+            elif self.stream:
+                self.stream.start_tls(context, server_name)
+                if should_wait:
+                    self.do_handshake()
+        except BaseException:
+            # A client that ignores the error must not continue without TLS.
+            self._io_refs = 0
+            self.close()
+            raise
+
+    def _start_https(self):
+        self.connection.scheme = "https"
+        self.context.check_supported_for_http()
+        if self.server_hostname and normalize(self.server_hostname) != self.connection.host:
+            raise unsupported(f"the name for TLS must be the server of the URL, {self.connection.host}")
+
+    def do_handshake(self):
+        if self.stream:
+            self._call_stream(tcp.WRITE, self.stream.establish)
+        else:
+            self._connected()
+
+    def _call_stream(self, direction, method, *args, flags=0):
+        if flags and flags & ~(socket.MSG_DONTWAIT | socket.MSG_NOSIGNAL):
+            raise unsupported("a handler's sockets support only the flags MSG_DONTWAIT and MSG_NOSIGNAL")
+        try:
+            return method(*args, 0 if flags and flags & socket.MSG_DONTWAIT else self.timeout)
+        except BlockingIOError:
+            if not self.context:
+                raise
+        if direction is tcp.READ:
+            raise tls.SSLWantReadError(tls.SSL_ERROR_WANT_READ, "The operation did not complete (read)")
+        raise tls.SSLWantWriteError(tls.SSL_ERROR_WANT_WRITE, "The operation did not complete (write)")
+
+    def sendall(self, data, flags=0):
+        if self.stream:
+            return self._call_stream(tcp.WRITE, self.stream.write_all, data, flags=flags)
+        connection = self._connected()
+        connection.send(bytes(data))
+        while not connection.flush():
+            if not self._wait(self.timeout):
+                raise TimeoutError("timed out")
+
+    def send(self, data, flags=0):
+        if self.stream:
+            return self._call_stream(tcp.WRITE, self.stream.write, data, flags=flags)
+        self.sendall(data)
+        return memoryview(data).nbytes
+
+    def recv(self, max_bytes, flags=0):
+        if self.stream:
+            return self._call_stream(tcp.READ, self.stream.read, max_bytes, flags=flags)
+        connection = self._connected()
+        seconds = connection.start_read(self.timeout)
+        while not connection.is_readable():
+            if not self._wait(seconds):
+                raise connection.exchange.timeout_error()
+        return connection.take(max_bytes)
+
+    def recv_into(self, buffer, max_bytes=0, flags=0):
+        data = self.recv(max_bytes or len(buffer), flags)
+        buffer[: len(data)] = data
+        return len(data)
+
+    def _connected(self) -> Connection:
+        if self.connection is None:
+            raise self._unconnected_error()
+        return self.connection
+
+    def _unconnected_error(self) -> OSError:
+        if self._closed:
+            return OSError(errno.EBADF, "the socket is closed")
+        return OSError(errno.ENOTCONN, "the socket isn't connected")
+
+    def is_ready(self, direction) -> bool:
+        if self.stream:
+            return self.stream.is_ready(direction)
+        return direction is tcp.WRITE or self.connection is None or self.connection.is_readable()
+
+    def _wait(self, seconds) -> bool:
+        if self.connection.exchange is None:
+            raise unsupported("a handler must send a request before it can read")
+        return bool(exchange.wait([self.connection.exchange], seconds))
+
+    # `http.client` reads a response through a file, and may close the socket first. These methods of the real class
+    # count the files, and call `close` again after the last.
+    makefile = socket.socket.makefile
+    _decref_socketios = socket.socket._decref_socketios
+
+    def close(self):
+        self._closed = True
+        if self._io_refs <= 0 and self.connection:
+            self.connection.close()
+            self.connection = None
+        if self._io_refs <= 0 and self.stream:
+            self.stream.close()
+            self.stream = None
+
+    def shutdown(self, how):
+        if how != socket.SHUT_RD and self.stream:
+            self.stream.end_output()
+        if how != socket.SHUT_WR and self.connection:
+            self.connection.close()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def fileno(self):
+        if self._number is None:
+            self._number = next(_numbers)
+            _by_number[self._number] = self
+        return self._number if self.connection or self.stream or not self._closed else -1
+
+    def settimeout(self, seconds):
+        self.timeout = seconds
+
+    def gettimeout(self):
+        return self.timeout
+
+    def setblocking(self, is_blocking):
+        self.timeout = None if is_blocking else 0.0
+
+    def getblocking(self):
+        return self.timeout != 0
+
+    def setsockopt(self, level, option, value, _length=None):
+        """Options such as TCP_NODELAY are the host's business."""
+        self._options[level, option] = value
+
+    def getsockopt(self, level, option, _length=None):
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and self.stream:
+            return error_number(self.stream.is_established)
+        return self._options.get((level, option), 0)
+
+    def getsockname(self):
+        raise unsupported("a handler can't see its local address")
+
+    def getpeername(self):
+        if not self.stream:
+            self._connected()
+        return self._address
+
+    def getpeercert(self, binary_form=False):
+        """Makes up a certificate with the server's name, because libraries check that name.
+
+        That is safe: the host checks the real certificate, and sends nothing unless it has this name.
+        """
+        if binary_form:
+            raise unsupported("a handler can't see the server's certificate, so it can't check a fingerprint")
+        host = normalize(self.server_hostname or self.getpeername()[0])
+        is_address = ":" in host or host.replace(".", "").isdigit()
+        return {"subjectAltName": (("IP Address" if is_address else "DNS", host),)}
+
+    def selected_alpn_protocol(self):
+        return None
+
+    def pending(self):
+        """Decrypted bytes wait in the host, where `select` sees them."""
+        return 0
+
+    def unwrap(self):
+        raise unsupported("a handler can't end TLS without closing the socket")
+
+    accept = bind = listen = recvfrom = sendto = refuse
+
+
+def error_number(function, *args) -> int:
+    try:
+        function(*args)
+        return 0
+    except OSError as error:
+        # As mere numbers, our own refusals would lose their advice, and look like a closed port.
+        if error.errno in (errno.EACCES, errno.ENOTSUP) or isinstance(error, (socket.gaierror, tls.SSLError)):
+            raise
+        return error.errno or errno.EAGAIN
+
+
+def peek(file: socket.SocketIO, _size: int) -> bytes:
+    """Without this method, `readline` reads single bytes from the unbuffered file that botocore uses."""
+    connection = file._sock and file._sock.connection
+    return connection.received if connection else b""
+
+
+def is_called_by_http_client() -> bool:
+    # Skips this function, its caller in this file, and helpers such as `socket.create_connection`.
+    frame = sys._getframe(2)
+    while frame.f_globals is vars(socket):
+        frame = frame.f_back
+    module = frame.f_globals.get("__name__", "")
+    return any(client in module for client in HTTP_CLIENTS)
+
+
+def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
+    """The host looks up the name when it connects, so the name stands in for the address."""
+    if type == socket.SOCK_DGRAM:
+        raise socket.gaierror(socket.EAI_SOCKTYPE, ONLY_TCP)
+    return [(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP, "", (host, port))]
+
+
+def refuse_lookup(name, *_):
+    raise socket.gaierror(socket.EAI_FAIL, f"a handler can't look up {name}; connect to the name instead")
+
+
+def find_socket(file) -> Socket | None:
+    if isinstance(file, Socket):
+        return file
+    return _by_number.get(file if isinstance(file, int) else file.fileno())
+
+
+def filter_ready(files, direction) -> list:
+    """As on other systems, files and closed sockets are always ready."""
+    return [file for file in files if (sock := find_socket(file)) is None or sock.is_ready(direction)]
+
+
+def list_interests(files, direction) -> list:
+    interests = []
+    for sock in filter(None, map(find_socket, files)):
+        if sock.stream:
+            interests.append(tcp.Interest(sock.stream, direction))
+        elif sock.connection and sock.connection.exchange:
+            interests.append(sock.connection.exchange)
+    return interests
+
+
+def wait(readers, writers, exchanges: list, timeout: float | None) -> tuple[list, list, list]:
+    """Waits until an item of the three lists is ready, and returns the ready items of each."""
+    deadline = tcp.to_deadline(timeout)
+    while True:
+        readable, writable = filter_ready(readers, tcp.READ), filter_ready(writers, tcp.WRITE)
+        if readable or writable or timeout == 0:
+            return readable, writable, exchange.wait(exchanges, 0) if exchanges else []
+
+        interests = exchanges + list_interests(readers, tcp.READ) + list_interests(writers, tcp.WRITE)
+        if not interests and timeout is None:
+            raise unsupported("a handler must send a request before it can read")
+        if not interests:
+            time.sleep(timeout)
+            return [], [], []
+
+        ready = exchange.wait(interests, None if deadline is None else deadline - time.monotonic())
+        ready_exchanges = [it for it in ready if it in exchanges]
+        if ready_exchanges or not ready:
+            return [], [], ready_exchanges
+
+
+def select_sockets(readers, writers, _errors, timeout=None):
+    """Replaces `select.select`, which doesn't know our sockets."""
+    return wait(readers, writers, [], timeout)
+
+
+def install():
+    socket.socket = socket.SocketType = Socket
+    socket.SocketIO.peek = peek
+    # Otherwise urllib3 would try to bind a socket, to find out whether IPv6 works.
+    socket.has_ipv6 = False
+    socket.getaddrinfo = getaddrinfo
+    socket.gethostbyname = socket.gethostbyname_ex = socket.gethostbyaddr = socket.getnameinfo = refuse_lookup
+
+    # Libraries fall back to `select` if there is no `poll`.
+    select.select = select_sockets
+    del select.poll, selectors.PollSelector
+    selectors.SelectSelector._select = staticmethod(select_sockets)
+    selectors.DefaultSelector = selectors.SelectSelector

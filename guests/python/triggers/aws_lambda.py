@@ -1,0 +1,87 @@
+"""Calls a function that was written for AWS Lambda's SQS or SNS trigger."""
+
+import asyncio
+import decimal
+import json
+import os
+import types
+import uuid
+
+from componentize_py_types import Err
+from wit_world.imports import lambda_
+
+from pumphouse import Ack, Defer, Outcome, Reject
+
+from ..libraries import agents
+
+
+class LambdaContext:
+    """The function's second argument, with the attributes that it has on Lambda."""
+
+    identity = types.SimpleNamespace(cognito_identity_id=None, cognito_identity_pool_id=None)
+    client_context = None
+    tenant_id = None
+
+    def __init__(self, context: lambda_.Context):
+        self.aws_request_id = str(uuid.uuid4())
+        self.function_name = self.log_group_name = context.function_name
+        self.function_version = self.log_stream_name = context.function_version
+        self.memory_limit_in_mb = str(context.memory_limit)
+
+        region = os.environ.get("AWS_REGION", "")
+        self.invoked_function_arn = f"arn:pumphouse:lambda:{region}::function:{context.function_name}"
+
+    def get_remaining_time_in_millis(self) -> int:
+        return lambda_.get_context().remaining_milliseconds
+
+
+def needs_context(function) -> bool:
+    """Whether the function requires `event` and `context`. This detects a Lambda function that is named `handle`."""
+    if not isinstance(function, types.FunctionType):
+        return False
+    return function.__code__.co_argcount - len(function.__defaults__ or ()) == 2
+
+
+def adapt(function):
+    """Returns a function that takes a message and returns an outcome."""
+    context = lambda_.get_context()
+
+    def handle(_message) -> Outcome:
+        try:
+            # The host knows the current message, and writes it as an event with one record.
+            event = lambda_.event()
+        except Err as error:
+            return Reject(error.value, "unacceptable")
+        return to_outcome(agents.call_lambda(function, json.loads(event), LambdaContext(context)))
+
+    return handle
+
+
+def to_outcome(result) -> Outcome:
+    """Lambda treats almost any result as success. We also check that the work has run, because an ack is final."""
+    if isinstance(result, (Ack, Defer, Reject)):
+        return result
+    if isinstance(result, types.CoroutineType):
+        return to_outcome(asyncio.run(result))
+    if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
+        raise TypeError("the function contains `yield`, so its code didn't run")
+    # A report of failures may already be JSON. If we didn't look into it, we would acknowledge a failed message.
+    if isinstance(result, (str, bytes)) and "batchItemFailures" in str(result):
+        result = json.loads(result)
+    if result is not None:
+        # Only a check: it raises if the result can't be converted.
+        json.dumps(result, default=check_convertible)
+
+    # `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record
+    # or is malformed. Lambda retries in both cases.
+    failures = result.get("batchItemFailures") if isinstance(result, dict) else None
+    return Ack() if failures in (None, [], ()) else Defer()
+
+
+def check_convertible(value):
+    """`json.dumps` calls this for a value that it can't convert. Raises unless Lambda accepts the value's type.
+
+    Such a value may be an error that was returned, or work that hasn't run. It must not count as success.
+    """
+    if not isinstance(value, (bytes, decimal.Decimal)):
+        raise TypeError(f"the function's result must be JSON, but it has a value of the type {type(value).__name__}")
