@@ -10,8 +10,10 @@ The command and this script talk through files in WORK:
     component.wasm  from us: the interpreter, with the libraries already imported
     files/          from us: more files to bundle, such as the libraries
 
-The package build/ has the steps, and sdk/ is what a handler imports. engine/, platform/, triggers/ and libraries/ run
-inside the component. platform/ must not get an __init__.py: it would hide Python's module `platform` from this script.
+The package build/ has the steps, and sdk/ is what a handler imports. engine/, platform/ and triggers/ run inside the
+component. libraries/ has parts for both sides.
+
+platform/ must not get an __init__.py: it would hide Python's module `platform` from this script.
 """
 
 import json
@@ -24,7 +26,7 @@ if sys.version_info < (3, 10):
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
 
-from build import BuildError, libraries, refusals, snapshot, sources, tools, vendored
+from build import BuildError, dependencies, refusals, snapshot, sources, tools, vendored
 
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
@@ -36,7 +38,7 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
 
     files = work / "files"
     files.mkdir(exist_ok=True)
-    installed = libraries.install(project, work, installed_tools, code, copies)
+    installed = dependencies.install(project, work, installed_tools, code, copies)
     sources.check_left_out(code, project, installed.folder)
     snapshot.make(work, installed_tools, code, installed)
 

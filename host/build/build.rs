@@ -51,6 +51,10 @@ fn main() -> Result<(), Box<dyn Error>> {
 
         let folder = Path::new("../..").join(folder);
         for part in *parts {
+            // The builder finds a library by listing this folder, so no other file changes with it.
+            if *part == "libraries" {
+                println!("cargo::rerun-if-changed={}", folder.join(part).display());
+            }
             for file in list_sources(folder.join(part))? {
                 // Watching the folders would rebuild the program whenever Python writes a cache. A
                 // new file is found when another one changes, for example to import it.

@@ -1,15 +1,15 @@
 """The steps of build.py, and their helpers. They run in the Python of the build machine, in this order:
 
-    vendored.py   finds *copies*: packages that were installed into the project's own folder
-    sources.py    finds the handler's function, and what its code imports; syntax.py parses that code
-                  signatures.py checks that the function gets the event that it expects
-    refusals.py   refuses imports of clients that don't work in a handler
-    tools.py      installs componentize-py and uv
-    libraries.py  installs the dependencies, with installer.py, sql.py, google.py, native.py and unused.py
-                  compiled.py and cargo.py compile native modules, and pyjwt.py lets PyJWT use the host's signatures
-    snapshot.py   makes the component, with a module from immortal.py, and repairs.py corrects it
+    vendored.py      finds *copies*: packages that were installed into the project's own folder
+    sources.py       finds the handler's function, and what its code imports; syntax.py parses that code
+                     signatures.py checks that the function gets the event that it expects
+    refusals.py      refuses imports of clients that don't work in a handler
+    tools.py         installs componentize-py and uv
+    dependencies.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
+                     compiled.py and cargo.py compile native modules
+    snapshot.py      makes the component, with a module from immortal.py, and repairs.py corrects it
 
-overlay/ isn't a step: sql.py and google.py copy its files over the libraries, and they run in the handler.
+Everything about a particular library is in ../libraries. steps.py runs the code that those folders add to the build.
 
 The slow steps store a digest of their inputs, and don't run again while that stays the same.
 """

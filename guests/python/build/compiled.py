@@ -4,38 +4,16 @@ All of a user's projects share the results. A module that we can't supply doesn'
 handler may never import it. If it does, the error says why the module is missing.
 """
 
-from dataclasses import dataclass
 from importlib.metadata import Distribution
 from pathlib import Path
+
+from libraries import ALL_LIBRARIES
 
 from . import PYTHON_VERSION, BuildError, cargo, digest, lock, remove, say, unused
 from .installer import PLATFORM, Installer
 from .unused import package_name
 
-
-@dataclass(frozen=True)
-class Package:
-    module: str
-    #: The first release that supports our version of Python.
-    min_version: str
-    #: Completes the advice "require …" for a release that is too old.
-    requirement: str
-    has_c_code: bool = False
-
-
-#: An exported lock file also pins these, and their old releases would conflict with a newer pydantic.
-PYDANTIC_DEPENDENCIES = "annotated-types, pydantic-core, typing-extensions and typing-inspection"
-
-#: Each is written in Rust, and built by maturin. Before you add one, check whether its import draws random numbers:
-#: they end up in the snapshot, so all instances share them. These packages only seed their hash tables that way.
-PACKAGES = {
-    "jiter": Package("jiter.jiter", "0.10.0", "jiter>=0.10"),
-    "orjson": Package("orjson.orjson", "3.11.1", "orjson>=3.11.1", has_c_code=True),
-    "pydantic-core": Package(
-        "pydantic_core._pydantic_core", "2.41.1", f"pydantic>=2.12, and remove any pins of {PYDANTIC_DEPENDENCIES}"
-    ),
-    "rpds-py": Package("rpds.rpds", "0.26.0", "rpds-py>=0.26"),
-}
+PACKAGES = {name: module for library in ALL_LIBRARIES for name, module in library.rust_modules.items()}
 
 SUFFIX = f".cpython-{PYTHON_VERSION.replace('.', '')}-wasm32-wasi.so"
 

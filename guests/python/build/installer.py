@@ -7,6 +7,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from libraries import ALL_LIBRARIES
+
 from . import PYTHON_VERSION, BuildError, native, say
 from .unused import package_name
 
@@ -18,10 +20,8 @@ PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
 #: remove the native code anyway, so a wheel for another version is just as good.
 WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9", "3.7"]
 
-#: psycopg's native code, which sql.py replaces. An old release has no wheel for our Python, and would stop the build.
-#: Also our own wheel, which `pip freeze` lists. Its SDK would hide the one that matches this build.
-#: And the Functions Framework with its web server, which google.py replaces.
-EXCLUDED = ["functions-framework", "psycopg-binary", "psycopg-c", "pumphouse"]
+#: `pip freeze` lists our own wheel. Its SDK would hide the one that matches this build.
+EXCLUDED = ["pumphouse", *(name for library in ALL_LIBRARIES for name in library.excluded_packages)]
 
 #: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
 PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}

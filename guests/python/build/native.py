@@ -7,19 +7,13 @@ compiled.py replaces the native code of a few packages.
 import re
 from pathlib import Path
 
+from libraries import ALL_LIBRARIES
+
 from .vendored import recorded_files
 
 NATIVE_FILE = re.compile(r".*\.(so(\.\d+)*|pyd|dylib|dll|a|exe)")
 
-ALTERNATIVES = {
-    "asyncpg": "use psycopg",
-    "cryptography": "use hashlib and hmac, PyJWT for tokens, or the packages rsa and ecdsa",
-    "lxml": "use xml.etree.ElementTree",
-    "mysqlclient": "use PyMySQL",
-    "numpy": "use math and statistics",
-    "pandas": "use csv or sqlite3",
-    "ujson": "use json or orjson",
-}
+ALTERNATIVES = {name: advice for library in ALL_LIBRARIES for name, advice in library.native_advice.items()}
 
 
 def remove(libraries: Path) -> dict[str, str]:

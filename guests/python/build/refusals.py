@@ -4,33 +4,21 @@ They import without an error, and fail only when they connect. A function that c
 acknowledge each message without doing its work.
 """
 
+from libraries import ALL_LIBRARIES
+
 from . import BuildError, say
 from .sources import Import
 
-#: For each top-level module, what to do instead.
-ALTERNATIVES = {
-    **dict.fromkeys(["asyncpg", "pg8000"], "use psycopg or psycopg2"),
-    "aiomysql": "use PyMySQL",
-}
-
-#: These can't work even with a socket, because an idle instance reads nothing and answers no heartbeat.
-BROKER_CLIENTS = "aio_pika aiokafka aiormq amqp amqpstorm confluent_kafka kafka pika pykafka rocketmq".split()
-BROKER_ADVICE = (
-    "is a broker's client, but the host talks to brokers; receive with a subscription, and send with `publish` "
-    "(see docs/guides/consumers.md)"
-)
+REFUSED = {module: text for library in ALL_LIBRARIES for module, text in library.refused.items()}
 
 
 def check(imports: list[Import]):
     """Reports each package once. An import in a function, `try` or `if` may never be needed, so it gets a warning."""
     errors, warnings = {}, {}
     for it in imports:
-        if alternative := ALTERNATIVES.get(it.package):
+        if text := REFUSED.get(it.package):
             lines = errors if it.is_early and not it.is_optional else warnings
-            lines.setdefault(it.package, f"{it.place}: {it.package} isn't supported in a handler; {alternative}")
-        elif it.package in BROKER_CLIENTS:
-            lines = errors if it.is_early and not it.is_optional else warnings
-            lines.setdefault(it.package, f"{it.place}: {it.package} {BROKER_ADVICE}")
+            lines.setdefault(it.package, f"{it.place}: {it.package} {text}")
 
     for package, line in warnings.items():
         if package not in errors:

@@ -6,13 +6,17 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
+from libraries import ALL_LIBRARIES
+
 from . import SDK, BuildError, digest, immortal, lock, read_state, remove, repairs, say, sdk_digest
-from .libraries import Libraries
+from .dependencies import Libraries
 from .sources import Code, Import
 
 #: In a component, these folders are parts of the package `pumphouse_runtime`. As top-level packages, they would collide
 #: with Python's `platform`, and with modules of the handler.
 RUNTIME_FOLDERS = ["engine", "libraries", "platform", "triggers"]
+
+LARGE_NAMESPACES = {module for library in ALL_LIBRARIES for module in library.large_namespaces}
 
 
 def make(work: Path, tools: Path, code: Code, libraries: Libraries):
@@ -28,11 +32,11 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
     standard_library = tools / f"standard-library-{digest((SDK / 'engine/bytecode.py').read_bytes())[:12]}"
 
     imports = [it for it in code.imports if it.is_early]
-    # Google advises importing its libraries inside of functions, but loading them from files is slow.
-    imports += [replace(it, is_optional=True) for it in code.imports if not it.is_early and it.package == "google"]
+    late_imports = [it for it in code.imports if not it.is_early and it.package in LARGE_NAMESPACES]
+    imports += [replace(it, is_optional=True) for it in late_imports]
     packages = sorted({it.package for it in imports} - set(sys.stdlib_module_names) - {"pumphouse"})
-    # All of Google's libraries are in one package.
-    packages += sorted({it.statement for it in imports if it.package == "google"})
+    # The name of a namespace doesn't say which of its libraries the handler imports.
+    packages += sorted({it.statement for it in imports if it.package in LARGE_NAMESPACES})
     inputs = digest(sdk_digest(), libraries.version, packages)
 
     state = read_state(state_file)
@@ -43,7 +47,7 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
             # Required imports come first, so that a failed optional one can't leave a library half loaded for them.
             "imports": list(dict.fromkeys(it.statement for it in sorted(imports, key=lambda it: it.is_optional))),
             "required": [it.statement for it in imports if not it.is_optional],
-            "aws_services": sorted(code.aws_services),
+            "preload_names": {library: sorted(names) for library, names in code.preload_names.items()},
             "native_modules": libraries.native_modules,
             "needs_standard_library": not standard_library.exists(),
         }

@@ -10,7 +10,7 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from . import BuildError, say, signatures, syntax
+from . import BuildError, say, signatures, steps, syntax
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
@@ -59,8 +59,8 @@ class Code:
     left_out: list[LeftOut] = field(default_factory=list)
     #: The top-level names of the project's modules.
     own_modules: set[str] = field(default_factory=set)
-    #: The names in calls such as `boto3.client("s3")`.
-    aws_services: set[str] = field(default_factory=set)
+    #: What the step `find_names` of each library has found, by the name of its folder.
+    preload_names: dict[str, set[str]] = field(default_factory=dict)
 
 
 def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str], tools: Path | None = None) -> Code:
@@ -247,7 +247,8 @@ class Scanner:
                     self.code.imports.append(Import(statement, place, is_early, is_optional or bool(candidates)))
                     for candidate in candidates:
                         self.follow(f"{candidate}.{name}" if name else candidate, place, is_early, is_optional=True)
-            self.code.aws_services.update(service_names(node))
+            for library, names in steps.find_names(node).items():
+                self.code.preload_names.setdefault(library, set()).update(names)
 
             is_early &= not isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef))
             is_optional |= is_guard(node)
@@ -266,17 +267,6 @@ def imported_names(node: ast.AST, path: str) -> list[tuple[str, str | None]]:
     package = path.split("/")[: -node.level] if node.level else []
     module = ".".join([*package, *filter(None, [node.module])])
     return [(module, None if alias.name == "*" else alias.name) for alias in node.names if module]
-
-
-def service_names(node: ast.AST) -> list[str]:
-    """Returns `["s3"]` for a call such as `boto3.client("s3")`, so that the snapshot can load that service."""
-    if not isinstance(node, ast.Call):
-        return []
-    if getattr(node.func, "attr", getattr(node.func, "id", "")) not in ("client", "resource", "create_client"):
-        return []
-
-    arguments = node.args[:1] + [keyword.value for keyword in node.keywords if keyword.arg == "service_name"]
-    return [it.value for it in arguments if isinstance(it, ast.Constant) and isinstance(it.value, str)]
 
 
 def is_guard(node: ast.AST) -> bool:

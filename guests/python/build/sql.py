@@ -1,69 +1,15 @@
-"""Adds `pumphouse.sql` and the psycopg drivers to the libraries, but only for handlers that may use them.
+"""Adds `pumphouse.sql` to the libraries. Only a handler that may use it gets it."""
 
-The drivers are the real packages. The files in overlay/ replace their native code, and send statements through
-`pumphouse.sql`. They depend on the packages' private names, so we install the releases that we test, whatever the
-project asks for.
-"""
-
-import re
 import shutil
 from pathlib import Path
 
 from . import SDK
 from .sources import SQL_IMPORT, Code
-from .unused import package_name
-
-OVERLAY = SDK / "build/overlay"
-
-#: For each module, what we install.
-DRIVERS = {
-    "psycopg": "psycopg==3.3.11",
-    "psycopg2": "psycopg2-binary==2.9.13",
-    "psycopg_pool": "psycopg-pool==3.3.4",
-}
-
-#: The packages and modules that we replace, each with the drivers that it needs.
-REPLACED = {
-    **dict.fromkeys(["aws-psycopg2", "psycopg2", "psycopg2-binary"], ["psycopg2"]),
-    **dict.fromkeys(["psycopg", "psycopg-binary", "psycopg-c"], ["psycopg"]),
-    "psycopg-pool": ["psycopg", "psycopg_pool"],
-}
 
 
-def imports(code: Code) -> list[str]:
-    """Returns the handler's imports of a driver or of `pumphouse.sql`."""
-    packages = {package_name(it.package) for it in code.imports} & REPLACED.keys()
-    return sorted(packages | {it.statement for it in code.imports if it.statement == SQL_IMPORT})
+def is_imported(code: Code) -> bool:
+    return any(it.statement == SQL_IMPORT for it in code.imports)
 
 
-def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
-    """Puts our releases into the lines of a requirements file. Imports count too: a Lambda layer may have the driver."""
-    names = {*map(package_name, lines), *imports(code), *map(package_of, copies)}
-    drivers = {driver for name in names for driver in REPLACED.get(name, [])}
-    if not drivers and "sqlalchemy" in names:
-        # It chooses one by a URL, which we may never see.
-        drivers = {"psycopg", "psycopg2"}
-    return [line for line in lines if package_name(line) not in REPLACED] + sorted(DRIVERS[it] for it in drivers)
-
-
-def without_drivers(copies: set[str]) -> set[str]:
-    return {path for path in copies if package_of(path) not in REPLACED}
-
-
-def package_of(path: str) -> str:
-    """Returns `psycopg2-binary` for a file in `psycopg2_binary.libs` or `psycopg2_binary-2.9.9.dist-info`."""
-    return package_name(re.split(r"[-./]", path)[0])
-
-
-def add_if_needed(libraries: Path, code: Code):
-    drivers = [name for name in ("psycopg", "psycopg2") if (libraries / name).is_dir()]
-    if drivers or SQL_IMPORT in imports(code):
-        shutil.copytree(SDK / "sdk/pumphouse/sql", libraries / "pumphouse/sql", dirs_exist_ok=True)
-    if drivers:
-        for name in [*drivers, "pumphouse"]:
-            shutil.copytree(OVERLAY / name, libraries / name, dirs_exist_ok=True)
-
-    if "psycopg" in drivers:
-        # Python for WebAssembly has no ctypes, and psycopg needs it only to find libpq.
-        path = libraries / "psycopg/pq/misc.py"
-        path.write_bytes(path.read_bytes().replace(b"import ctypes.util", b""))
+def add(libraries: Path):
+    shutil.copytree(SDK / "sdk/pumphouse/sql", libraries / "pumphouse/sql", dirs_exist_ok=True)

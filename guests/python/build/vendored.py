@@ -6,12 +6,16 @@ Otherwise they would count as the handler's own code, which stays out of the sna
 import csv
 from pathlib import Path
 
+from libraries import ALL_LIBRARIES
+
+COPIED_FOLDERS = [folder for library in ALL_LIBRARIES for folder in library.copied_folders]
+
 
 def find(project: Path) -> set[str]:
     """Returns their files, relative to the project."""
     recorded = {path for record in project.glob("*.dist-info/RECORD") for path in recorded_files(record)}
-    # Many Lambda functions contain a build of psycopg2 that was copied by hand, so no installer has listed its files.
-    return recorded | {path.relative_to(project).as_posix() for path in project.glob("psycopg2/**/*") if path.is_file()}
+    unlisted = [path for folder in COPIED_FOLDERS for path in project.glob(f"{folder}/**/*") if path.is_file()]
+    return recorded | {path.relative_to(project).as_posix() for path in unlisted}
 
 
 def recorded_files(record: Path) -> list[str]:

@@ -20,6 +20,7 @@ In a component, this folder and the three others of the map are in the package `
                 unusable.py                lets a library load although it imports something that can't work
                 sharing.py                 keeps instances from writing to the snapshot, so that they share its memory
                 handles.py                 makes the host's handles cheaper
+                hooks.py                   collects the patches and hooks of libraries/
     platform/   sockets.py, tls.py         look like `socket`, `select` and `ssl` to a library
                 tcp.py                     connects such a socket through the host
                 connection.py              parses the HTTP/1.1 that an HTTP client writes to such a socket
@@ -28,7 +29,7 @@ In a component, this folder and the three others of the map are in the package `
                 threads.py                 makes executors work
     triggers/   aws_lambda.py              calls a Lambda function
                 cloud_run.py               calls a Cloud Run function
-    libraries/                             changes that other people's libraries need
+    libraries/                             a folder for each library that needs changes or advice
 
 A *stand-in* is our replacement for something of Python's that can't work in the sandbox. A *handle* refers to an object
 in the host, such as a request, and must be *dropped* to free that object. An *exchange* is one HTTP request and its

@@ -12,10 +12,9 @@ from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
 
-from ..libraries import agents
 from ..platform import exchange
 from ..triggers import aws_lambda, cloud_run
-from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, errors, event_loop, host, snapshot
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, errors, event_loop, hooks, host, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
@@ -73,10 +72,6 @@ def start_instance() -> dict:
     if os.environ.get("TZ", "UTC").removeprefix(":").removeprefix("Etc/") != "UTC":
         raise RuntimeError("a handler's local time is always UTC; remove the variable TZ, and use zoneinfo")
 
-    # boto3 reads only AWS_DEFAULT_REGION. Lambda sets both variables, so we do too.
-    if "AWS_REGION" in os.environ:
-        os.environ.setdefault("AWS_DEFAULT_REGION", os.environ["AWS_REGION"])
-
     with open(ENTRY_FILE, "rb", buffering=0) as file:
         entry = json.loads(file.read())
 
@@ -102,14 +97,14 @@ def load(module: str, name: str, signature_type: str | None):
     try:
         function = getattr(importlib.import_module(module), name)
     except Exception:
-        agents.report_failed_import()
+        hooks.run(hooks.on_failed_import)
         raise
 
     if signature_type or cloud_run.declared_type(function, name):
         return cloud_run.adapt(function, name)
     if name != "handle" or aws_lambda.needs_context(function):
         return aws_lambda.adapt(function)
-    agents.warn_without_lambda()
+    hooks.run(hooks.on_plain_handler)
     return function
 
 

@@ -12,7 +12,7 @@ import time
 from datetime import date
 from types import BuiltinFunctionType
 
-from . import imports
+from . import hooks, imports
 
 #: The functions of `time` that read the clock. `strftime` reads it only without a second argument. But `sys.monitoring`
 #: shows only the first argument, so we count every call.
@@ -34,8 +34,9 @@ def watching():
 
 def on_call(caller, _offset, function, argument):
     """`caller` is the code object that calls `function`. `argument` is the first one, or `MISSING`."""
-    if type(function) is BuiltinFunctionType and reads_clock(function, argument) and not is_default_date_parser(caller):
-        imports.depend_on_instance()
+    if type(function) is BuiltinFunctionType and reads_clock(function, argument):
+        if not any(may_read_clock(caller) for may_read_clock in hooks.may_read_clock):
+            imports.depend_on_instance()
 
 
 def reads_clock(function, argument) -> bool:
@@ -44,20 +45,3 @@ def reads_clock(function, argument) -> bool:
         return name in FUNCTIONS or (name in CONVERSIONS and (argument is None or argument is sys.monitoring.MISSING))
     # These are class methods, so the owner is usually `date`, `datetime` or a subclass.
     return name in DATE_METHODS and (issubclass(owner, date) if isinstance(owner, type) else isinstance(owner, date))
-
-
-def is_default_date_parser(caller) -> bool:
-    """Whether dateutil is creating its default parser, which reads the current year.
-
-    boto3 depends on dateutil, so counting this would make every instance import boto3 from its files. We ignore it, and
-    `resume` corrects the year.
-    """
-    dateutil = imports.packages.get("dateutil")
-    return caller.co_qualname == "parserinfo.__init__" and all(it is dateutil for it in imports.running_packages())
-
-
-def resume():
-    """Lets dateutil's default parser read the year again, in a new instance."""
-    parser = imports.packages["dateutil"].modules.get("dateutil.parser")
-    if parser:
-        parser.DEFAULTPARSER.info.__init__()

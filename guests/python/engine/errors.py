@@ -1,12 +1,12 @@
 """Describes an exception for the host's log."""
 
-import os
 import sys
 import traceback
 
 import pumphouse
 
-from . import LIBRARIES, RUNTIME, STANDARD_LIBRARY, imports
+from ..libraries import ALL_LIBRARIES
+from . import LIBRARIES, RUNTIME, STANDARD_LIBRARY, hooks, imports
 
 #: In characters. Keeps a text well below the size that one call to the host may carry.
 MAX_TEXT = 64 * 1024
@@ -20,8 +20,7 @@ OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
-#: They can't use the handler's database.
-POSTGRESQL_DRIVERS = {"asyncpg", "pg8000"}
+MISSING_ADVICE = {module: text for library in ALL_LIBRARIES for module, text in library.missing_advice.items()}
 
 
 def to_text(value) -> str:
@@ -67,9 +66,8 @@ def first_in_group(error: BaseException) -> BaseException:
     """Returns the first error in a group of errors, because the group's own text says nothing about the message."""
     if isinstance(error, BaseExceptionGroup):
         return first_in_group(error.exceptions[0])
-    # The batch processor of AWS Lambda Powertools has its own kind of group: a list of (type, error, traceback).
-    match vars(error).get("child_exceptions"):
-        case [(_, BaseException() as child, _), *_]:
+    for unwrap in hooks.unwrap_error:
+        if (child := unwrap(error)) is not None:
             return first_in_group(child)
     return error
 
@@ -93,8 +91,9 @@ def advice(error: BaseException, frames) -> str:
     """Explains the errors of code that works outside of the sandbox."""
     if explanation := imports.explain_native(error):
         return f"; {explanation}"
-    if type(error).__name__ == "DefaultCredentialsError" and "GCE_METADATA_HOST" not in os.environ:
-        return "; to give the handler a Google identity, add `grants.google_service_account`"
+    for advise in hooks.advise:
+        if text := advise(error):
+            return f"; {text}"
     # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
         # The host doesn't see lookups in `os.environ`. So we ask it for the missing setting, which makes it add
@@ -111,8 +110,8 @@ def advice(error: BaseException, frames) -> str:
         return "; a handler can write only to /tmp"
     if type(error) is ModuleNotFoundError and error.name in sys.stdlib_module_names:
         return "; Python for WebAssembly doesn't have it"
-    if type(error) is ModuleNotFoundError and error.name in POSTGRESQL_DRIVERS:
-        return "; use psycopg or psycopg2"
+    if type(error) is ModuleNotFoundError and error.name in MISSING_ADVICE:
+        return f"; {MISSING_ADVICE[error.name]}"
     if type(error) is ModuleNotFoundError and error.name in imports.REMOVED_MODULES:
         return f"; {imports.advise_on_missing(error.name)}"
     if type(error) is ModuleNotFoundError:

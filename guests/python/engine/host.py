@@ -8,10 +8,12 @@ from wit_world.imports import publisher, secrets, sql, store, subscription
 
 import pumphouse
 
-from ..libraries import google_publisher
 from ..platform import exchange
 from ..platform.fetch import fetch
+from . import hooks
 from .errors import to_text
+
+answer = hooks.wrap(pumphouse.answer, hooks.wrap_call)
 
 
 class Host:
@@ -21,7 +23,7 @@ class Host:
     #: False while the handler is imported. Publishing and SQL are refused then: the import runs during an instance's
     #: first message, so the outcome of that unrelated message would commit or drop its effects.
     is_in_call = False
-    #: Counts the calls, so that a connection of psycopg notices when it has outlived one.
+    #: Counts the calls, so that a driver's connection notices when it has outlived one.
     call_number = 0
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None
@@ -65,7 +67,7 @@ class Host:
         self.call_number += 1
         self.is_in_call = True
         try:
-            outcome = google_publisher.call_and_flush(function, message)
+            outcome = answer(function, message)
             # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
             # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
             if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):

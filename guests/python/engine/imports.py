@@ -16,26 +16,14 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from importlib.machinery import PathFinder
 
+from ..libraries import ALL_LIBRARIES
 from . import LIBRARIES, STANDARD_LIBRARY
 
 #: Limits how far `explain_native` follows an exception's causes, because they can form a cycle.
 MAX_CAUSES = 10
 
-#: The grant for Google sets variables that google-auth reads at import. These values mean the same as none.
-DEFAULTS = {
-    "GCE_METADATA_HOST": "metadata.google.internal",
-    "GCE_METADATA_IP": "169.254.169.254",
-    "GCE_METADATA_ROOT": "metadata.google.internal",
-}
-
-#: Instances may share what these modules get at import: a date for a warning, or a UUID as a unique marker. Otherwise
-#: all of Google's libraries would load from their files.
-HARMLESS_MODULES = {
-    "google.api_core._python_version_support",
-    "google.cloud.pubsub_v1.futures",
-    "google.cloud.pubsub_v1.subscriber._protocol.helper_threads",
-    "opentelemetry.context",
-}
+DEFAULTS = {name: value for library in ALL_LIBRARIES for name, value in library.variable_defaults.items()}
+HARMLESS_MODULES = {module for library in ALL_LIBRARIES for module in library.harmless_modules}
 
 #: Modules that older versions of Python had. No package has their name.
 REMOVED_MODULES = {"cgi", "distutils", "imp"}

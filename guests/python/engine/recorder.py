@@ -101,7 +101,7 @@ class ImportWatcher:
 def calling_package() -> list[imports.Package]:
     """Returns the innermost library on the stack, if any.
 
-    `running_packages` is empty if the runtime calls a library's function, as aws.py does. The function may import more
+    `running_packages` is empty if the runtime calls a library's function, as a `preload` hook does. The function may import more
     packages. We must record those as dependencies, or an instance would restore the library without them.
     """
     frame = sys._getframe()

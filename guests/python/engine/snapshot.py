@@ -12,26 +12,16 @@ import traceback
 
 import pumphouse
 
-from ..libraries import agents, aws, google_clients, patches, shortcuts
+from ..libraries import ALL_LIBRARIES
 from ..platform import sockets, threads, tls
-from . import BUILD, LIBRARIES, bytecode, clock, event_loop, handles, host, imports, recorder, sharing, unusable
+from . import BUILD, LIBRARIES, bytecode, clock, event_loop, handles, hooks, host, imports, recorder, sharing, unusable
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
 #: The same for libraries, by the library that needs them.
-LATE_LIBRARY_IMPORTS = {
-    "google.auth": [
-        "from google.auth import _cloud_sdk, compute_engine",
-        "import google.auth.transport.requests",
-        "import google.oauth2.credentials",
-    ],
-    "google.cloud.storage": ["import google_crc32c"],
-    "httpx": ["import certifi", "import httpcore"],
-    "sqlalchemy": ["import psycopg", "import psycopg2.extras", "import sqlalchemy.dialects.postgresql"],
-}
-
-PATCHES = agents.BY_MODULE | patches.BY_MODULE | shortcuts.BY_MODULE
+LATE_LIBRARY_IMPORTS = [pair for library in ALL_LIBRARIES for pair in library.late_imports.items()]
+LARGE_NAMESPACES = [module for library in ALL_LIBRARIES for module in library.large_namespaces]
 
 
 def prepare():
@@ -49,14 +39,14 @@ def prepare():
 
     with recorder.recording(), clock.watching():
         # Compiling their large files takes much memory. If that comes first, the imports reuse it.
-        bytecode.compile_libraries(f"{LIBRARIES}/google")
+        for name in LARGE_NAMESPACES:
+            bytecode.compile_libraries(f"{LIBRARIES}/{name}")
         for name in LATE_IMPORTS:
             importlib.import_module(name)
         results = {it: try_import(it, is_required=it in request["required"]) for it in request["imports"]}
         failures = {statement: failure for statement, failure in results.items() if failure}
-        for library in LATE_LIBRARY_IMPORTS.keys() & sys.modules.keys():
-            for statement in LATE_LIBRARY_IMPORTS[library]:
-                try_import(statement)
+        for statement in [it for module, late in LATE_LIBRARY_IMPORTS if module in sys.modules for it in late]:
+            try_import(statement)
 
         has_failed = any(failures[statement]["is_final"] for statement in failures.keys() & request["required"])
         deferred = {library: sorted(names) for library, names in unusable.deferred.items()}
@@ -67,7 +57,7 @@ def prepare():
             raise ImportError("see report.json")
 
         bytecode.compile_libraries(LIBRARIES)
-        aws.preload(request["aws_services"])
+        hooks.preload(request["preload_names"])
 
     imports.set_aside()
     # An instance's files are read-only.
@@ -91,15 +81,10 @@ def install_stand_ins(native_modules: dict[str, str]):
     sys.modules["pwd"] = None
 
     imports.native_modules.update(native_modules)
-    sys.meta_path.insert(0, imports.Finder(find_patch))
-    for module in (event_loop, host, shortcuts, sockets, threads, unusable):
+    sys.meta_path.insert(0, imports.Finder(hooks.find_patch))
+    for module in (event_loop, host, sockets, threads, unusable):
         module.install()
-
-
-def find_patch(module: str):
-    if google_clients.GENERATED_CLIENT.fullmatch(module):
-        return google_clients.patch_generated_client
-    return PATCHES.get(module)
+    hooks.run(hooks.install)
 
 
 def try_import(statement: str, is_required: bool = False) -> dict | None:
@@ -146,8 +131,8 @@ def resume():
     logging._startTime = time.time_ns()
     # The host passes no arguments, but argparse fails without the program's name.
     sys.argv[:] = ["handler"]
-    clock.resume()
     handles.resume()
+    hooks.run(hooks.resume)
     # Otherwise the libraries' own random generators would produce the same numbers in every instance.
     for generator in recorder.generators:
         generator.seed()

@@ -1,4 +1,4 @@
-"""Lets a library load although it imports something that can't work here, such as `fcntl` or numpy.
+"""Lets a library load although it imports something that can't work here, such as `fcntl` or a native package.
 
 Many libraries need such a module only for a feature that the handler never uses. So the import gives a `Placeholder`,
 which raises the import's error when it is used. That happens only if all of this is true:

@@ -1,1 +1,141 @@
-"""Changes that other people's libraries need in a handler."""
+"""Adapts other people's libraries to the sandbox. Each library has a folder here, which we find by listing this one.
+
+    NAME/__init__.py   `LIBRARY = Library(…)`: facts about the library. This is the only required file.
+    NAME/install.py    `STEPS = Steps(…)`: changes its files. Runs on the build machine, and imports from `build`.
+    NAME/patches.py    `HOOKS = Hooks(…)`: changes its behaviour. Runs in the component, and imports from `...engine`
+                       and `...platform`.
+    NAME/overlay/      files that install.py copies among the installed packages
+    NAME/*_test.py     tests in plain Python. tests/libraries, at the repository's root, tests it in a handler.
+
+dotenv/ is a short example. The program embeds only the source files of a folder: see host/build/build.rs.
+
+Every build and every snapshot loads all folders, whether or not the handler uses their library. So these files must not
+import the library at their top, and a step or hook must do nothing if its library is absent.
+"""
+
+import importlib
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+
+@dataclass
+class RustModule:
+    """A native module that maturin builds. build/compiled.py compiles it for WebAssembly.
+
+    Before you add one, check whether its import draws random numbers: they end up in the snapshot, so all instances
+    share them. The existing ones only seed their hash tables that way.
+    """
+
+    module: str
+    #: The first release that supports our version of Python.
+    min_version: str
+    #: Completes the advice "require …" for a release that is too old.
+    requirement: str
+    has_c_code: bool = False
+
+
+@dataclass(kw_only=True)
+class Library:
+    """A *package* is a name on PyPI, and a *module* is a name in an import statement."""
+
+    # Advice
+
+    #: Top-level modules that import, but can't work. The build refuses each with a text that follows its name.
+    refused: dict[str, str] = field(default_factory=dict)
+    #: For a package that can't work without its native code, what to use instead.
+    native_advice: dict[str, str] = field(default_factory=dict)
+    #: For a module that a handler doesn't find, what to do instead of installing it.
+    missing_advice: dict[str, str] = field(default_factory=dict)
+
+    # Installation
+
+    #: Packages that the build doesn't install, even if the project lists them.
+    excluded_packages: Sequence[str] = ()
+    #: Folders of a project that are a copy of the library, although no installer has listed their files.
+    copied_folders: Sequence[str] = ()
+    #: Patterns for installed files that no handler needs.
+    unneeded_files: Sequence[str] = ()
+    #: For a package, the native module that the build compiles.
+    rust_modules: dict[str, RustModule] = field(default_factory=dict)
+
+    # The snapshot
+
+    #: Top-level modules that contain many large libraries. The snapshot gets each of the handler's imports from them,
+    #: including those in functions.
+    large_namespaces: Sequence[str] = ()
+    #: For a module, the import statements that it runs only when it first needs them. The snapshot gets those too.
+    late_imports: dict[str, list[str]] = field(default_factory=dict)
+    #: Modules that read the clock or random numbers at import, although instances may share the result.
+    harmless_modules: Sequence[str] = ()
+    #: Variables that the library reads at import, each with the value that means the same as none.
+    variable_defaults: dict[str, str] = field(default_factory=dict)
+
+    # Sockets
+
+    #: Modules whose sockets use `grants.http` instead of `grants.tcp`. A part of the module's name is enough.
+    http_clients: Sequence[str] = ()
+
+
+@dataclass(kw_only=True)
+class Steps:
+    """The build calls these in this order. `code` is the `Code` of build/sources.py."""
+
+    #: `(node) -> names`: searches each syntax node of the handler's code. `Hooks.preload` gets the names.
+    find_names: Callable | None = None
+    #: `(code) -> requirements`: returns packages to install although the project may not list them.
+    provide: Callable | None = None
+    #: `(lines, code, copies) -> (lines, copies)`: changes the pinned requirements, and the files that the build takes
+    #: from packages in the project's folder.
+    replace: Callable | None = None
+    #: `(folder, code)`: changes the installed files.
+    prepare: Callable | None = None
+
+
+@dataclass(kw_only=True)
+class Hooks:
+    """The runtime calls these. engine/hooks.py collects them."""
+
+    #: For a module's name, a function that gets the module right after its code has run.
+    patches: dict[str, Callable] = field(default_factory=dict)
+    #: The same for all modules whose whole name matches a compiled regular expression.
+    pattern_patches: dict = field(default_factory=dict)
+
+    # During the build
+
+    #: `()`: runs before the snapshot imports any library.
+    install: Callable | None = None
+    #: `(caller) -> bool`: whether instances may share the time that this code object reads at import.
+    may_read_clock: Callable | None = None
+    #: `(names)`: loads more into the snapshot, after the imports. The names are those from `Steps.find_names`.
+    preload: Callable | None = None
+
+    # In an instance
+
+    #: `()`: runs when an instance starts, before it imports the handler.
+    resume: Callable | None = None
+    #: `()`: runs in the `except` block if importing the handler has failed.
+    on_failed_import: Callable | None = None
+    #: `()`: runs if the handler's function is a `handle(message)`, and not written for another platform.
+    on_plain_handler: Callable | None = None
+    #: `(answer, function, message) -> outcome`: surrounds every call, and must run `answer(function, message)`.
+    wrap_call: Callable | None = None
+    #: `(function, event, context) -> result`: surrounds a Lambda function, and must run `function(event, context)`.
+    wrap_lambda: Callable | None = None
+    #: `(error) -> error or None`: returns the first error in the library's own kind of exception group.
+    unwrap_error: Callable | None = None
+    #: `(error) -> text or None`: returns advice for an exception that has ended the call.
+    advise: Callable | None = None
+
+
+FOLDER = os.path.dirname(__file__)
+NAMES = sorted(name for name in os.listdir(FOLDER) if name[0].isalpha() and os.path.isdir(f"{FOLDER}/{name}"))
+
+
+def load(module: str, constant: str) -> dict:
+    """Imports this module from each folder that has it. Returns its constant, by the folder's name."""
+    names = [name for name in NAMES if os.path.exists(f"{FOLDER}/{name}/{module}.py")]
+    return {name: getattr(importlib.import_module(f".{name}.{module}", __name__), constant) for name in names}
+
+
+ALL_LIBRARIES: list[Library] = [importlib.import_module(f".{name}", __name__).LIBRARY for name in NAMES]

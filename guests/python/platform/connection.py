@@ -4,7 +4,7 @@ A library writes bytes to a socket, but the host owns the real connections, and 
 headers and a body. So a `Connection` parses the library's bytes into an `Exchange`, and turns the response back into
 bytes. That way, one layer serves all libraries.
 
-Only `close` may block, so that both sockets.py and the asynchronous client in patches.py can use this. If `flush` or
+Only `close` may block, so that both sockets.py and httpx's asynchronous client can use this. If `flush` or
 `is_readable` returns False, the caller waits for `Connection.exchange` and asks again.
 """
 

@@ -14,13 +14,14 @@ import time
 import weakref
 
 from ..engine import imports
+from ..libraries import ALL_LIBRARIES
 from . import exchange, tcp, tls
 from .connection import Connection, normalize, unsupported
 
 ONLY_TCP = "a handler can't listen, bind, or use UDP or Unix sockets; connect to a server in `grants.tcp`"
 
 #: These modules use `grants.http`. Their `connect` succeeds without reaching the server.
-HTTP_CLIENTS = ("http.client", "urllib3", "httpcore", "httplib2")
+HTTP_CLIENTS = [module for library in ALL_LIBRARIES for module in library.http_clients]
 
 #: Made-up file descriptors, far above those of real files. `find_socket` finds a socket by its number.
 _numbers = itertools.count(1_000_000)

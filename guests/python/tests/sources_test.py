@@ -70,8 +70,7 @@ class Check(unittest.TestCase):
                 (project / "app.py").write_text(f"{line}\ndef handler(event, context): pass")
 
                 code = sources.scan(project, "app.handler", set(), ["app.py", "pumphouse/__init__.py"])
-                sql.add_if_needed(project / "libraries", code)
-                self.assertEqual((project / "libraries/pumphouse/sql").exists(), is_needed)
+                self.assertEqual(sql.is_imported(code), is_needed)
                 self.assertEqual(code.own_modules, {"app"})
 
     def test_sys_path_may_lead_to_a_module_in_a_subfolder(self):

@@ -12,7 +12,7 @@ from wit_world.imports import lambda_
 
 from pumphouse import Ack, Defer, Outcome, Reject
 
-from ..libraries import agents
+from ..engine import hooks
 
 
 class LambdaContext:
@@ -45,6 +45,7 @@ def needs_context(function) -> bool:
 def adapt(function):
     """Returns a function that takes a message and returns an outcome."""
     context = lambda_.get_context()
+    function = hooks.wrap(function, hooks.wrap_lambda)
 
     def handle(_message) -> Outcome:
         try:
@@ -52,7 +53,7 @@ def adapt(function):
             event = lambda_.event()
         except Err as error:
             return Reject(error.value, "unacceptable")
-        return to_outcome(agents.call_lambda(function, json.loads(event), LambdaContext(context)))
+        return to_outcome(function(json.loads(event), LambdaContext(context)))
 
     return handle
 

@@ -11,7 +11,7 @@ import sample_date
 import sample_plain
 import sample_time
 import sample_unusable
-from pumphouse import Ack, FetchError, fetch
+from pumphouse import Ack, FetchError, answer, fetch
 
 LARGE = bytes(range(256)) * 12_000
 
@@ -178,7 +178,7 @@ def deferred_publishes():
     from concurrent import futures
     from types import SimpleNamespace
 
-    from pumphouse_runtime.libraries import google_publisher
+    from pumphouse_runtime.libraries.google_pubsub import patches
 
     class Client:
         batch_settings = SimpleNamespace(max_latency=0)
@@ -190,11 +190,11 @@ def deferred_publishes():
             return future
 
     def call(function):
-        return google_publisher.call_and_flush(lambda _: (function(), Ack())[1], None)
+        return patches.call_and_flush(answer, lambda _: (function(), Ack())[1], None)
 
     library = SimpleNamespace(Client=Client, Future=futures.Future)
-    google_publisher.patch_client(library)
-    google_publisher.patch_futures(library)
+    patches.patch_client(library)
+    patches.patch_futures(library)
     publish, sent = Client().publish, []
 
     assert publish("topic", 1).result() == 1

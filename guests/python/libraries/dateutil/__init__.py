@@ -1,0 +1,5 @@
+"""python-dateutil reads the year at import. Its patches let it stay in the snapshot anyway."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,5 @@
+"""python-dotenv."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,5 @@
+"""Elastic's monitoring agent."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,51 @@
+"""Lets Elastic APM send its events without a thread.
+
+It ignores that its thread doesn't start, and would wait ten seconds after each message.
+"""
+
+import os
+
+from .. import Hooks
+
+MAX_WAITING_SPANS = 1000
+
+
+def patch_elastic_transport(base):
+    queue = base.Transport.queue
+
+    def queue_and_send(transport, event_type, data, flush=False):
+        queue(transport, event_type, data, flush)
+        # Spans wait for their transaction, but must not fill the queue: it would drop our "close".
+        if event_type != "span" or transport._event_queue.qsize() >= MAX_WAITING_SPANS:
+            # The thread's function sends what is in the queue, and returns when it finds "close".
+            queue(transport, "close", None)
+            transport._process_queue()
+
+    base.Transport.queue = queue_and_send
+    # The agent reports this with each request. A handler has no parent process.
+    os.getppid = lambda: 0
+
+
+def patch_elastic_options(disttracing):
+    """The original is a union from `ctypes`, and every trace needs it."""
+
+    class TracingOptions:
+        def __init__(self, recorded=False, asByte=0):
+            self.asByte = asByte | bool(recorded)
+
+        @property
+        def recorded(self) -> int:
+            return self.asByte & 1
+
+        def __eq__(self, other):
+            return self.asByte == other.asByte
+
+    disttracing.TracingOptions = TracingOptions
+
+
+HOOKS = Hooks(
+    patches={
+        "elasticapm.transport.base": patch_elastic_transport,
+        "elasticapm.utils.disttracing": patch_elastic_options,
+    },
+)

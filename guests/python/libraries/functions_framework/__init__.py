@@ -1,0 +1,5 @@
+"""A stand-in replaces Google's Functions Framework and its web server. See docs/adr/0106."""
+
+from .. import Library
+
+LIBRARY = Library(excluded_packages=["functions-framework"])

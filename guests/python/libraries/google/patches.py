@@ -1,0 +1,147 @@
+"""Lets Google's clients work without gRPC and threads.
+
+install.py has the changes to their files, and ../google_pubsub those to Pub/Sub's client.
+"""
+
+import os
+import re
+import sys
+
+from ...engine.unusable import PartialModule
+from .. import Hooks
+
+#: Such as `google.cloud.tasks_v2.services.cloud_tasks.client`.
+GENERATED_CLIENT = re.compile(r"google\..+\.services\.\w+\.client")
+
+STREAM_CHUNK_BYTES = 16 * 1024
+
+
+def refuse_grpc(name: str):
+    raise NotImplementedError(
+        f"{name} needs gRPC, which a handler can't use; use the service's HTTP API, as the newest releases of Google's "
+        "synchronous clients do"
+    )
+
+
+def patch_generated_client(module):
+    """Gives a client its REST transport, also if it asks for gRPC. Older releases have none, and keep their channel."""
+    for name, value in vars(module).items():
+        if name.endswith("ClientMeta") and "rest" in value._transport_registry:
+            transports = value._transport_registry
+            transport_module = sys.modules[transports["rest"].__module__]
+            errors = {"from_http_response": error_from_response}
+            transport_module.core_exceptions = PartialModule(transport_module.core_exceptions, errors)
+            if "grpc" in transports:
+                transports["grpc"] = transports["rest"] = accept_channels(transports["rest"], transports["grpc"])
+
+
+def accept_channels(rest_transport: type, grpc_transport: type) -> type:
+    """Firestore passes its address and credentials as a channel, and so do clients that use an emulator."""
+
+    class RestTransport(rest_transport):
+        create_channel = grpc_transport.create_channel
+
+        def __init__(self, *, channel=None, **options):
+            if channel:
+                from google.auth.credentials import AnonymousCredentials
+
+                options.update(host=channel.url, credentials=channel.credentials or AnonymousCredentials())
+            super().__init__(**options)
+
+    return RestTransport
+
+
+def error_from_response(response) -> Exception:
+    """Returns the error that gRPC would raise. Code catches `AlreadyExists`, but REST has only `Conflict`."""
+    import grpc
+    from google.api_core import exceptions
+
+    try:
+        body = response.json()
+        # A stream arrives as a list.
+        error = (body[-1] if isinstance(body, list) else body)["error"]
+        kind = exceptions.exception_class_for_grpc_status(grpc.StatusCode[error["status"]])
+    except (LookupError, TypeError, ValueError):
+        return exceptions.from_http_status(response.status_code, response.text, response=response)
+
+    exception = kind(error.get("message", ""), response=response)
+    # Older releases have no parameter for this.
+    exception._details = error.get("details", [])
+    return exception
+
+
+def patch_firestore(base_client):
+    """Firestore names its gRPC transport directly."""
+    client_class = base_client.BaseClient
+    create_api = client_class._firestore_api_helper
+
+    def create_rest_api(self, transport, api_class, module):
+        if "Async" not in transport.__name__:
+            transport = api_class.get_transport_class("grpc")
+        return create_api(self, transport, api_class, module)
+
+    def emulator_channel(self, transport):
+        import grpc
+
+        return (grpc.aio if "Async" in transport.__name__ else grpc).insecure_channel(self._emulator_host)
+
+    client_class._firestore_api_helper = create_rest_api
+    # Older releases would use TLS.
+    client_class._emulator_channel = emulator_channel
+
+
+def patch_rest_streams(rest_streaming):
+    """The original reads one byte at a time, and fails on the newline after the answer of Firestore's emulator."""
+    iterator = rest_streaming.ResponseIterator
+    initialize, process = iterator.__init__, iterator._process_chunk
+
+    def initialize_with_chunks(self, response, *arguments, **options):
+        initialize(self, response, *arguments, **options)
+        self._response_itr = response.iter_content(STREAM_CHUNK_BYTES, decode_unicode=True)
+
+    def process_unless_blank(self, chunk: str):
+        if self._level > 0 or not chunk.isspace():
+            process(self, chunk)
+
+    iterator.__init__, iterator._process_chunk = initialize_with_chunks, process_unless_blank
+
+
+def patch_metadata(metadata):
+    """The grant sets this variable. Without the grant, the library would look for the server for several seconds."""
+    metadata.ping = lambda *_arguments, **_options: "GCE_METADATA_HOST" in os.environ
+
+
+def prefer_http(client):
+    """Logging and Datastore have handwritten code for HTTP."""
+    client._USE_GRPC = False
+
+
+def patch_log_transports(transports):
+    transports.BackgroundThreadTransport = transports.SyncTransport
+
+
+def patch_streams(bidi):
+    bidi.BackgroundConsumer.start = lambda _self: refuse_grpc("listening to a stream")
+
+
+def advise(error: BaseException) -> str | None:
+    if type(error).__name__ == "DefaultCredentialsError" and "GCE_METADATA_HOST" not in os.environ:
+        return "to give the handler a Google identity, add `grants.google_service_account`"
+    return None
+
+
+HOOKS = Hooks(
+    patches={
+        "google.api_core.bidi": patch_streams,
+        "google.api_core.rest_streaming": patch_rest_streams,
+        "google.auth.compute_engine._metadata": patch_metadata,
+        "google.cloud.datastore.client": prefer_http,
+        "google.cloud.firestore_v1.base_client": patch_firestore,
+        "google.cloud.logging.client": prefer_http,
+        "google.cloud.logging.handlers.transports": patch_log_transports,
+        "google.cloud.logging_v2.client": prefer_http,
+        "google.cloud.logging_v2.handlers.transports": patch_log_transports,
+    },
+    pattern_patches={GENERATED_CLIENT: patch_generated_client},
+    advise=advise,
+)

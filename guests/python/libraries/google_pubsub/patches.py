@@ -1,0 +1,149 @@
+"""Lets Pub/Sub's publisher send its batches without threads.
+
+Its threads are deferred (platform/threads.py), so a batch leaves when it is full, when the handler waits, or when the
+call ends.
+"""
+
+import contextlib
+import logging
+import threading
+import time
+
+import pumphouse
+
+from ...engine.unusable import PartialModule
+from ...platform import threads
+from .. import Hooks
+
+#: The futures of this call whose outcome the handler hasn't read. It is a dict to keep their order.
+unread = {}
+#: The client, topic and ordering key of each message in this call.
+destinations = set()
+
+
+def call_and_flush(answer, function, message) -> pumphouse.Outcome:
+    """Sends what the call has left. A failed publish that the handler hasn't checked prevents the ack."""
+    try:
+        outcome = answer(function, message)
+    finally:
+        errors = flush() if destinations else []
+    if errors and isinstance(outcome, pumphouse.Ack):
+        raise RuntimeError(f"a publish to Pub/Sub failed, and nothing handled that: {errors[0]}") from errors[0]
+    if errors:
+        logging.error("publish to Pub/Sub failed: %s", errors[0])
+    return outcome
+
+
+def flush() -> list[BaseException]:
+    try:
+        threads.run_deferred()
+        return [error for future in list(unread) if (error := future.exception())]
+    finally:
+        # A failure pauses its ordering key. Every retry of the message in this instance would then fail too.
+        for client, topic, key in destinations:
+            if key:
+                with contextlib.suppress(RuntimeError):  # it isn't paused
+                    client.resume_publish(topic, key)
+        destinations.clear()
+        unread.clear()
+
+
+def defer_threads(module):
+    module.threading = PartialModule(threading, {"Thread": threads.DeferredThread})
+    # A thread sleeps to let its batch fill. Deferring it has the same effect.
+    module.time = PartialModule(time, {"sleep": lambda _seconds: None})
+
+
+def patch_client(module):
+    defer_threads(module)
+    time.sleep = threads.sleep
+    publish = module.Client.publish
+
+    def publish_and_track(self, topic, data, *arguments, **options):
+        # One thread is the timer. Others have full batches, which would pile up in memory.
+        if len(threads.deferred) > 1:
+            threads.yield_to_deferred()
+        # Without a timer, the last batch would never leave.
+        if self.batch_settings.max_latency == float("inf"):
+            self.batch_settings = self.batch_settings._replace(max_latency=0)
+
+        future = publish(self, topic, data, *arguments, **options)
+        unread[future] = None
+        destinations.add((self, topic, arguments[0] if arguments else options.get("ordering_key")))
+        return future
+
+    module.Client.publish = publish_and_track
+
+
+def patch_batch(module):
+    defer_threads(module)
+    commit = module.Batch._commit
+
+    def commit_or_fail(self):
+        """The original expects only gRPC's errors. After one of `requests`, its futures would never finish."""
+        try:
+            commit(self)
+        except Exception as error:
+            self._status = module.base.BatchStatus.ERROR
+            if on_done := getattr(self, "_batch_done_callback", None):
+                on_done(False)
+            for future in self._futures:
+                if not future.done():
+                    future.set_exception(error)
+
+    module.Batch._commit = commit_or_fail
+
+
+def patch_futures(module):
+    class Future(module.Future):
+        def done(self):
+            # The handler may ask in a loop.
+            if not super().done():
+                threads.yield_to_deferred()
+            return super().done()
+
+        def result(self, timeout=None):
+            self.exception(timeout)
+            return super().result(timeout)
+
+        def exception(self, timeout=None):
+            error = super().exception(timeout)
+            unread.pop(self, None)
+            return error
+
+        def add_done_callback(self, callback):
+            def call(future):
+                try:
+                    callback(future)
+                except Exception:
+                    # A callback that only calls `result()` hasn't handled the failure.
+                    unread[self] = None
+                    logging.exception("callback of a publish failed")
+
+            # Older releases call `done` here and in `set_exception`, while the client holds its lock.
+            with threads.not_yielding():
+                super().add_done_callback(call)
+
+        def set_exception(self, exception):
+            with threads.not_yielding():
+                super().set_exception(exception)
+
+    module.Future = Future
+
+
+def patch_subscriber(client):
+    def refuse(*_arguments, **_options):
+        raise NotImplementedError("`subscribe` needs gRPC, which a handler can't use; let the host receive the messages")
+
+    client.Client.subscribe = refuse
+
+
+HOOKS = Hooks(
+    patches={
+        "google.cloud.pubsub_v1.publisher._batch.thread": patch_batch,
+        "google.cloud.pubsub_v1.publisher.client": patch_client,
+        "google.cloud.pubsub_v1.publisher.futures": patch_futures,
+        "google.cloud.pubsub_v1.subscriber.client": patch_subscriber,
+    },
+    wrap_call=call_and_flush,
+)

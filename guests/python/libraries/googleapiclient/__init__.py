@@ -1,0 +1,5 @@
+"""google-api-python-client."""
+
+from .. import Library
+
+LIBRARY = Library()

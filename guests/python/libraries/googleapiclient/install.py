@@ -1,0 +1,21 @@
+import gzip
+import re
+from pathlib import Path
+
+from build.sources import Code
+
+from .. import Steps
+
+#: Documentation in an API's description. Each key has a separate line there.
+DESCRIPTION = re.compile(rb'"description": ".*"(?=,?\n)')
+
+
+def compress_descriptions(libraries: Path, _code: Code):
+    """The descriptions of the APIs wouldn't fit into a component. patches.py reads the compressed ones."""
+    for path in list(libraries.glob("googleapiclient/discovery_cache/documents/*.json")):
+        text = DESCRIPTION.sub(b'"description": ""', path.read_bytes())
+        path.with_suffix(".json.gz").write_bytes(gzip.compress(text, compresslevel=6, mtime=0))
+        path.unlink()
+
+
+STEPS = Steps(prepare=compress_descriptions)

@@ -1,0 +1,5 @@
+"""lxml can't work without its native code."""
+
+from .. import Library
+
+LIBRARY = Library(native_advice={"lxml": "use xml.etree.ElementTree"})

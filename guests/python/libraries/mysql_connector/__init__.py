@@ -1,0 +1,5 @@
+"""mysql-connector-python, MySQL's own client."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,5 @@
+"""numpy can't work without its native code."""
+
+from .. import Library
+
+LIBRARY = Library(native_advice={"numpy": "use math and statistics"})

@@ -1,0 +1,5 @@
+"""AWS Lambda Powertools."""
+
+from .. import Library
+
+LIBRARY = Library()

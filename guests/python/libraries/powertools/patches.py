@@ -1,0 +1,12 @@
+from .. import Hooks
+
+
+def first_child(error: BaseException) -> BaseException | None:
+    """The batch processor has its own kind of exception group: a list of (type, error, traceback)."""
+    match vars(error).get("child_exceptions"):
+        case [(_, BaseException() as child, _), *_]:
+            return child
+    return None
+
+
+HOOKS = Hooks(unwrap_error=first_child)

@@ -1,0 +1,82 @@
+"""Changes that psycopg 3 and its pool need. install.py has replaced the drivers' native code.
+
+That file also fixes the drivers' versions, so the private names here can't change under us.
+"""
+
+from .. import Hooks
+
+
+def patch_psycopg(psycopg):
+    patch_connecting(psycopg)
+    patch_values(psycopg)
+
+    # The host prepares statements itself, and `PGconn` has no methods for that.
+    psycopg._cursor_base.BaseCursor._get_prepared = psycopg.ClientCursor._get_prepared
+
+    def refuse(name: str):
+        def raise_error(*_args, **_kwargs):
+            raise psycopg.NotSupportedError(f"a handler can't use `{name}`, because the host has the connection")
+
+        return raise_error
+
+    for name in ("cancel", "cancel_safe", "fileno", "notifies", "pipeline", "tpc_begin"):
+        setattr(psycopg.Connection, name, refuse(name))
+        setattr(psycopg.AsyncConnection, name, refuse(name))
+
+
+def patch_connecting(psycopg):
+    """Otherwise psycopg would look up the server's address, and wait for a socket."""
+
+    def attempts(parameters):
+        return [parameters]
+
+    def connect(cls, conninfo, *, timeout):
+        return cls(psycopg.pq.PGconn(conninfo))
+
+    def to_async(function):
+        async def call(*args, **kwargs):
+            return function(*args, **kwargs)
+
+        return call
+
+    def get_parameters(info):
+        """The original needs the user's home folder."""
+        return {name: value for name, value in info.pgconn._session.parameters.items() if name != "password"}
+
+    psycopg.ConnectionInfo.get_parameters = get_parameters
+    psycopg.connection.conninfo_attempts = attempts
+    psycopg.connection_async.conninfo_attempts_async = to_async(attempts)
+    psycopg.Connection._connect_attempt = classmethod(connect)
+    psycopg.AsyncConnection._connect_attempt = classmethod(to_async(connect))
+
+
+def patch_values(psycopg):
+    # The host takes only text, and psycopg would send numbers and dates in the binary format.
+    get_dumper, text_format = psycopg.adapt.Transformer.get_dumper, psycopg.adapt.PyFormat.TEXT
+    psycopg.adapt.Transformer.get_dumper = lambda self, value, format: get_dumper(self, value, text_format)
+
+    # The original methods rely on libpq to know the session's `standard_conforming_strings`.
+    def quote(dumper, value):
+        text = dumper.dump(value)
+        return b"NULL" if text is None else psycopg.pq.Escaping().escape_literal(text)
+
+    psycopg.adapt.Dumper.quote = psycopg.types.string.BytesDumper.quote = quote
+
+
+def patch_pool(psycopg_pool):
+    """Makes `ConnectionPool` work without threads. It connects when a connection is first needed."""
+
+    def start_empty(pool):
+        # A pool is often created while the handler is imported, when its `configure` function can't run statements.
+        pool._nconns = 0
+        # Retries run immediately, so there must be few.
+        pool.reconnect_timeout = 0
+
+    kind = psycopg_pool.ConnectionPool
+    kind._start_workers = lambda pool: None
+    kind._start_initial_tasks = start_empty
+    kind.run_task = kind.schedule_task = lambda pool, task, delay=0: task.run()
+    kind.wait = lambda pool, timeout=None: pool._check_open_getconn()
+
+
+HOOKS = Hooks(patches={"psycopg": patch_psycopg, "psycopg_pool": patch_pool})

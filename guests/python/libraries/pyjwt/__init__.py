@@ -1,0 +1,5 @@
+"""PyJWT signs and verifies through the host."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,5 @@
+"""MongoDB's client."""
+
+from .. import Library
+
+LIBRARY = Library()

@@ -1,0 +1,5 @@
+"""PyMySQL."""
+
+from .. import Library
+
+LIBRARY = Library()

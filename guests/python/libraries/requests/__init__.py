@@ -1,0 +1,5 @@
+"""requests works unchanged. Its patches only make it faster."""
+
+from .. import Library
+
+LIBRARY = Library()

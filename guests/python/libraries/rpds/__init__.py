@@ -1,0 +1,5 @@
+"""rpds-py, which jsonschema needs."""
+
+from .. import Library, RustModule
+
+LIBRARY = Library(rust_modules={"rpds-py": RustModule("rpds.rpds", "0.26.0", "rpds-py>=0.26")})

@@ -1,0 +1,5 @@
+"""sentry-sdk."""
+
+from .. import Library
+
+LIBRARY = Library()

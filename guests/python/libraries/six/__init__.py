@@ -1,0 +1,5 @@
+"""six, and the copy of it in urllib3 1."""
+
+from .. import Library
+
+LIBRARY = Library()
