@@ -42,9 +42,6 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
 const SOURCE_ENDINGS: [&str; 8] = [".c", ".h", ".go", ".js", ".py", ".rs", ".txt", ".wit"];
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // No file imports a new folder there, so only watching its parent finds it.
-    println!("cargo::rerun-if-changed=../../guests/javascript/libraries");
-
     let mut code = String::new();
     for (name, folder, parts) in CONSTANTS {
         code += &format!("/// Files of `{folder}`.\npub const {name}: &Files = &[\n");
