@@ -18,7 +18,8 @@
 //
 // Both bundling steps use lowering.js, which replaces `async`, places.js, which writes tables for stack traces, and
 // unusable.js and optional.js, which let some imports fail only when they run. libraries.js reads the entries in
-// libraries/, and patches.js applies their patches. umd.js handles an old module format.
+// libraries/, patches.js applies their patches, and patch-check.js fails if a needed one doesn't fit. umd.js handles
+// an old module format.
 import { BuildError } from "./build/errors.js";
 import { installDependencies, installTools, isMissingDevDependency, removeIncompleteProvided } from "./build/install.js";
 

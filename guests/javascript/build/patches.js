@@ -1,23 +1,57 @@
-// Applies the patches of ../libraries/. A release that lacks the expected code stays as it is.
+// Applies the patches of ../libraries/. patch-check.js decides what a patch that doesn't fit means for the build.
+import { transform } from "esbuild";
+
 import { LIBRARIES } from "./libraries.js";
 import { readSource } from "./optional.js";
+import { checkPatches } from "./patch-check.js";
 
-/** Returns a plugin for esbuild. `imported` has the files of the packages that the handler imports. */
-export function patchLibraries(imported) {
+/**
+ * Returns a `plugin` for esbuild, and a `check` that takes the metafile of the finished bundle. `imported` has the
+ * files that the handler imports from packages.
+ */
+export function createPatcher(project, imported) {
   const isWanted = ({ onlyWith }) => !onlyWith || imported.some((file) => onlyWith.test(file));
-  const patches = LIBRARIES.flatMap(({ patches = [] }) => patches).filter(isWanted);
+  const libraries = LIBRARIES.map((library) => ({ ...library, patches: library.patches?.filter(isWanted) ?? [] }));
+  const patches = libraries.flatMap((library) => library.patches);
+  /** For each loaded file, the patches that didn't fit. */
+  const misses = new Map();
 
-  function load({ path }) {
+  async function load({ path }) {
     const original = readSource(path);
     let contents = original;
-    for (const { file, find, replace } of patches) if (file.test(path)) contents = contents.replace(find, replace);
+    misses.set(path, []);
+    for (const patch of patches.filter(({ file }) => file.test(path))) {
+      const patched = await applyPatch(contents, patch);
+      if (patched === undefined) misses.get(path).push(patch);
+      else contents = patched;
+    }
     return contents === original ? undefined : { contents };
   }
 
+  function setup(builder) {
+    for (const { file: filter } of patches) builder.onLoad({ filter, namespace: "file" }, load);
+  }
+
   return {
-    name: "patches",
-    setup(builder) {
-      for (const { file: filter } of patches) builder.onLoad({ filter, namespace: "file" }, load);
-    },
+    plugin: { name: "patches", setup },
+    check: (metafile) => checkPatches(project, metafile, libraries, misses),
   };
+}
+
+/** Replaces the first match that is code, and not a comment. Returns undefined if there is none. */
+async function applyPatch(source, { find, replace }) {
+  const pattern = typeof find === "string" ? new RegExp(find.replace(/[^\w\s]/g, "\\$&")) : find;
+  for (const { index } of source.matchAll(new RegExp(pattern, `${pattern.flags}g`))) {
+    const atIndex = Object.assign(new RegExp(pattern, `${pattern.flags}y`), { lastIndex: index });
+    const patched = source.replace(atIndex, replace);
+    const [before, after] = await Promise.all([source, patched].map(removeComments));
+    if (after !== undefined && after !== before) return patched;
+  }
+  return undefined;
+}
+
+/** Returns undefined if the code has a syntax error. */
+async function removeComments(source) {
+  const result = await transform(source, { minifyWhitespace: true, legalComments: "none" }).catch(() => undefined);
+  return result?.code;
 }

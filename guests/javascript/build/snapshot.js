@@ -11,7 +11,7 @@ import { BUILDER, lockFiles } from "./install.js";
 import { LIBRARIES, PROVIDED_MODULES, RUNTIME_ENTRY } from "./libraries.js";
 import { LOWERING, finishLowering } from "./lowering.js";
 import { buildLibraries } from "./optional.js";
-import { patchLibraries } from "./patches.js";
+import { createPatcher } from "./patches.js";
 import { writePlaces } from "./places.js";
 import { warnAboutIndirectImports } from "./refusals.js";
 import { share } from "./sharing.js";
@@ -140,6 +140,7 @@ async function bundleLibraries(project, work, libraries, requests) {
   }
 
   const plugins = LIBRARIES.flatMap((library) => library.plugins?.({ writeDataFile }) ?? []);
+  const patcher = createPatcher(project, libraries);
   const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
   const options = {
     ...likeNode(project, work),
@@ -157,9 +158,10 @@ async function bundleLibraries(project, work, libraries, requests) {
       "import.meta.url": '"file:///node_modules/index.js"',
     },
     external: ["*.node", "pumphouse", ...PROVIDED_MODULES],
-    plugins: [patchLibraries(libraries), ...plugins, umdImports],
+    plugins: [patcher.plugin, ...plugins, umdImports],
   };
   const { outputFiles, metafile } = await buildLibraries(options, requests);
+  patcher.check(metafile);
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
   writePlaces(path.join(files, "libraries"), output(".map"));

@@ -1,4 +1,5 @@
 export default {
+  tested: { "abort-controller": "3.0.0" },
   patches: [
     // esbuild renames this class, and node-fetch recognizes a signal by the name.
     {

@@ -18,6 +18,7 @@ const lazyServiceModels = (writeDataFile) => ({
 });
 
 export default {
+  tested: { "aws-sdk": "2.1693.0" },
   patches: [
     // Version 2 accepts only a few hosts in the URL for credentials, so it couldn't use the handler's role.
     {
@@ -25,8 +26,13 @@ export default {
       find: "FULL_URI_ALLOWED_HOSTNAMES = [",
       replace: `$&${ROLE_HOST},`,
     },
-    // Version 3 had such a list until 2024.
-    { file: /\/credential-provider-imds\/.*\.js$/, find: "GREENGRASS_HOSTS = {", replace: `$&${ROLE_HOST}: true,` },
+    // Version 3 had such a list until 2024, in one of these files. If the patch misses, the SDK refuses the URL.
+    {
+      file: /\/credential-provider-imds\/.*\.js$/,
+      find: "GREENGRASS_HOSTS = {",
+      replace: `$&${ROLE_HOST}: true,`,
+      isOptional: true,
+    },
   ],
   plugins: ({ writeDataFile }) => [lazyServiceModels(writeDataFile)],
 };

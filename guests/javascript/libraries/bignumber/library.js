@@ -2,13 +2,15 @@
 import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
 
 export default {
+  tested: { "bignumber.js": "9.3.1" },
   patches: [
     // The number only tests how many bits `Math.random` returns. `false` selects code that works with any count.
     {
-      file: /\/bignumber\.js\/bignumber\.js$/,
+      file: /\/bignumber\.js\/(dist\/)?bignumber\.[cm]?js$/,
       find: "(Math.random() * pow2_53) & 0x1fffff",
       replace: "false",
       onlyWith: GOOGLE_PACKAGE,
+      isOptional: true,
     },
   ],
 };

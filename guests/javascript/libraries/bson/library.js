@@ -1,4 +1,5 @@
 export default {
+  tested: { bson: "7.4.0" },
   patches: [
     // Each load allocates 17 MiB for serializing, and an instance may load the snapshot's libraries again. No data
     // stays in that buffer, so all loads can share it.
@@ -6,6 +7,7 @@ export default {
       file: /\/bson\/lib\/bson(\.node)?\.[cm]?js$/,
       find: /(?<=buffer = )[\w.]+\(MAXSIZE\)/,
       replace: '(process[Symbol.for("$&")] ??= $&)',
+      isOptional: true,
     },
   ],
 };

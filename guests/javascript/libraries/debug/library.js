@@ -2,6 +2,7 @@
 import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
 
 export default {
+  tested: { debug: "4.4.3" },
   patches: [
     {
       file: /\/debug\/src\/node\.js$/,
@@ -9,6 +10,7 @@ export default {
       replace:
         '["DEBUG_COLORS", "DEBUG_DEPTH", "DEBUG_HIDE_DATE", "DEBUG_SHOW_HIDDEN"].filter((name) => name in process.env)',
       onlyWith: GOOGLE_PACKAGE,
+      isOptional: true,
     },
   ],
 };

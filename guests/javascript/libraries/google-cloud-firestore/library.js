@@ -1,10 +1,12 @@
 export default {
+  tested: { "@google-cloud/firestore": "8.7.1" },
   patches: [
     // Reading `Value` at startup would load all generated classes. See `lazyMessages` in ../google-gax/plugins.js.
     {
       file: /\/@google-cloud\/firestore\/build\/src\/serializer\.js$/,
       find: /^var Value = (.*);/m,
       replace: "var Value = new Proxy({}, { get: (_, name) => $1[name] });",
+      isOptional: true,
     },
   ],
 };

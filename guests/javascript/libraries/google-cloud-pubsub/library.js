@@ -2,12 +2,13 @@
 const RUNTIME = '__require_external("pumphouse/google-cloud-pubsub")';
 
 export default {
+  tested: { "@google-cloud/pubsub": "5.3.1" },
   patches: [
-    // A publish that the handler didn't await would be lost.
+    // A publish that the handler didn't await would be lost. `find` reaches the end of the file.
     {
       file: /\/@google-cloud\/pubsub\/build\/src\/publisher\/message-queues\.js$/,
-      find: /$/,
-      replace: `\n[Queue, OrderedQueue].forEach(${RUNTIME}.trackPublishes);`,
+      find: /\bclass Queue\b[^]*?\n +add\([^]*\bclass OrderedQueue\b[^]*/,
+      replace: `$&\n[Queue, OrderedQueue].forEach(${RUNTIME}.trackPublishes);`,
     },
     {
       file: /\/@google-cloud\/pubsub\/build\/src\/subscriber\.js$/,

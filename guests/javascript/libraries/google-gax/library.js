@@ -1,20 +1,18 @@
-// Makes Google's generated clients use REST, and keeps them small. See docs/adr/0107.
+// Makes the REST transport of Google's generated clients behave like gRPC, and keeps them small. See docs/adr/0107.
 import { RUNTIME, lazyMessages, withoutGrpc } from "./plugins.js";
 
-const CLIENT = /\/(@google[\w-]*\/[^/]+)\/build\/(\w+\/)?src\/v\w+\/\w+_client\.js$/;
 const TRANSPORT = /\/google-gax\/build\/src\/fallback\.js$/;
 
 export default {
+  tested: { "google-gax": "5.0.8" },
+  // Version 1 has no REST, and later ones convert a request's keys to snake case and back.
+  minVersion: { version: "3.4.0", reason: "can rename the keys of your data, such as `user_id` to `userId`" },
   patches: [
-    {
-      file: CLIENT,
-      find: /\bconstructor\(opts(, gaxInstance)?\) \{/,
-      replace: '$& opts = { ...opts, fallback: "rest" };',
-    },
+    // `find` reaches the end of the file.
     {
       file: TRANSPORT,
-      find: /$/,
-      replace: `\n${RUNTIME}.supportEmulators(GrpcClient, require("google-auth-library"));`,
+      find: /\bclass GrpcClient\b[^]*\bcreateStub\([^]*/,
+      replace: `$&\n${RUNTIME}.supportEmulators(GrpcClient, require("google-auth-library"));`,
     },
     {
       file: TRANSPORT,
@@ -22,7 +20,7 @@ export default {
       replace: `${RUNTIME}.refuseStream()`,
     },
     // Each new client would hash the description of its whole API, only to find it in a cache.
-    { file: TRANSPORT, find: /const hash = .*JSON\.stringify\(json\).*/, replace: "const hash = json;" },
+    { file: TRANSPORT, find: /const hash = .*JSON\.stringify\(json\).*/, replace: "const hash = json;", isOptional: true },
     // Older clients don't pass `rest`, and would wait forever for a streamed response.
     {
       file: /\/google-gax\/build\/src\/streamingCalls\/streamDescriptor\.js$/,
@@ -34,6 +32,7 @@ export default {
       file: /\/google-gax\/build\/src\/fallbackServiceStub\.js$/,
       find: "responseType: 'stream',",
       replace: "$& validateStatus: () => true,",
+      neededFrom: "5.0.0",
     },
     {
       file: /\/google-gax\/build\/src\/fallbackRest\.js$/,

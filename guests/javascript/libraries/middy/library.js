@@ -16,11 +16,14 @@ function keepCause(createMiddleware) {
 }
 
 export default {
+  tested: { "@middy/sqs-partial-batch-failure": "6.4.5" },
   patches: [
     {
       file: /\/@middy\/sqs-partial-batch-failure\/index\.js$/,
       find: /^export default (\w+)/m,
       replace: `export default (${keepCause})($1)`,
+      // Without the patch, the message is still retried. Only the cause is missing.
+      isOptional: true,
     },
   ],
 };

@@ -1,7 +1,8 @@
 // Sequelize's pool of connections.
 export default {
+  tested: { "sequelize-pool": "7.1.0" },
   patches: [
     // The pool has a timer that closes idle connections. That timer isn't unfinished work.
-    { file: /\/sequelize-pool\/lib\/Pool\.js$/, find: "}, this.reapIntervalMillis)", replace: "$&.unref()" },
+    { file: /\/sequelize-pool\/lib\/Pool\.js$/, find: /\}, this\.[\w.]*reapInterval\w*\)/, replace: "$&.unref()" },
   ],
 };

@@ -107,6 +107,26 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.contains("fast is a native addon; "), "{printed}");
     let advice = "\"absent\" (../shared.js:2); add its package to package.json";
     assert!(printed.contains(advice), "{printed}");
+
+    // A needed patch must fit the package's code, and not only a comment.
+    let build_with_tarn = |code: &str| {
+        let tarn = env.path("orders/node_modules/tarn");
+        fs::create_dir_all(tarn.join("dist")).unwrap();
+        fs::write(tarn.join("package.json"), r#"{"version": "99.0.0"}"#).unwrap();
+        fs::write(tarn.join("dist/Pool.js"), code).unwrap();
+        let source = "import 'tarn/dist/Pool.js'; export const handler = () => {};";
+        fs::write(env.path("orders/handler.js"), source).unwrap();
+        shell(&env, env.path("orders"), "pumphouse build 2>&1 || true").stdout_without_progress()
+    };
+    let code = "exports.start = () => setInterval(() => this.check(), this.reapIntervalMillis);";
+    let printed = build_with_tarn(&format!("exports.stop = () => {{}}; // {code}"));
+    let problem = "tarn 99.0.0 (node_modules/tarn) needs a patch that doesn't fit its dist/Pool.js";
+    assert!(printed.contains(problem) && !printed.contains("created orders.wasm"), "{printed}");
+
+    // A newer version that the patch still fits only gets a note.
+    let printed = build_with_tarn(code);
+    assert!(printed.contains("these versions are untested: tarn 99.0.0"), "{printed}");
+    assert!(printed.contains("created orders.wasm"), "{printed}");
 }
 
 fn a_new_typescript_project_builds_and_runs() {
