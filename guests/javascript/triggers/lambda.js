@@ -8,6 +8,11 @@ import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "../e
 import { finishPublishes } from "../engine/publishes.js";
 import { randomUUID } from "../platform/web/random.js";
 import { Unacceptable, ack, defer } from "../sdk/pumphouse.js";
+import { failOnRead } from "./other-cloud.js";
+
+const READS_GOOGLE_EVENT =
+  "the function reads `data` or `attributes` of Google's event, but gets Lambda's; build it with `--entry FUNCTION`, " +
+  'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "lambda" if it handles both';
 
 /** `wait` runs the event loop until a promise has its value. */
 export function callLambda(handler, wait) {
@@ -20,9 +25,15 @@ export function callLambda(handler, wait) {
     onAnswer?.();
   }
 
+  const event = readEvent();
+  if (process.env.FUNCTION_SIGNATURE_TYPE !== "lambda") {
+    failOnRead(event, "data", READS_GOOGLE_EVENT, callback);
+    failOnRead(event, "attributes", READS_GOOGLE_EVENT, callback);
+  }
+
   const context = createContext(callback);
   const { succeed } = context;
-  const returned = handler(readEvent(), context, callback);
+  const returned = handler(event, context, callback);
   const isPromise = typeof returned?.then === "function";
   const hasAgent = isPromise && context.succeed !== succeed;
   if (hasAgent) {

@@ -41,6 +41,13 @@ const styles = {
   message: async (message) => reject(atob(message.data)),
   wrapped: (...values) => styles.cloudevent(...values),
   firebase: Object.assign((event) => styles.cloudevent(event), { __endpoint: { platform: "gcfv2" } }),
+  lambda: async (event, _context) => event.Records?.forEach(console.log),
+  async "catching-lambda"(event, _context) {
+    try {
+      for (const record of event.Records ?? []) console.log(record);
+    } catch {}
+  },
+  "both-clouds": async (event, _context) => reject(event.Records ? event.Records[0].body : atob(event.data)),
   callback(_, { eventId }, callback) {
     if (eventId !== "never") setTimeout(callback, 5, eventId === "fails" && new Error("late"));
   },

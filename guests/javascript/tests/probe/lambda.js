@@ -1,7 +1,7 @@
 // A function for Lambda. The message's ID says how it answers.
 import { defer, reject } from "pumphouse";
 
-import { publishUnawaited } from "./google.js";
+import { background, publishUnawaited } from "./google.js";
 
 const failures = (record) => ({ batchItemFailures: [{ itemIdentifier: record.messageId }] });
 
@@ -42,4 +42,7 @@ const cases = {
   "late-error": () => void setTimeout(() => JSON.parse("{"), 5),
 };
 
-export const handler = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);
+const runCase = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);
+
+// With the variable STYLE, the entry point is a Cloud Run function by mistake.
+export const handler = background ?? runCase;

@@ -7,7 +7,12 @@ import { hooks } from "../../engine/hooks.js";
 import { finishPublishes } from "../../engine/publishes.js";
 import { ack } from "../../sdk/pumphouse.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";
+import { failOnRead } from "../other-cloud.js";
 import { httpFunctionAdvice, registered } from "./framework.js";
+
+const READS_LAMBDA_EVENT =
+  "the function reads `Records` of Lambda's event, but gets Google's; build it with `--entry MODULE.FUNCTION`, " +
+  'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "event" if it handles both';
 
 /** Whether the user has set FUNCTION_SIGNATURE_TYPE. Otherwise the variable has our default. */
 let isSignatureSet;
@@ -41,8 +46,12 @@ export function findFunction({ name, signature }, exported) {
  */
 function chooseSignature(name, handler) {
   if (isSignatureSet) {
-    if (process.env.FUNCTION_SIGNATURE_TYPE === "http") throw new TypeError(httpFunctionAdvice(name));
-    return process.env.FUNCTION_SIGNATURE_TYPE;
+    const signature = process.env.FUNCTION_SIGNATURE_TYPE;
+    if (signature === "event" || signature === "cloudevent") return signature;
+    if (signature === "http") throw new TypeError(httpFunctionAdvice(name));
+    throw new TypeError(
+      `invalid FUNCTION_SIGNATURE_TYPE "${signature}" for a Cloud Run function; expected "cloudevent" or "event"`,
+    );
   }
   if (hooks.cloudEventChecks.some((check) => check(handler))) return "cloudevent";
   // Only the older event comes with a context. A function for CloudEvents fails if it calls that as its callback.
@@ -65,6 +74,9 @@ export function callFunction({ handler, signature }, wait) {
     // Google ignores an error after the first answer, but that could lose a message.
     failure ||= error;
   }
+
+  // Only the number of parameters has chosen this event, and a Lambda function has the same parameters.
+  if (signature === "event" && !isSignatureSet) failOnRead(values[0], "Records", READS_LAMBDA_EVENT, callback);
 
   const takesCallback = handler.length > values.length;
   let result = takesCallback ? handler(...values, callback) : handler(...values);

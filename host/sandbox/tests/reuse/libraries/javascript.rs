@@ -519,6 +519,7 @@ async fn the_setting_or_the_parameters_choose_the_event_of_an_exported_function(
         ("firebase", None, "order"),
         ("cloudevent", Some("cloudevent"), "order"),
         ("message", Some("event"), "order"),
+        ("both-clouds", Some("event"), "order"),
     ] {
         assert_eq!(description(&call_exported(style, signature).await), expected, "{style}");
     }
@@ -544,8 +545,25 @@ async fn an_exported_function_is_not_called_if_its_event_is_in_doubt() {
         ("cloudevent", None, "set FUNCTION_SIGNATURE_TYPE"),
         ("wrapped", None, "set FUNCTION_SIGNATURE_TYPE"),
         ("plain", Some("http"), "is an HTTP function"),
+        ("plain", Some("lambda"), "invalid FUNCTION_SIGNATURE_TYPE"),
     ] {
         let fault = call_exported(style, signature).await.result.unwrap_err();
+        assert!(fault.detail.contains(advice), "{style}: {fault:?}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs `cargo xtask guests --all`"]
+async fn a_function_fails_if_it_reads_the_event_of_the_other_cloud() {
+    for (kind, style, advice) in [
+        ("background", "lambda", "`--entry MODULE.FUNCTION`"),
+        ("background", "catching-lambda", "`--entry MODULE.FUNCTION`"),
+        ("background", "both-clouds", "set FUNCTION_SIGNATURE_TYPE"),
+        ("lambda", "plain", "of Google's event, but gets Lambda's"),
+    ] {
+        let handler = common::shared().load(cloud_run_spec(kind, style)).await.unwrap();
+        let report = handler.version().call(common::invocation("7", "order")).await;
+        let fault = report.result.unwrap_err();
         assert!(fault.detail.contains(advice), "{style}: {fault:?}");
     }
 }
