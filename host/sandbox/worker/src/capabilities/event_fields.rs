@@ -90,7 +90,7 @@ pub(super) mod tests {
     use super::*;
 
     pub(crate) fn is_recent(time: Timestamp) -> bool {
-        now().0.abs_diff(time.0) < 60_000
+        Timestamp::from(SystemTime::now()).0.abs_diff(time.0) < 60_000
     }
 
     /// The third delivery of a message on another broker than SQS or Pub/Sub.
