@@ -179,7 +179,9 @@ impl LoadedHandler {
     /// Starts one instance of the version in use, without waiting for it. If it doesn't start, the
     /// status says so, and messages wait.
     pub fn check_start_in_background(&self) {
-        if let Some(version) = self.current().filter(|_| self.has_grants()) {
+        if self.has_grants()
+            && let Some(version) = self.current()
+        {
             version.spawn_start_check(());
         }
     }

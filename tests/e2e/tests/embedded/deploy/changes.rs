@@ -82,9 +82,9 @@ impl Setup {
         });
     }
 
-    fn wait_for_state(&self, state: &str) {
-        self.host.wait_until(3 * TIMEOUT, state, || {
-            self.host.status_of("subscriptions", "orders")["state"] == state
+    fn wait_for_condition(&self, condition: &str) {
+        self.host.wait_until(3 * TIMEOUT, condition, || {
+            self.host.status_of("subscriptions", "orders")["condition"] == condition
         });
     }
 
@@ -182,11 +182,11 @@ fn a_setting_that_keeps_the_handler_from_starting_is_refused() {
 
         // The status shows a forced change's result, although no message arrives.
         setup.run_all(&["settings unset OLD --force"]);
-        setup.wait_for_state("waiting");
+        setup.wait_for_condition("waiting");
 
         // If the handler doesn't start anyway, each step of a repair is accepted.
         setup.run_all(&["settings set FIRST step", "settings set OLD 2"]);
-        setup.wait_for_state("running");
+        setup.wait_for_condition("running");
     }
 }
 
@@ -211,7 +211,7 @@ fn a_rollback_works_in_an_outage_and_names_what_has_gone() {
         assert!(warnings.contains(warning), "{warnings}");
     }
     setup.wait_for_version("OLD");
-    setup.wait_for_state("waiting");
+    setup.wait_for_condition("waiting");
 }
 
 fn a_file_and_its_configuration_become_active_together() {
