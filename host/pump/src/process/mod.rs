@@ -484,11 +484,11 @@ impl Processor<'_> {
 
     /// Saves one binding's result. A rejection that the broker must route is saved first, because
     /// a binding that is done never repeats it (C-12).
-    async fn save_result(
+    async fn save_result<'a>(
         &self,
-        binding: &Binding,
+        binding: &'a Binding,
         decision: &Decision,
-        schedule: &mut Schedule<'_>,
+        schedule: &mut Schedule<'a>,
         waiter: &mut Waiter<'_>,
     ) -> Result<(), Recalled> {
         let subscription = &self.context.subscription;

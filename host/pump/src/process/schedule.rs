@@ -26,6 +26,9 @@ pub(crate) struct Schedule<'a> {
     key: MessageKey,
     /// When each handler that isn't done is due.
     due: BTreeMap<&'a str, Instant>,
+    /// How long it took to save each handler's state. The store starts the delay when it writes, so
+    /// its due time may be this much later than ours. A redelivery before then would be wasted.
+    save_durations: BTreeMap<&'a str, Duration>,
     /// Whether the store may have states for the message.
     is_stored: bool,
     /// Whether an earlier delivery has called [`Self::save_rejection`].
@@ -69,6 +72,7 @@ impl<'a> Schedule<'a> {
             context,
             key,
             due: BTreeMap::new(),
+            save_durations: BTreeMap::new(),
             is_stored: !saved.is_empty(),
             was_rejected: saved.contains_key(REJECTION_MARK),
             backoff: None,
@@ -103,23 +107,33 @@ impl<'a> Schedule<'a> {
 
     /// How to settle the message now.
     pub(crate) fn action(&self) -> Action {
-        combine(self.due.values().map(|due| match &self.backoff {
-            Some(backoff) if backoff.due == *due => state_if_due_at(&backoff.redeliver_at),
-            Some(_) | None => state_if_due_at(due),
+        combine(self.due.iter().map(|(name, due)| {
+            let redeliver_at = match &self.backoff {
+                Some(backoff) if backoff.due == *due => backoff.redeliver_at,
+                Some(_) | None => *due,
+            };
+            let save_duration = self.save_durations.get(name).copied().unwrap_or_default();
+            state_if_due_at(&(redeliver_at + save_duration))
         }))
     }
 
     /// Saves a binding's state. Retries until the message is recalled.
     pub(crate) async fn save(
         &mut self,
-        binding: &Binding,
+        binding: &'a Binding,
         waiter: &mut Waiter<'_>,
     ) -> Result<(), Recalled> {
         let Some(states) = self.states() else { return Ok(()) };
         self.is_stored = true;
 
-        let save = || states.save(&self.key, binding.name(), self.state(binding));
-        wait_for_store(waiter, retry(self.context, save)).await
+        let save = || -> StoreResult<'_, Duration> {
+            let started = Instant::now();
+            let request = states.save(&self.key, binding.name(), self.state(binding));
+            Box::pin(async move { request.await.map(|()| started.elapsed()) })
+        };
+        let duration = wait_for_store(waiter, retry(self.context, save)).await?;
+        self.save_durations.insert(binding.name(), duration);
+        Ok(())
     }
 
     /// Saves that the message must be rejected at its source when all bindings are done. Retries

@@ -142,6 +142,18 @@ async fn a_handler_that_is_nearly_due_waits_instead_of_costing_a_delivery() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_store_costs_a_deferred_message_no_delivery() {
+    let (a, b) = (always(Outcome::Ack), defers_once(S(8)));
+    let (setup, states) = setup_with(CAPABILITIES, 1, &[&a, &b]);
+    *states.write_delay.lock().unwrap() = S(1);
+    setup.source.publish("m", None);
+    let _pump = setup.start();
+
+    eventually("the second call", || b.calls().len() == 2).await;
+    assert_eq!(counts(&b), [0, 1]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_delivery_without_a_count_is_not_taken_for_the_first() {
     let (done, waiting) = (always(Outcome::Ack), always(Outcome::Defer(None)));
     let (setup, _) = setup_with(CAPABILITIES, 1, &[&done, &waiting]);

@@ -111,6 +111,8 @@ impl KeyStore for FakeState {
 pub struct FakeBindingStates {
     /// When each handler is due for each message. `None` if it is done.
     pub rows: Mutex<BTreeMap<(MessageKey, String), Option<Instant>>>,
+    /// How long a write waits before it begins.
+    pub write_delay: Mutex<Duration>,
     pub is_failing: AtomicBool,
     pub requests: AtomicI64,
 }
@@ -141,6 +143,11 @@ impl BindingStates for FakeBindingStates {
     ) -> StoreResult<'a, ()> {
         Box::pin(async move {
             self.request()?;
+            let write_delay = *self.write_delay.lock().unwrap();
+            if !write_delay.is_zero() {
+                tokio::time::sleep(write_delay).await;
+            }
+
             let due = match state {
                 BindingState::Done => None,
                 BindingState::DueIn(delay) => Some(Instant::now() + delay),
