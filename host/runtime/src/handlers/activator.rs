@@ -237,7 +237,8 @@ impl Activator {
         let keeps_code = version.is_none();
         if self.loaded.switch(version, grants)? {
             self.values_changed.notify_one();
-            // A secret or a forced setting has changed without a start check.
+            // This host may not have tried the new values: they come from a file, from another
+            // host, or from a change of a secret or a forced setting, which nothing refuses.
             if keeps_code {
                 self.loaded.check_start_in_background();
             }

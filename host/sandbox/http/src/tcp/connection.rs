@@ -48,9 +48,10 @@ pub(super) struct Shared {
 /// The non-blocking functions poll with a no-op waker, which replaces the task's waker. That is safe,
 /// because only the instance's task uses the connection, and it polls again before it sleeps.
 #[derive(Clone)]
-pub struct TcpConnection(Arc<Mutex<Inner>>);
+pub struct TcpConnection(Arc<Mutex<ConnectionData>>);
 
-struct Inner {
+/// What all handles to one connection share.
+struct ConnectionData {
     shared: Arc<Shared>,
     host: String,
     port: u16,
@@ -84,7 +85,7 @@ impl TcpConnection {
         port: u16,
         dial: Result<Dial, (FailureKind, String)>,
     ) -> Self {
-        let mut connection = Inner {
+        let mut connection = ConnectionData {
             shared,
             host,
             port,
@@ -215,7 +216,7 @@ impl TcpConnection {
     }
 }
 
-impl Inner {
+impl ConnectionData {
     fn start_tls(&mut self, options: &TlsOptions) {
         self.shared.is_used_by_call.store(true, Relaxed);
         if matches!(self.state, State::Failed(_)) {
