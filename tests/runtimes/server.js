@@ -1,4 +1,5 @@
-// The server for http.js and sockets.js, in Node. It prints its three ports, and ends when its input does.
+// The server that the cases call. It prints its ports, and ends when its input does. The sandbox's tests of JavaScript
+// use it too.
 import { createHash, createHmac, createPrivateKey, privateDecrypt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -6,19 +7,36 @@ import net from "node:net";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 
-import keys from "./keys.json" with { type: "json" };
+import keys from "./cases/javascript/cases/keys.json" with { type: "json" };
 
 const key = createPrivateKey({ key: Buffer.from(keys.rsa.der, "base64"), format: "der", type: "pkcs1" });
 
 const waiting = [];
 const notes = [];
+/** The bodies of the requests to each path below /effects. */
+const effects = new Map();
+const owners = new Set();
+
+/** Records a request. A GET returns the path's records instead. `?delay=` postpones the answer by milliseconds. */
+function answerEffect({ pathname, searchParams }, method, body, response) {
+  const recorded = effects.get(pathname) ?? [];
+  if (method === "GET") return response.end(JSON.stringify(recorded));
+
+  effects.set(pathname, [...recorded, String(body)]);
+  return setTimeout(() => response.end("recorded"), Number(searchParams.get("delay")));
+}
 
 async function answer(request, response) {
-  const { pathname, searchParams } = new URL(request.url, "http://server");
+  const url = new URL(request.url, "http://server");
+  const { pathname, searchParams } = url;
   const { method, headers } = request;
   const body = await buffer(request);
+  if (pathname.startsWith("/effects/")) return answerEffect(url, method, body, response);
 
   switch (pathname) {
+    case "/owners":
+      response.end(owners.has(String(body)) ? "taken" : "free");
+      return owners.add(String(body));
     case "/echo": {
       const shown = body.length < 1000 ? String(body) : createHash("md5").update(body).digest("hex");
       response.setHeader("set-cookie", ["a=1", "b=2"]);

@@ -1,0 +1,36 @@
+// Finds and runs the cases of a project. Both sides of the comparison use this file.
+package main
+
+import "fmt"
+
+// Message is what a case gets. tests/runtimes/README.md describes the fields.
+type Message struct {
+	Case    string `json:"case"`
+	Number  int    `json:"number"`
+	Effects string `json:"effects"`
+}
+
+// Cases has functions by their names. A function panics if something unexpected fails.
+type Cases map[string]func(Message) any
+
+var allCases = Cases{}
+
+// register adds the cases of a topic, with names such as `money.roundsToCents`.
+func register(topic string, cases Cases) {
+	for name, run := range cases {
+		allCases[topic+"."+name] = run
+	}
+}
+
+// runCase returns the case's result as text.
+func runCase(message Message) string {
+	return fmt.Sprintf("%+v", allCases[message.Case](message))
+}
+
+// must returns the value, unless there is an error.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}

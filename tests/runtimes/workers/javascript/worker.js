@@ -1,0 +1,15 @@
+// Runs the cases in Node. Each line of the input is a message. With `--list`, it only prints the cases' names.
+import { createInterface } from "node:readline";
+
+import { cases, runCase } from "./run-case.js";
+
+const answer = (value) => process.stdout.write(`\nanswer: ${JSON.stringify(value)}\n`);
+
+if (process.argv.includes("--list")) {
+  answer([...cases.keys()]);
+} else {
+  for await (const line of createInterface({ input: process.stdin })) answer(await runCase(JSON.parse(line)));
+}
+
+// The output may still be on its way.
+process.stdout.write("", () => process.exit());

@@ -1,0 +1,16 @@
+"""Runs the cases in Pumphouse."""
+
+import json
+
+from pumphouse import Ack, publish
+from run_case import run_case
+
+
+def handle(message):
+    request = message.json()
+
+    def report(result):
+        publish("results", json.dumps({**request, "result": result}))
+        return Ack()
+
+    return run_case(request, report)
