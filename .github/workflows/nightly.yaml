@@ -78,6 +78,14 @@ jobs:
           name: libraries
           path: docs/results/libraries.md
 
+  runtimes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - run: cargo xtask runtimes
+
   fuzz:
     runs-on: ubuntu-24.04
     timeout-minutes: 180

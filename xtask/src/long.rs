@@ -1,5 +1,5 @@
 //! Commands that take minutes: all conformance trials, measuring the hostile guests, running all
-//! libraries, the random test, the attack on the memory budget, idle hosts, and fuzzing.
+//! libraries, the comparison with the real runtimes, the random test, the attack on the memory budget, idle hosts, and fuzzing.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -69,6 +69,21 @@ pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     let mut suite = Build::Full.cargo(&programs);
     suite.arg("--").args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1").env("PATH", search_path()?))
+}
+
+/// `[--write] [NAME]`
+pub(crate) fn runtimes(arguments: &[&str]) -> Result<()> {
+    let (writes, named): (Vec<&str>, Vec<&str>) =
+        arguments.iter().partition(|it| **it == "--write");
+    ensure!(named.len() < 2, "usage: cargo xtask runtimes [--write] [NAME]");
+    Build::Full.build_binaries()?;
+
+    let mut suite = Build::Full.cargo(&["test", "--test", "runtimes", "--"]);
+    suite.args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
+    if !writes.is_empty() {
+        suite.env("PUMPHOUSE_WRITE_RUNTIMES", "1");
+    }
+    run(suite.env("PUMPHOUSE_ALL_RUNTIMES", "1"))
 }
 
 /// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`

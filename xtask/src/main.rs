@@ -48,6 +48,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            run the suite in your cloud account, on temporary resources; tried only on emulators
                            `--list` only prints the permissions and the trials
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
+  runtimes [--write] [NAME]
+                           compare handlers with Node, CPython and Go, in all projects or those with such a name;
+                           `--write` accepts the verdicts, and updates docs/results/runtimes.md
   bench                    run most benchmarks and print their tables
   bench effects|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
                            compare a host with hand-written Rust consumers
@@ -111,6 +114,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
+        ["runtimes", rest @ ..] => Some(long::runtimes(rest)),
         ["random", rest @ ..] => Some(long::random(rest)),
         ["memory", rest @ ..] => Some(long::memory(rest)),
         ["idle", rest @ ..] => Some(long::idle(rest)),

@@ -19,6 +19,7 @@ const GROUPED_BY_PATH: &[&str] = &[
     "e2e/embedded",
     "e2e/libraries",
     "e2e/random",
+    "e2e/runtimes",
     "embedded/processes",
     "hostile/hostile",
     "sandbox/reuse",

@@ -4,17 +4,12 @@ import { handle as orders } from "../examples/orders/handler.ts";
 import { ack, defer, hold, reject, setting } from "pumphouse";
 import { handle as s3 } from "../examples/s3/handler.js";
 import { handle as webhook } from "../examples/webhook/handler.js";
-import { useCrypto } from "./probe/crypto.js";
-import { useGlobals } from "./probe/globals.js";
 import { occupyHandles, useHandles } from "./probe/handles.js";
-import { useHttp } from "./probe/http.js";
 import { assignUndeclared, libraries } from "./probe/libraries.js";
-import { useModules } from "./probe/modules.js";
 import { price } from "./probe/pricing.js";
 import { readNotes, sendBadHeaders, sendOnly } from "./probe/requests.js";
 import { checkSharing } from "./probe/sharing.js";
 import { socketCases } from "./probe/socket-cases.js";
-import { useSockets } from "./probe/sockets.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
 export { background } from "./probe/google.js";
@@ -27,16 +22,9 @@ const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mil
 let calls = await Promise.resolve(0);
 let isCached = false;
 
-const compare = (use) => async () => reject(await use());
-
 const cases = {
   s3,
   webhook,
-  globals: compare(useGlobals),
-  modules: compare(useModules),
-  crypto: compare(useCrypto),
-  http: compare(useHttp),
-  sockets: compare(useSockets),
   ...socketCases,
   unsupported: async () => reject(await useUnsupported()),
   libraries: () => reject(JSON.stringify(libraries)),

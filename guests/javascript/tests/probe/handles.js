@@ -13,7 +13,7 @@ const mustFail = (promise) => promise.then(() => Promise.reject(new Error("the r
 
 /** Keeps some handles in use, so that a leak shows sooner. */
 export function occupyHandles(count) {
-  for (let opened = 0; opened < count; opened++) fs.openSync("/probe/bundled.json");
+  for (let opened = 0; opened < count; opened++) fs.openSync("/probe/handles.js");
 }
 
 /** Sends thirteen requests. */

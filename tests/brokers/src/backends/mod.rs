@@ -11,6 +11,7 @@ mod postgres;
 mod pubsub;
 mod rabbitmq;
 mod rocketmq;
+mod runtimes;
 mod services;
 
 pub use elasticmq::ElasticMq;
@@ -25,6 +26,7 @@ pub use postgres::pgbouncer::PgBouncer;
 pub use pubsub::PubsubEmulator;
 pub use rabbitmq::{RabbitMq, RabbitMqCluster};
 pub use rocketmq::{JavaClient, JavaMessage, Received, RocketMq, Sent, Setup, TopicKind};
+pub use runtimes::{install_cpython, install_node};
 pub use services::{Redis, Service};
 
 use crate::backend::ServerKind;

@@ -11,7 +11,7 @@ use crate::port::Port;
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
 
-const FROM_CONDA_FORGE: &[Step] =
+pub(super) const FROM_CONDA_FORGE: &[Step] =
     &[MICROMAMBA, Step { program: "rm", package: "coreutils", arguments: &["-rf", "downloads"] }];
 
 const REDIS: Recipe = Recipe {

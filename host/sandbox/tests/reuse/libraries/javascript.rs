@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -19,11 +18,7 @@ use super::Probe;
 use crate::common::{self, description, root};
 use crate::languages::{self, built};
 
-fn sources() -> PathBuf {
-    root().join("guests/javascript/tests/probe")
-}
-
-/// `probe/server.js`. It ends when this is dropped, because that closes its input.
+/// `tests/runtimes/server.js`. It ends when this is dropped, because that closes its input.
 struct Server {
     _process: Child,
     ports: Vec<u16>,
@@ -32,7 +27,7 @@ struct Server {
 impl Server {
     fn start() -> Self {
         let mut node = Command::new("node");
-        node.arg(sources().join("server.js")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        node.arg(root().join("tests/runtimes/server.js")).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = node.spawn().unwrap();
 
         let line = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap();
@@ -40,11 +35,9 @@ impl Server {
         Self { _process: process, ports }
     }
 
-    fn variables(&self) -> [(String, String); 5] {
-        let url = |index: usize| format!("http://127.0.0.1:{}", self.ports[index]);
+    fn variables(&self) -> [(String, String); 4] {
         [
-            ("SERVER_URL".into(), url(0)),
-            ("OTHER_URL".into(), url(1)),
+            ("SERVER_URL".into(), format!("http://127.0.0.1:{}", self.ports[0])),
             ("ECHO_PORT".into(), self.ports[2].to_string()),
             ("GREETING_PORT".into(), self.ports[3].to_string()),
             ("NATS_PORT".into(), self.ports[4].to_string()),
@@ -76,52 +69,6 @@ impl Server {
             ..Grants::default()
         }
     }
-}
-
-/// Runs a module of the probe in Node and in the component, and compares the results.
-async fn assert_same_as_node(module: &str) {
-    let server = Server::start();
-    let script = format!(
-        "import('./{module}.js').then((all) => Object.values(all)[0]()).then(console.log).then(process.exit)"
-    );
-    let mut node = Command::new("node");
-    node.args(["-e", &script]).envs(server.variables()).current_dir(sources());
-    let node = node.output().unwrap();
-    assert!(node.status.success(), "{node:?}");
-
-    let probe = server.probe("webhook-key").await;
-    let report = probe.call(module, "").await;
-    assert_eq!(description(&report), String::from_utf8(node.stdout).unwrap().trim_end());
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn promises_and_globals_behave_as_in_node() {
-    assert_same_as_node("globals").await;
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn modules_behave_as_in_node() {
-    assert_same_as_node("modules").await;
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn hashes_signatures_and_encryption_behave_as_in_node() {
-    assert_same_as_node("crypto").await;
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn fetch_and_the_http_client_behave_as_in_node() {
-    assert_same_as_node("http").await;
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn sockets_behave_as_in_node() {
-    assert_same_as_node("sockets").await;
 }
 
 /// Runs cases of `probe/socket-cases.js` with their bodies. `expect` takes the number of

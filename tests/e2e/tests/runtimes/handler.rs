@@ -1,0 +1,128 @@
+//! Builds a project, and runs each case in a new instance of a real host.
+
+use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
+
+use pumphouse_e2e::{Host, TestEnv, publish_to, run_within, shared_user_cache};
+use serde_json::{Value, json};
+
+use crate::servers::Servers;
+use crate::side::{Message, Side, TIMEOUT, is_lifecycle};
+
+pub(crate) struct HandlerSide<'a> {
+    env: &'a TestEnv,
+    host: Option<Host>,
+    /// How many messages each subscription has got.
+    delivered: HashMap<String, u64>,
+}
+
+impl<'a> HandlerSide<'a> {
+    /// Fails with the program's error if it refuses to build or to start the project.
+    pub(crate) fn start(
+        env: &'a TestEnv,
+        folder: &Path,
+        cases: &[String],
+        servers: &Servers,
+    ) -> Result<Self, String> {
+        let mut build = env.pumphouse(&["build", "--output"]);
+        build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
+        let output = run_within(TIMEOUT, build.env("XDG_CACHE_HOME", shared_user_cache()), "");
+        if output.code != 0 {
+            return Err(format!("build: {}", first_error(&output.stderr)));
+        }
+
+        let names = BTreeSet::from_iter(cases.iter().map(|case| subscription_of(case)));
+        let grants = servers.grants();
+        env.configure(&String::from_iter(names.iter().map(|name| configuration(name, &grants))));
+
+        let host = env.spawn();
+        let problem = host.wait_for(TIMEOUT, "a start", || {
+            let status = host.status();
+            let handlers = status["handlers"].as_array()?;
+            let problem = handlers.iter().find_map(|handler| handler["problem"].as_str());
+            (problem.is_some() || host.is_working()).then(|| problem.map(str::to_owned))
+        });
+        match problem {
+            Some(problem) => Err(format!("start: {problem}")),
+            None => Ok(Self { env, host: Some(host), delivered: HashMap::new() }),
+        }
+    }
+
+    /// The messages in a queue, each with its parsed body.
+    fn peek(&self, subscription: &str, suffix: &str) -> Vec<(Value, Value)> {
+        let with_body = |message: Value| {
+            let body = message["body"].as_str().expect("a text");
+            (serde_json::from_str(body).expect("JSON"), message)
+        };
+        self.env.peek(&format!("{subscription}-{suffix}")).into_iter().map(with_body).collect()
+    }
+}
+
+impl Side for HandlerSide<'_> {
+    const NAME: &'static str = "ours";
+
+    fn deliver(&mut self, message: &Message<'_>) {
+        let host = self.host.as_ref().expect("a running host");
+        let name = subscription_of(message.case);
+        let delivered = self.delivered.entry(name.clone()).or_default();
+        *delivered += 1;
+
+        let _ = publish_to(&self.env.admin(), &name, &json!(message));
+        host.wait_until(TIMEOUT, message.case, || {
+            let status = host.status_of("subscriptions", &name);
+            let count = |key: &str| status[key].as_u64().expect("a count");
+            count("handled") + count("rejected") == *delivered && count("in_flight") == 0
+        });
+    }
+
+    fn stop(&mut self, cases: &[String]) -> Vec<Result<Vec<String>, String>> {
+        let peek_all =
+            |suffix| Vec::from_iter(self.delivered.keys().flat_map(|it| self.peek(it, suffix)));
+        let (results, dead_letters) = (peek_all("results"), peek_all("failed"));
+        assert_eq!(self.host.take().expect("a running host").stop(), 0);
+
+        let text = |value: &Value| value.as_str().expect("a text").to_owned();
+        let results_of = |case: &String| {
+            if let Some((_, failed)) = dead_letters.iter().find(|(body, _)| body["case"] == *case) {
+                return Err(text(&failed["headers"]["rejectionMessage"]));
+            }
+            let own = results.iter().filter(|(body, _)| body["case"] == *case);
+            Ok(own.map(|(body, _)| text(&body["result"])).collect())
+        };
+        cases.iter().map(results_of).collect()
+    }
+}
+
+/// A case of the life cycle has a handler and a subscription to itself, so that it keeps its instance.
+/// The others share those of their topic. One for all wouldn't do, because `peek` shows only 100
+/// messages.
+fn subscription_of(case: &str) -> String {
+    let topic = case.split('.').next().unwrap_or(case);
+    let name = if is_lifecycle(case) { case } else { topic };
+    name.to_lowercase().replace(['.', '_'], "-")
+}
+
+fn configuration(name: &str, grants: &str) -> String {
+    let reuses_instances = is_lifecycle(name);
+    format!(
+        r#"[tenants.acme.handlers.{name}]
+component = "handler.wasm"
+reuse_instances = {reuses_instances}
+grants.publish.results.embedded.queue = "{name}-results"
+{grants}
+
+[subscriptions.{name}]
+source.embedded.queue = "{name}"
+handler = "acme/{name}"
+concurrency = 1
+max_deliveries = 1
+dead_letter.embedded.queue = "{name}-failed"
+
+"#
+    )
+}
+
+/// Leaves out the progress that a build prints before its error.
+fn first_error(output: &str) -> &str {
+    output.find("error").map_or(output, |start| &output[start..])
+}

@@ -1,0 +1,119 @@
+//! Finds the projects in `tests/runtimes`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use pumphouse_e2e::root;
+
+/// A folder of projects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Suite {
+    Cases,
+    Npm,
+    Pypi,
+    Reported,
+}
+
+impl Suite {
+    const ALL: [Self; 4] = [Self::Cases, Self::Npm, Self::Pypi, Self::Reported];
+
+    fn folder(self) -> &'static str {
+        match self {
+            Self::Cases => "cases",
+            Self::Npm => "npm",
+            Self::Pypi => "pypi",
+            Self::Reported => "reported",
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Language {
+    JavaScript,
+    Python,
+    Go,
+}
+
+impl Language {
+    fn of(project: &Path) -> Self {
+        let has = |name: &str| project.join(name).exists();
+        if has("cases.js") {
+            Self::JavaScript
+        } else if has("cases.py") || has("cases/__init__.py") {
+            Self::Python
+        } else if project.ends_with("go") {
+            Self::Go
+        } else {
+            panic!("{} has neither cases.js nor cases.py", project.display())
+        }
+    }
+
+    /// Names its folder in `workers`, and its group of tests.
+    fn name(self) -> &'static str {
+        match self {
+            Self::JavaScript => "javascript",
+            Self::Python => "python",
+            Self::Go => "go",
+        }
+    }
+}
+
+/// The cases that share one component.
+#[derive(Debug)]
+pub(crate) struct Project {
+    pub(crate) suite: Suite,
+    pub(crate) language: Language,
+    /// The name of its folder.
+    pub(crate) name: String,
+}
+
+pub(crate) fn sources() -> PathBuf {
+    root().join("tests/runtimes")
+}
+
+impl Project {
+    pub(crate) fn list() -> Vec<Self> {
+        let mut projects = Vec::new();
+        for suite in Suite::ALL {
+            for folder in list_folder(&sources().join(suite.folder())) {
+                let name = folder.file_name().expect("a name").to_string_lossy().into_owned();
+                projects.push(Self { suite, language: Language::of(&folder), name });
+            }
+        }
+        projects
+    }
+
+    /// For example `python::cases`, or `javascript::npm::ajv`.
+    pub(crate) fn trial(&self) -> String {
+        let suite = format!("{}::{}", self.language.name(), self.suite.folder());
+        if self.suite == Suite::Cases { suite } else { format!("{suite}::{}", self.name) }
+    }
+
+    /// Writes a complete project: the cases, and the code that runs them on each side.
+    pub(crate) fn copy_to(&self, folder: &Path) {
+        copy(&sources().join("workers").join(self.language.name()), folder);
+        copy(&sources().join(self.suite.folder()).join(&self.name), folder);
+        if self.language == Language::Go {
+            copy(&root().join("guests/go/sdk"), &folder.join("pumphouse"));
+        }
+    }
+}
+
+fn list_folder(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).unwrap_or_else(|it| panic!("{}: {it}", folder.display()));
+    let mut paths = Vec::from_iter(entries.map(|entry| entry.expect("a file").path()));
+    paths.sort();
+    paths
+}
+
+fn copy(from: &Path, to: &Path) {
+    if from.is_file() {
+        fs::copy(from, to).expect("a copy");
+        return;
+    }
+
+    fs::create_dir_all(to).expect("a folder");
+    for path in list_folder(from) {
+        copy(&path, &to.join(path.file_name().expect("a name")));
+    }
+}

@@ -1,0 +1,76 @@
+//! Gives both sides the same messages, with the same pauses.
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::servers::Servers;
+
+/// For downloading, building or compiling on a busy machine.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(20 * 60);
+
+const LIFECYCLE_MESSAGES: usize = 3;
+/// After each message of a case of the life cycle. The pause after the last is twice as long.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// What a case gets.
+#[derive(Serialize)]
+pub(crate) struct Message<'a> {
+    pub(crate) case: &'a str,
+    number: usize,
+    effects: String,
+}
+
+/// Whether the case gets several messages, in one process or instance.
+pub(crate) fn is_lifecycle(case: &str) -> bool {
+    case.starts_with("lifecycle")
+}
+
+/// The real runtime, or a handler.
+pub(crate) trait Side {
+    /// Keeps its effects apart from the other side's.
+    const NAME: &'static str;
+
+    /// Returns when the message has been handled, or has failed.
+    fn deliver(&mut self, message: &Message<'_>);
+
+    /// Stops, and returns for each case its messages' results, or its first error.
+    fn stop(&mut self, cases: &[String]) -> Vec<Result<Vec<String>, String>>;
+}
+
+/// What a case did, if none of its messages failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Observation {
+    /// One for each message.
+    pub(crate) results: Vec<String>,
+    pub(crate) effects: Vec<String>,
+}
+
+pub(crate) type Outcome = Result<Observation, String>;
+
+/// Returns one outcome for each case.
+pub(crate) fn observe<S: Side>(side: &mut S, cases: &[String], servers: &Servers) -> Vec<Outcome> {
+    let mut deliver = |case: &str, number| {
+        side.deliver(&Message { case, number, effects: servers.effects_url(S::NAME, case) });
+    };
+
+    let (lifecycle, others): (Vec<_>, Vec<_>) = cases.iter().partition(|case| is_lifecycle(case));
+    for case in others {
+        deliver(case, 0);
+    }
+    if !lifecycle.is_empty() {
+        for number in 0..LIFECYCLE_MESSAGES {
+            for case in &lifecycle {
+                deliver(case, number);
+            }
+            sleep(PAUSE);
+        }
+        sleep(PAUSE);
+    }
+
+    let observe = |(results, case): (Result<_, _>, &String)| {
+        results.map(|results| Observation { results, effects: servers.effects(S::NAME, case) })
+    };
+    side.stop(cases).into_iter().zip(cases).map(observe).collect()
+}

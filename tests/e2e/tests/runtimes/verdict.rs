@@ -1,0 +1,65 @@
+//! Judges what a case did in the handler.
+
+use crate::side::{Observation, Outcome};
+
+/// In the order of the page.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Verdict {
+    SilentlyDifferent,
+    ClearError,
+    Same,
+}
+
+impl Verdict {
+    pub(crate) const ALL: [Self; 3] = [Self::Same, Self::ClearError, Self::SilentlyDifferent];
+
+    /// As the page has it.
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::SilentlyDifferent => "**silently different**",
+            Self::ClearError => "clear error",
+            Self::Same => "same",
+        }
+    }
+}
+
+/// What one case did on both sides.
+pub(crate) struct Comparison {
+    pub(crate) case: String,
+    pub(crate) real: Observation,
+    pub(crate) ours: Outcome,
+}
+
+impl Comparison {
+    pub(crate) fn verdict(&self) -> Verdict {
+        match &self.ours {
+            Ok(ours) if *ours == self.real => Verdict::Same,
+            Ok(_) => Verdict::SilentlyDifferent,
+            Err(_) => Verdict::ClearError,
+        }
+    }
+
+    /// What the real runtime did, and what the handler did. It leaves out results or effects that
+    /// are equal.
+    pub(crate) fn differences(&self) -> [String; 2] {
+        let ours = match &self.ours {
+            Ok(ours) => ours,
+            Err(error) => return [String::new(), error.clone()],
+        };
+
+        [&self.real, ours].map(|side| {
+            let mut parts = Vec::new();
+            if self.real.results != ours.results {
+                parts.push(side.results.join(", then "));
+            }
+            if self.real.effects != ours.effects {
+                parts.push(format!(
+                    "effects ({}): {}",
+                    side.effects.len(),
+                    side.effects.join(", ")
+                ));
+            }
+            parts.join("; ")
+        })
+    }
+}
