@@ -6,7 +6,7 @@
 //! | `net`, `sql` | yes | Open the connections and run the statements that a worker asks for. |
 //! | `protocol` | yes | Defines what crosses the wall. |
 //! | `worker` | no | Compiles and runs guests. |
-//! | `http` | no | Sends a guest's HTTP requests, over connections from `net`. |
+//! | `outbound` | no | A guest's HTTP requests and TCP, over connections from `net`. |
 //!
 //! Time, memory and output of every call are limited, and a guest reaches only what its [`Grants`]
 //! allow. Every call ends with an answer, or with a fault that explains what happened.

@@ -6,7 +6,7 @@
 //! connects to one of them (`tcp`), perhaps through a `proxy`. There is no second lookup that could
 //! return another address. [`Connector::connect_tcp`] does the same for `grants.tcp`.
 //!
-//! TLS and HTTP run in the worker, in `pumphouse-http`. The host only reads the certificate
+//! TLS and HTTP run in the worker, in `pumphouse-outbound`. The host only reads the certificate
 //! authorities for it (`roots`). The worker also uses [`Target`], [`ReservedServers`] and [`Limit`],
 //! to refuse and queue requests early. The host repeats its checks of the server.
 

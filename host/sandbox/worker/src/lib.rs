@@ -37,6 +37,6 @@ use pumphouse_features as _;
 pub use compiler::inspect;
 pub use confine::has_seccomp;
 pub use process::run_worker;
-pub use pumphouse_http::HttpMock;
+pub use pumphouse_outbound::HttpMock;
 pub use threads::ThreadWorkers;
 pub use worlds::precheck::used_grants;

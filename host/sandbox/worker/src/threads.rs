@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pumphouse_http::HttpMock;
+use pumphouse_outbound::HttpMock;
 use pumphouse_protocol::compile::Task;
 use pumphouse_protocol::{LinkedWorker, PoolSizes, Profile, Setup, read_frame};
 

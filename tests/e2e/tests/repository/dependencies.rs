@@ -26,11 +26,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-net", &["pumphouse-contract", "pumphouse-protocol"]),
     // The trusted side of the sandbox must reach neither the worker nor a crate with wasmtime.
     ("pumphouse-supervisor", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
-    ("pumphouse-http", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
+    ("pumphouse-outbound", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
     ("pumphouse-features", &[]),
     (
         "pumphouse-worker",
-        &["pumphouse-contract", "pumphouse-features", "pumphouse-http", "pumphouse-protocol"],
+        &["pumphouse-contract", "pumphouse-features", "pumphouse-outbound", "pumphouse-protocol"],
     ),
     ("pumphouse-sandbox", &["pumphouse-protocol", "pumphouse-supervisor", "pumphouse-worker"]),
     ("pumphouse-sql", &["pumphouse-contract", "pumphouse-postgres"]),
@@ -96,9 +96,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
 
 /// Dependencies that only some crates may have.
 const RESTRICTED: [(&str, &[&str]); 15] = [
-    ("wasmtime", &["pumphouse-http", "pumphouse-worker"]),
-    ("wasmtime-wasi", &["pumphouse-http", "pumphouse-worker"]),
-    ("wasmtime-wasi-http", &["pumphouse-http", "pumphouse-worker"]),
+    ("wasmtime", &["pumphouse-outbound", "pumphouse-worker"]),
+    ("wasmtime-wasi", &["pumphouse-outbound", "pumphouse-worker"]),
+    ("wasmtime-wasi-http", &["pumphouse-outbound", "pumphouse-worker"]),
     ("aws-sdk-sqs", &["pumphouse-sqs"]),
     ("google-cloud-pubsub", &["pumphouse-pubsub"]),
     ("tonic", &["pumphouse-pubsub"]),
@@ -116,7 +116,7 @@ const RESTRICTED: [(&str, &[&str]); 15] = [
             "pumphouse-pump",
             "pumphouse-dead-letters",
             "pumphouse-embedded",
-            "pumphouse-http",
+            "pumphouse-outbound",
             "pumphouse-net",
             "pumphouse-supervisor",
             "pumphouse-worker",

@@ -1,6 +1,6 @@
-//! Outgoing HTTP: `wasi:http`, `pumphouse:requests` and `fetch`. `pumphouse_http` does the work.
+//! Outgoing HTTP: `wasi:http`, `pumphouse:requests` and `fetch`. `pumphouse_outbound` does the work.
 
-use pumphouse_http::{CallTrace, FetchRequest, FetchResponse, HttpGuest, HttpState};
+use pumphouse_outbound::{CallTrace, FetchRequest, FetchResponse, HttpGuest, HttpState};
 use wasmtime::component::{HasSelf, ResourceTable};
 use wasmtime_wasi_http::{WasiHttpCtxView, WasiHttpView};
 
@@ -12,14 +12,14 @@ pub(super) const WASI: Capability = Capability {
     names: &["wasi:http"],
     versions: Versions::Wasi,
     grant: Some("http"),
-    link: pumphouse_http::add_to_linker,
+    link: pumphouse_outbound::add_to_linker,
 };
 
 pub(super) const REQUESTS: Capability = Capability {
     names: &["pumphouse:requests/client"],
     versions: Versions::Release("1.0.0"),
     grant: Some("http"),
-    link: pumphouse_http::add_requests_to_linker,
+    link: pumphouse_outbound::add_requests_to_linker,
 };
 
 pub(super) const FETCH: Capability = Capability {

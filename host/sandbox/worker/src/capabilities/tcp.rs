@@ -1,7 +1,7 @@
-//! TCP connections. `pumphouse_http::tcp` does the work.
+//! TCP connections. `pumphouse_outbound::tcp` does the work.
 
-use pumphouse_http::HttpGuest as _;
-use pumphouse_http::tcp::{TcpConnections, TcpDialer, TcpGuest};
+use pumphouse_outbound::HttpGuest as _;
+use pumphouse_outbound::tcp::{TcpConnections, TcpDialer, TcpGuest};
 use wasmtime::component::ResourceTable;
 
 use super::{Capability, Versions};
@@ -11,7 +11,7 @@ pub(super) const CAPABILITY: Capability = Capability {
     names: &["pumphouse:tcp/connections"],
     versions: Versions::Release("1.0.0"),
     grant: Some("tcp"),
-    link: pumphouse_http::tcp::add_to_linker,
+    link: pumphouse_outbound::tcp::add_to_linker,
 };
 
 impl TcpGuest for Guest {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::Outcome;
 use pumphouse_contract::ports::Invocation;
-use pumphouse_http::tcp::TcpDialer;
+use pumphouse_outbound::tcp::TcpDialer;
 use pumphouse_protocol::Purpose;
 use wasmtime::Store;
 use wasmtime::component::Func;

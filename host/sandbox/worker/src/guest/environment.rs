@@ -1,7 +1,7 @@
 //! A handler's environment variables: its settings and secrets, and the way to the credentials of
 //! its role and service account. Never the host's own variables.
 
-use pumphouse_http::{GOOGLE_METADATA_HOST, GoogleAccount as _};
+use pumphouse_outbound::{GOOGLE_METADATA_HOST, GoogleAccount as _};
 use pumphouse_protocol::{VersionSpec, can_be_variable};
 
 use super::identity::{Identity, PROJECT_VARIABLES};

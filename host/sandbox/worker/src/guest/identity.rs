@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::ports::{
     BoxFuture, GoogleToken, GoogleTokenError, GoogleTokenKind, project_of_account,
 };
-use pumphouse_http::{AwsEndpoint, GoogleAccount};
+use pumphouse_outbound::{AwsEndpoint, GoogleAccount};
 use pumphouse_protocol::common::TokenCache;
 use pumphouse_protocol::{IdentityData, VersionGrants};
 

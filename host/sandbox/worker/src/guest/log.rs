@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use pumphouse_contract::copy::shorten;
-use pumphouse_http::RequestLog;
+use pumphouse_outbound::RequestLog;
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
 use pumphouse_protocol::{LogEntry, LogLevel, MAX_LINE_BYTES, MAX_TAIL_LINE_BYTES};
@@ -245,7 +245,7 @@ mod tests {
     use super::*;
     use crate::files::Bundle;
     use pumphouse_contract::ports::BoxFuture;
-    use pumphouse_http::{Dialer, HttpClients, Socket};
+    use pumphouse_outbound::{Dialer, HttpClients, Socket};
     use pumphouse_protocol::network::{DialError, SocketRequest};
 
     #[derive(Debug)]

@@ -5,8 +5,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 
-use pumphouse_http::OpenRequests;
-use pumphouse_http::tcp::TcpConnections;
+use pumphouse_outbound::OpenRequests;
+use pumphouse_outbound::tcp::TcpConnections;
 use tokio::task::coop;
 
 use crate::memory::InstanceMemory;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use pumphouse_http::HttpClient;
-use pumphouse_http::tcp::TcpClient;
+use pumphouse_outbound::HttpClient;
+use pumphouse_outbound::tcp::TcpClient;
 use pumphouse_protocol::VersionSpec;
 
 use super::identity::Identity;

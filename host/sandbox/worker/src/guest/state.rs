@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
 use pumphouse_contract::ports::{Effects, Invocation};
-use pumphouse_http::tcp::{TcpConnections, TcpDialer};
-use pumphouse_http::{HttpState, OpenRequests};
+use pumphouse_outbound::tcp::{TcpConnections, TcpDialer};
+use pumphouse_outbound::{HttpState, OpenRequests};
 use pumphouse_protocol::{MAX_RESULT_BYTES, Profile};
 use wasmtime::component::ResourceTable;
 use wasmtime::{Engine, Store, UpdateDeadline};

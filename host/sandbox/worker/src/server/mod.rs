@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use pumphouse_contract::isolation::MissingPart;
-use pumphouse_http::{HttpClients, HttpMock, HttpSettings};
+use pumphouse_outbound::{HttpClients, HttpMock, HttpSettings};
 use pumphouse_protocol::common::{ThreadError, spawn_thread};
 use pumphouse_protocol::{
     Bounded, CallData, Command, Event, Id, LoadError, Object, Reply, Setup, VersionData, read_frame,

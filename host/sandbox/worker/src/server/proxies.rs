@@ -10,8 +10,8 @@ use pumphouse_contract::ports::{
     TransactionStatus,
 };
 use pumphouse_contract::{Outgoing, TraceContext};
-use pumphouse_http::tcp::TcpDialer;
-use pumphouse_http::{Dialer, Socket};
+use pumphouse_outbound::tcp::TcpDialer;
+use pumphouse_outbound::{Dialer, Socket};
 use pumphouse_protocol::network::{DialError, SocketRequest};
 use pumphouse_protocol::{
     Bounded, Event, Id, LogEntry, Publication, Reply, Request, SpanOperation, SpanResult,

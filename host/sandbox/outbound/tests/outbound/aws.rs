@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use pumphouse_contract::ports::AwsKeys;
-use pumphouse_http::AwsEndpoint;
+use pumphouse_outbound::AwsEndpoint;
 use pumphouse_protocol::network::HttpGrant;
 use serde_json::{Value, json};
 

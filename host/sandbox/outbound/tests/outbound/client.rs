@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::Request;
 use http_body::{Body, Frame};
 use http_body_util::{BodyExt as _, Full};
-use pumphouse_http::{CallTrace, FetchRequest, HttpClient, HttpState, OpenRequests};
+use pumphouse_outbound::{CallTrace, FetchRequest, HttpClient, HttpState, OpenRequests};
 use pumphouse_protocol::network::{HttpGrant, HttpRule};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::timeout;

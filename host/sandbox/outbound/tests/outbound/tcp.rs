@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use pumphouse_contract::TextError;
 use pumphouse_contract::ports::{BoxFuture, StoreServers};
-use pumphouse_http::tcp::{
+use pumphouse_net::{Connector, GrantedSocket, Network, NetworkSettings};
+use pumphouse_outbound::tcp::{
     Direction, Failure, FailureKind, TcpConnection, TcpConnections, TcpDialer, TlsOptions,
 };
-use pumphouse_http::{HttpClients, Socket};
-use pumphouse_net::{Connector, GrantedSocket, Network, NetworkSettings};
+use pumphouse_outbound::{HttpClients, Socket};
 use pumphouse_protocol::network::{DialError, HttpGrant, TcpRule};
 use pumphouse_test_support::within_a_minute;
 use rustls::pki_types::PrivateKeyDer;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::ports::BoxFuture;
-use pumphouse_http::{Dialer, HttpClient, HttpClients, HttpSettings, Socket};
 use pumphouse_net::{Connector, GrantedSocket, Network, NetworkSettings};
+use pumphouse_outbound::{Dialer, HttpClient, HttpClients, HttpSettings, Socket};
 use pumphouse_protocol::network::{DialError, HttpGrant, SocketRequest};
 
 pub(crate) struct Host {

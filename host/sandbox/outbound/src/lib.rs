@@ -34,10 +34,10 @@
 //! use std::sync::Arc;
 //! use std::time::{Duration, Instant};
 //!
-//! use pumphouse_http::{CallTrace, FetchRequest, HttpClients, HttpState, OpenRequests};
+//! use pumphouse_outbound::{CallTrace, FetchRequest, HttpClients, HttpState, OpenRequests};
 //! use pumphouse_protocol::network::HttpGrant;
 //! # use pumphouse_contract::ports::BoxFuture;
-//! # use pumphouse_http::{Dialer, Socket};
+//! # use pumphouse_outbound::{Dialer, Socket};
 //! # use pumphouse_protocol::network::{DialError, SocketRequest};
 //! # #[derive(Debug)]
 //! # struct HostDialer;
