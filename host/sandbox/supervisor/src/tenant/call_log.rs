@@ -20,7 +20,7 @@ use super::{Author, LogLine, LogUsage, Owner};
 use crate::settings::HandlerSpec;
 
 const TARGET: &str = "pumphouse::handler";
-const HTTP_TARGET: &str = "pumphouse_http";
+const HTTP_TARGET: &str = "pumphouse_outbound";
 
 /// For the other fields of a line in the operator's log.
 const MAX_FIELD_BYTES: usize = 1024;
