@@ -26,12 +26,20 @@ function answerEffect({ pathname, searchParams }, method, body, response) {
   return setTimeout(() => response.end("recorded"), Number(searchParams.get("delay")));
 }
 
+/** Stands in for a vendor's API, and describes the request. GraphQL clients return only `data`, so it has a copy. */
+function answerApi({ method, url, headers }, body, response) {
+  const data = { method, path: url, body: String(body), authorization: headers.authorization };
+  return response.setHeader("content-type", "application/json").end(JSON.stringify({ ok: true, id: "1", ...data, data }));
+}
+
 async function answer(request, response) {
   const url = new URL(request.url, "http://server");
   const { pathname, searchParams } = url;
   const { method, headers } = request;
   const body = await buffer(request);
   if (pathname.startsWith("/effects/")) return answerEffect(url, method, body, response);
+  // Stripe's client for JavaScript can't add a prefix to its paths.
+  if (/^\/(api|v1)\//.test(pathname)) return answerApi(request, body, response);
 
   switch (pathname) {
     case "/owners":

@@ -1,66 +1,103 @@
-// Sends requests to server.js and returns what happened. A test compares the component's result with Node's.
+// Requests to server.js, with `fetch` and with node:http.
 import http from "node:http";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 
-const attempt = (action) => new Promise((resolve) => resolve(action())).catch((error) => (typeof error.code === "string" ? error.code : error.name));
+import { errorCodeOf, errorNameOf } from "./helpers.js";
+
 const at = (path) => process.env.SERVER_URL + path;
 const echo = async (input, options) => (await fetch(input, options)).json();
+const fetchText = async (path) => (await fetch(at(path))).text();
+const redirect = (status, to = "/echo") => at(`/redirect?status=${status}&to=${to}`);
 
-async function bodies() {
+function send(path, options, start = (request) => request.end()) {
+  return new Promise((resolve, reject) => start(http.request(at(path), options, resolve).on("error", reject)));
+}
+
+export async function sendsEachKindOfBody() {
+  const chunks = [new Uint8Array(1_500_000).fill(1), new Uint8Array(100_000)];
   const form = new FormData();
   form.append("note", "a\nb");
   form.append("file", new Blob(["é"], { type: "text/csv" }), "a.csv");
   const multipart = await echo(at("/echo"), { method: "POST", body: form });
+  const boundary = multipart.type.split("=")[1];
 
+  return {
+    request: await echo(new Request(at("/echo"), { method: "put", body: "é" })),
+    parameters: await echo(at("/echo"), { method: "POST", body: new URLSearchParams({ a: "b c~" }) }),
+    bytes: await echo(at("/echo"), { method: "POST", body: chunks[0] }),
+    stream: await echo(at("/echo"), { method: "POST", body: ReadableStream.from(chunks), duplex: "half" }),
+    form: multipart.body.replaceAll(boundary, "").trim(),
+  };
+}
+
+export async function readsAndClonesResponse() {
   const response = await fetch(at("/echo#top"));
   const copy = response.clone();
-  let length = 0;
-  for await (const chunk of (await fetch(at("/large"))).body) length += chunk.length;
+  return {
+    dropsFragment: response.url === at("/echo"),
+    statusText: response.statusText,
+    cookies: response.headers.getSetCookie(),
+    bodies: [await response.text(), await copy.text()],
+    bodyUsed: response.bodyUsed,
+    secondRead: await errorCodeOf(() => response.text()),
+  };
+}
 
-  const chunks = [new Uint8Array(1_500_000).fill(1), new Uint8Array(100_000)];
-  return [
-    await echo(new Request(at("/echo"), { method: "put", body: "é" })),
-    await echo(at("/echo"), { method: "POST", body: new URLSearchParams({ a: "b c~" }) }),
-    await echo(at("/echo"), { method: "POST", body: chunks[0] }),
-    await echo(at("/echo"), { method: "POST", body: ReadableStream.from(chunks), duplex: "half" }),
-    multipart.body.replaceAll(multipart.type.split("=")[1], "").trim(),
-    [response.url === at("/echo"), response.statusText, response.headers.getSetCookie(), await response.text(), await copy.text()],
-    [response.bodyUsed, await attempt(() => response.text())],
-    [length, (await (await fetch(at("/large"))).arrayBuffer()).byteLength],
-    await (await fetch(at("/gzip"))).text(),
-    await startOfLargeGzip(),
-    await (await fetch(at("/gzip/empty"))).text(),
-    // Node unpacks both layers, and we throw. Neither may return packed bytes.
-    await (await fetch(at("/gzip/twice"))).text().catch(() => "unpacked"),
-    (await fetch(at("/echo"), { method: "HEAD" })).body,
-  ];
+export async function readsLargeAndEmptyBodies() {
+  let streamed = 0;
+  for await (const chunk of (await fetch(at("/large"))).body) streamed += chunk.length;
+
+  return {
+    streamed,
+    buffered: (await (await fetch(at("/large"))).arrayBuffer()).byteLength,
+    head: (await fetch(at("/echo"), { method: "HEAD" })).body,
+    emptyIsDone: (await (await fetch(at("/mirror"))).body.getReader().read()).done,
+  };
 }
 
 /** The whole body wouldn't fit into the memory. */
-async function startOfLargeGzip() {
+async function readStartOfLargeGzip() {
   let length = 0;
-  for await (const chunk of (await fetch(at("/zeros"))).body) if ((length += chunk.length) > 3_000_000) return "streamed";
+  for await (const chunk of (await fetch(at("/zeros"))).body) {
+    length += chunk.length;
+    if (length > 3_000_000) return "streamed";
+  }
+}
+
+export async function unpacksGzipResponses() {
+  return {
+    small: await fetchText("/gzip"),
+    large: await readStartOfLargeGzip(),
+    empty: await fetchText("/gzip/empty"),
+    // Node unpacks both layers, and we throw. Neither may return packed bytes.
+    twice: await (await fetch(at("/gzip/twice"))).text().catch(() => "unpacked"),
+  };
 }
 
 /** A response above 64 KiB continues as a stream, and a request above 64 KiB uses wasi:http. */
-async function sizes() {
+export async function mirrorsBodiesAround64KiB() {
   const options = { method: "POST", headers: { "x-note": "content-encoding: é", connection: "keep-alive" } };
   const texts = [0, 65_535, 65_536, 65_537, 300_000].map((length) => "".padEnd(length, "abcdefg"));
   const results = [];
   for (const body of [...texts, "中".repeat(21_845), "中".repeat(21_846), "\ud800"]) {
+    const expected = body.toWellFormed();
+
     const response = await fetch(at("/mirror"), { ...options, body });
-    results.push(response.headers.get("x-length"), response.headers.get("x-note"), (await response.text()) === body.toWellFormed());
+    results.push(
+      response.headers.get("x-length"),
+      response.headers.get("x-note"),
+      (await response.text()) === expected,
+    );
 
     const message = await send("/mirror", options, (request) => request.end(Buffer.from(body)));
-    results.push(message.headers["x-length"], message.headers["x-note"], (await text(message)) === body.toWellFormed());
+    results.push(message.headers["x-length"], message.headers["x-note"], (await text(message)) === expected);
   }
-  return [results, (await (await fetch(at("/mirror"))).body.getReader().read()).done];
+  return results;
 }
 
 /** Timers share an alarm. One that an earlier timer has left must neither delay a timeout nor fire it early. */
-async function timeouts() {
-  const wait = (milliseconds) => attempt(() => fetch(at("/never"), { signal: AbortSignal.timeout(milliseconds) }));
+export async function timesOutAfterClearedTimer() {
   const results = [];
   for (const earlier of [3_600_000, 50]) {
     const timer = setTimeout(() => {}, earlier);
@@ -68,43 +105,47 @@ async function timeouts() {
     clearTimeout(timer);
 
     const start = performance.now();
-    results.push(await wait(200), performance.now() - start > 100);
+    results.push(await errorCodeOf(() => fetch(at("/never"), { signal: AbortSignal.timeout(200) })));
+    results.push(performance.now() - start > 100);
   }
   return results;
 }
 
-async function redirects() {
+export async function followsRedirects() {
   const options = { method: "POST", body: "a", headers: { authorization: "secret" } };
-  const redirect = (status, to = "/echo") => at(`/redirect?status=${status}&to=${to}`);
-  return [
-    await echo(redirect(302), options),
-    await echo(redirect(307), options),
-    await echo(redirect(307), { ...options, body: "a".repeat(300_000) }),
-    await echo(redirect(307, `${process.env.OTHER_URL}/echo`), options),
-    [(await fetch(redirect(301))).redirected, (await fetch(redirect(301), { redirect: "manual" })).status],
-    await attempt(() => fetch(redirect(301), { redirect: "error" })),
-    await attempt(() => fetch(at("/redirect?status=302"))),
-  ];
+  return {
+    found: await echo(redirect(302), options),
+    temporary: await echo(redirect(307), options),
+    largeBody: await echo(redirect(307), { ...options, body: "a".repeat(300_000) }),
+    otherOrigin: await echo(redirect(307, `${process.env.OTHER_URL}/echo`), options),
+    redirected: (await fetch(redirect(301))).redirected,
+    manual: (await fetch(redirect(301), { redirect: "manual" })).status,
+    forbidden: await errorCodeOf(() => fetch(redirect(301), { redirect: "error" })),
+    endless: await errorCodeOf(() => fetch(at("/redirect?status=302"))),
+  };
 }
 
-async function interruptions() {
+export async function reportsFailedRequests() {
   const controller = new AbortController();
   const reader = (await fetch(at("/unfinished"), { signal: controller.signal })).body.getReader();
   const start = new TextDecoder().decode((await reader.read()).value);
   controller.abort();
-  return [
-    [start, await attempt(() => reader.read())],
-    await attempt(() => fetch(at("/never"), { signal: AbortSignal.timeout(10) })),
-    await attempt(async () => (await fetch(at("/broken"))).text()),
-    await fetch(at("/echo"), { headers: { a: "b\nc" } }).catch((error) => error.name),
-    await Promise.all([1, 2, 3].map(async () => (await fetch(at("/three"))).text())),
-    // More requests than an instance has handles for, and nobody reads their bodies.
-    (await Promise.all(Array.from({ length: 400 }, () => fetch(at("/echo"))))).filter((response) => response.ok).length,
-  ];
+
+  return {
+    start,
+    aborted: await errorCodeOf(() => reader.read()),
+    timedOut: await errorCodeOf(() => fetch(at("/never"), { signal: AbortSignal.timeout(10) })),
+    brokenBody: await errorCodeOf(() => fetchText("/broken")),
+    invalidHeader: await errorNameOf(() => fetch(at("/echo"), { headers: { a: "b\nc" } })),
+  };
 }
 
-function send(path, options, start = (request) => request.end()) {
-  return new Promise((resolve, reject) => start(http.request(at(path), options, resolve).on("error", reject)));
+export const sendsRequestsConcurrently = () => Promise.all([1, 2, 3].map(() => fetchText("/three")));
+
+/** An instance has fewer handles than this case has requests. */
+export async function leavesManyBodiesUnread() {
+  const responses = await Promise.all(Array.from({ length: 400 }, () => fetch(at("/echo"))));
+  return responses.filter((response) => response.ok).length;
 }
 
 async function listenAfterFinish() {
@@ -113,26 +154,47 @@ async function listenAfterFinish() {
   return new Promise((resolve) => request.on("response", resolve));
 }
 
-async function nodeClient() {
+export async function nodeClientReadsResponses() {
   const response = await send("/echo", { method: "POST", auth: "a:b" }, (request) => request.end("é"));
-  const twoBytes = { method: "PUT", headers: { "content-length": 2 } };
-  const { port } = new URL(at(""));
+  return {
+    status: response.statusCode,
+    cookies: response.headers["set-cookie"],
+    body: await text(response),
+    complete: response.complete,
+    lateListener: await text(await listenAfterFinish()),
+    largeLength: (await text(await send("/large", {}))).length,
+    withHostHeader: await text(await send("/echo", { headers: { host: "127.0.0.1" } })),
+  };
+}
+
+export async function nodeClientWritesBodyInParts() {
+  const put = async (headers, write) => text(await send("/echo", { method: "PUT", headers }, write));
+  const twoBytes = { "content-length": 2 };
   const chunks = [Buffer.alloc(200_000, 1), Buffer.alloc(200_000, 2)];
   return [
-    [response.statusCode, response.headers["set-cookie"], await text(response), response.complete],
-    await text(await send("/echo", { method: "PUT" }, (request) => Readable.from(chunks).pipe(request))),
-    await text(await send("/echo", { method: "PUT" }, (request) => (request.write("a"), request.end("b")))),
-    await text(await send("/echo", twoBytes, (request) => request.write("ab", () => request.end()))),
-    await text(await send("/echo", twoBytes, (request) => request.write("a", () => request.end("b")))),
-    await text(await listenAfterFinish()),
-    // The path must not become a part of the server's address.
-    await send("", { port: port.slice(0, -1), path: `${port.at(-1)}/echo`, signal: AbortSignal.timeout(1000) }).then((it) => it.statusCode === 200, () => false),
-    (await text(await send("/large", {}))).length,
-    await text(await send("/echo", { headers: { host: "127.0.0.1" } })),
-    await attempt(() => send("/never", { timeout: 10 }, (request) => request.on("timeout", () => request.destroy()).end())),
-    await attempt(() => send("/never", { signal: AbortSignal.timeout(10) })),
-    await attempt(async () => text(await send("/broken", {}))),
+    await put({}, (request) => Readable.from(chunks).pipe(request)),
+    await put({}, (request) => {
+      request.write("a");
+      request.end("b");
+    }),
+    await put(twoBytes, (request) => request.write("ab", () => request.end())),
+    await put(twoBytes, (request) => request.write("a", () => request.end("b"))),
   ];
 }
 
-export const useHttp = async () => JSON.stringify([await bodies(), await sizes(), await timeouts(), await redirects(), await interruptions(), await nodeClient()]);
+export async function nodeClientReportsFailures() {
+  const { port } = new URL(at(""));
+  // The path must not become a part of the server's address.
+  const splitPort = { port: port.slice(0, -1), path: `${port.at(-1)}/echo`, signal: AbortSignal.timeout(1000) };
+  const destroyOnTimeout = (request) => request.on("timeout", () => request.destroy()).end();
+
+  return {
+    reachedSplitPort: await send("", splitPort).then(
+      (response) => response.statusCode === 200,
+      () => false,
+    ),
+    timedOut: await errorCodeOf(() => send("/never", { timeout: 10 }, destroyOnTimeout)),
+    aborted: await errorCodeOf(() => send("/never", { signal: AbortSignal.timeout(10) })),
+    brokenBody: await errorCodeOf(async () => text(await send("/broken", {}))),
+  };
+}

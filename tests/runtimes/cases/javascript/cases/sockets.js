@@ -1,10 +1,5 @@
-// Uses node:net with a server that echoes, and returns what happened. A test compares the component's result with Node's.
-import { createPrivateKey, publicEncrypt } from "node:crypto";
+// Connections through node:net, to a server that echoes.
 import net from "node:net";
-
-import keys from "./keys.json" with { type: "json" };
-
-const key = createPrivateKey({ key: Buffer.from(keys.rsa.der, "base64"), format: "der", type: "pkcs1" });
 
 /** Returns the socket's events, and how many bytes it has received. */
 function record(use) {
@@ -14,24 +9,37 @@ function record(use) {
   socket.on("data", (bytes) => (length += bytes.length));
   for (const name of ["connect", "ready", "timeout", "end", "error"]) socket.on(name, () => seen.push(name));
   use(socket);
-  return new Promise((resolve) => socket.on("close", (hadError) => resolve([seen, hadError, length, socket.readyState])));
+  return new Promise((resolve) =>
+    socket.on("close", (hadError) => resolve([seen, hadError, length, socket.readyState])),
+  );
 }
 
-function writeUntilFull(socket) {
+export async function closesBeforeConnecting() {
+  return {
+    ended: await record((socket) => socket.end()),
+    endedWithText: await record((socket) => socket.end("Köln")),
+    destroyed: await record((socket) => socket.destroy()),
+  };
+}
+
+export function resumesAfterPause() {
+  return record((socket) => {
+    socket.pause().end(Buffer.alloc(300_000));
+    setTimeout(() => socket.resume(), 50);
+  });
+}
+
+export function timesOutWhenIdle() {
+  return record((socket) => socket.on("ready", () => socket.setTimeout(5, () => socket.destroy(new Error("slow")))));
+}
+
+export function writesMoreThanBuffersHold() {
   const bytes = Buffer.alloc(10_000);
-  for (let count = 0; count < 500; count++) socket.write(bytes);
-  socket.end();
-}
-
-export async function useSockets() {
-  const login = await fetch(`${process.env.SERVER_URL}/decrypt`, { method: "POST", body: publicEncrypt(key, Buffer.from("password")) });
-  return JSON.stringify([
-    await login.text(),
-    await record((socket) => socket.end()),
-    await record((socket) => socket.end("Köln")),
-    await record((socket) => (socket.pause().end(Buffer.alloc(300_000)), setTimeout(() => socket.resume(), 50))),
-    await record((socket) => socket.on("ready", () => socket.setTimeout(5, () => socket.destroy(new Error("slow"))))),
-    await record((socket) => socket.destroy()),
-    await record((socket) => socket.on("ready", () => socket.write("Köln")).once("data", () => writeUntilFull(socket))),
-  ]);
+  return record((socket) => {
+    socket.on("ready", () => socket.write("Köln"));
+    socket.once("data", () => {
+      for (let count = 0; count < 500; count++) socket.write(bytes);
+      socket.end();
+    });
+  });
 }

@@ -1,0 +1,15 @@
+export * as concurrency from "./cases/concurrency.js";
+export * as cryptography from "./cases/cryptography.js";
+export * as files from "./cases/files.js";
+export * as http from "./cases/http.js";
+export * as language from "./cases/language.js";
+export * as lifecycle from "./cases/lifecycle.js";
+export * as loading from "./cases/loading.js";
+export * as logging from "./cases/logging.js";
+export * as money from "./cases/money.js";
+export * as processes from "./cases/processes.js";
+export * as sockets from "./cases/sockets.js";
+export * as streams from "./cases/streams.js";
+export * as text from "./cases/text.js";
+export * as times from "./cases/times.js";
+export * as web from "./cases/web.js";

@@ -1,0 +1,131 @@
+"""Tasks, pools and threads whose work ends before the case does."""
+
+import asyncio
+import queue
+import threading
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from contextvars import ContextVar
+from urllib.request import urlopen
+
+
+def _post(url, body):
+    with urlopen(url, body.encode()) as response:
+        return response.read().decode()
+
+
+def drains_queue_in_pool(message):
+    orders = queue.Queue()
+
+    def drain():
+        handled = []
+        try:
+            while (order := orders.get(timeout=2)) is not None:
+                handled.append(order)
+        except queue.Empty:
+            pass
+        return handled
+
+    with ThreadPoolExecutor() as pool:
+        future = pool.submit(drain)
+        for order in [1042, 1043, 1044, None]:
+            orders.put(order)
+        return future.result()
+
+
+def posts_from_pool(message):
+    with ThreadPoolExecutor(max_workers=3) as pool:
+        return list(pool.map(lambda order: _post(message.effects, f"order {order}"), range(4)))
+
+
+def collects_errors_from_pool(message):
+    with ThreadPoolExecutor() as pool:
+        futures = {pool.submit(int, quantity): quantity for quantity in ["3", "many", "12"]}
+        return sorted((futures[future], future.exception() is None) for future in as_completed(futures))
+
+
+def joins_threads(message):
+    totals = {"cents": 0}
+    lock = threading.Lock()
+
+    def add(cents):
+        with lock:
+            totals["cents"] += cents
+
+    threads = [threading.Thread(target=add, args=(cents,)) for cents in [1990, 525, 300]]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return totals
+
+
+def runs_event_loop_in_plain_function(message):
+    async def look_up_price():
+        await asyncio.sleep(0.001)
+        return 1990
+
+    return asyncio.run(look_up_price())
+
+
+async def gathers_blocking_requests(message):
+    requests = [asyncio.to_thread(_post, message.effects, f"order {order}") for order in range(3)]
+    return await asyncio.gather(*requests)
+
+
+async def times_out_slow_lookup(message):
+    try:
+        async with asyncio.timeout(0.02):
+            return await asyncio.sleep(60, "current price")
+    except TimeoutError:
+        return "cached price"
+
+
+async def cancels_task_group_after_error(message):
+    events = []
+
+    async def reserve_stock():
+        try:
+            await asyncio.sleep(60)
+        finally:
+            events.append("stock released")
+
+    async def charge_card():
+        await asyncio.sleep(0.001)
+        raise ValueError("card declined")
+
+    try:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(reserve_stock())
+            group.create_task(charge_card())
+    except* ValueError as errors:
+        events.extend(str(error) for error in errors.exceptions)
+    return events
+
+
+async def consumes_bounded_queue(message):
+    orders = asyncio.Queue(maxsize=2)
+    handled = []
+
+    async def consume():
+        while True:
+            handled.append(await orders.get())
+            orders.task_done()
+
+    consumer = asyncio.create_task(consume())
+    for order in range(5):
+        await orders.put(order)
+    await orders.join()
+    consumer.cancel()
+    await asyncio.gather(consumer, return_exceptions=True)
+    return handled
+
+
+async def keeps_context_per_task(message):
+    tenant = ContextVar("tenant")
+
+    async def process(name):
+        tenant.set(name)
+        await asyncio.sleep(0.001)
+        return await asyncio.to_thread(tenant.get)
+
+    return await asyncio.gather(process("north"), process("south"))

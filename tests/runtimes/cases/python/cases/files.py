@@ -1,0 +1,89 @@
+"""Temporary files, archives and file formats."""
+
+import csv
+import io
+import mimetypes
+import pickle
+import shutil
+import struct
+import tempfile
+from datetime import date
+from decimal import Decimal
+from pathlib import Path
+
+REPORT = b"order,amount\n1042,19.90\n1043,5.25\n"
+
+
+def writes_and_reads_csv(message):
+    with tempfile.TemporaryFile("w+", newline="", encoding="utf-8-sig") as file:
+        writer = csv.DictWriter(file, ["name", "note"], delimiter=";")
+        writer.writeheader()
+        writer.writerow({"name": "José", "note": 'says "hello";\nthen leaves'})
+        file.seek(0)
+        return list(csv.DictReader(file, delimiter=";"))
+
+
+def reopens_named_temporary_file(message):
+    with tempfile.NamedTemporaryFile(suffix=".csv") as file:
+        file.write(REPORT)
+        file.flush()
+        path = Path(file.name)
+        content = path.read_text()
+    return content, path.exists()
+
+
+def copies_and_renames_files(message):
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        (folder / "archive/2026").mkdir(parents=True)
+        (folder / "report.part").write_bytes(REPORT)
+        report = (folder / "report.part").replace(folder / "report.csv")
+        shutil.copy(report, folder / "archive/2026")
+        return sorted((str(path.relative_to(folder)), path.stat().st_size) for path in folder.rglob("*.csv"))
+
+
+def compresses_with_gzip(message):
+    import gzip
+
+    compressed = gzip.compress(REPORT)
+    with gzip.open(io.BytesIO(compressed), "rt") as file:
+        return file.readlines()
+
+
+def compresses_with_zstd(message):
+    from compression import zstd
+
+    return zstd.decompress(zstd.compress(REPORT))
+
+
+def packs_zip_archive(message):
+    import zipfile
+
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("reports/märz.csv", REPORT)
+    with zipfile.ZipFile(buffer) as archive:
+        return [(entry.filename, entry.CRC, archive.read(entry)) for entry in archive.infolist()]
+
+
+def aggregates_in_sqlite(message):
+    import sqlite3
+
+    database = sqlite3.connect(":memory:")
+    database.execute("CREATE TABLE orders (customer TEXT, cents INTEGER)")
+    database.executemany("INSERT INTO orders VALUES (?, ?)", [("Ada", 1990), ("Bob", 525), ("Ada", 300)])
+    totals = database.execute("SELECT customer, sum(cents) FROM orders GROUP BY 1 ORDER BY 1").fetchall()
+    database.close()
+    return totals
+
+
+def unpacks_binary_record(message):
+    return struct.unpack(">BIqd", bytes.fromhex("01 00000412 0000019d38a7c100 4033e66666666666"))
+
+
+def pickles_order(message):
+    return pickle.loads(pickle.dumps({"amount": Decimal("19.90"), "due": date(2026, 3, 29)}))
+
+
+def guesses_content_types(message):
+    return [mimetypes.guess_type(name) for name in ["invoice.pdf", "photo.JPG", "export.json.gz"]]

@@ -1,0 +1,39 @@
+"""The process, its settings and its limits."""
+
+import locale
+import os
+import socket
+from functools import cache
+from urllib.request import urlopen
+
+
+def _register_lock_owner():
+    # The prefix keeps these owners apart from those of other languages.
+    owner = f"python@{socket.gethostname()}:{os.getpid()}"
+    with urlopen(os.environ["SERVER_URL"] + "/owners", owner.encode()) as response:
+        return response.read().decode()
+
+
+def lock_owner_of_first_worker(message):
+    return _register_lock_owner()
+
+
+def lock_owner_of_second_worker(message):
+    """Runs after the first worker's case, and must not get the same owner."""
+    return _register_lock_owner()
+
+
+def rejects_missing_locale(message):
+    try:
+        locale.setlocale(locale.LC_ALL, "xx_XX.UTF-8")
+    except locale.Error:
+        return "not installed"
+    return "installed"
+
+
+def recurses_through_cache(message):
+    @cache
+    def balance_after(days):
+        return 0 if days == 0 else balance_after(days - 1) + days
+
+    return balance_after(400)

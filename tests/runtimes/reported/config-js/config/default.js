@@ -1,0 +1,1 @@
+module.exports = { payments: { retries: 5 } };
