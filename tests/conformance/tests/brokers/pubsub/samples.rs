@@ -32,7 +32,9 @@ fn messages() -> [Message; 3] {
             .set_data(Vec::from_iter(0..=u8::MAX))
             .set_attributes(attributes)
             .set_ordering_key("a kéy"),
-        Message::new().set_attributes(many),
+        Message::new().set_attributes(many).set_ordering_key("another key"),
+        // Only one has no key. On an ordered subscription, the emulator would otherwise deliver the
+        // second twice, if it is leased when the first one's delay ends.
         Message::new().set_data("only a body"),
     ]
 }
