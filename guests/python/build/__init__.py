@@ -6,6 +6,7 @@
     refusals.py      refuses imports of clients that don't work in a handler
     tools.py         installs componentize-py and uv
     dependencies.py  installs the dependencies, with installer.py, sql.py, native.py and unused.py
+                     patch_check.py checks that our patches fit them
                      compiled.py and cargo.py compile native modules
     snapshot.py      makes the component, with a module from immortal.py, and repairs.py corrects it
 

@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from libraries import ALL_LIBRARIES
 
-from . import compiled, digest, native, read_state, remove, say, sdk_digest, sql, steps, unused
+from . import compiled, digest, native, patch_check, read_state, remove, say, sdk_digest, sql, steps, unused
 from .installer import Installer
 from .sources import Code
 from .unused import package_name
@@ -63,6 +63,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     #   only_for  the handler's imports, if unused.py has removed all other packages
     #   paths     the requirements that are on this machine, and in `local`, when their files had changed
     #   native    the modules that native.py has removed
+    #   patches   the findings of patch_check.py
     #   compiled  a digest of compiled.py's inputs, or None if it should try again
     state = read_state(state_file)
     is_outdated = state.get("inputs") != inputs or state.get("only_for", imported) != imported
@@ -79,9 +80,12 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         copy(project, copies, folder)
         if sql.is_imported(code):
             sql.add(folder)
+        # The steps change the code that this check searches.
+        findings = patch_check.inspect(folder)
         steps.prepare(folder, code)
 
         state = {"inputs": inputs, "paths": paths, "local": local_change_times(project, paths), "native": clean(folder)}
+        state["patches"] = findings
         if unused.is_too_large(folder):
             unused.remove_others(folder, imported)
             state["only_for"] = imported
@@ -89,6 +93,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         state["compiled"] = None if should_retry else compiled.inputs_digest(folder, imported, tools)
         state_file.write_text(json.dumps(state))
 
+    patch_check.report(state["patches"], folder, imported)
     return Libraries(folder, digest(state, state_file.stat().st_mtime_ns), state["native"])
 
 

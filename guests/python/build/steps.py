@@ -10,7 +10,7 @@ import libraries
 @functools.cache
 def load() -> dict[str, libraries.Steps]:
     """Runs on first use, because the steps import modules that import this one."""
-    return libraries.load("install", "STEPS")
+    return {name: module.STEPS for name, module in libraries.load("install").items()}
 
 
 def find_names(node: ast.AST) -> dict[str, list[str]]:

@@ -1,25 +1,31 @@
-"""Collects the `Hooks` of all folders in ../libraries. They run in the order of the folders' names."""
+"""Collects the patches and `Hooks` of all folders in ../libraries. Hooks run in the order of the folders' names."""
 
+import fnmatch
 import functools
+import re
 from collections.abc import Callable
 
 from .. import libraries
 
-BY_LIBRARY: dict[str, libraries.Hooks] = libraries.load("patches", "HOOKS")
+MODULES = libraries.load("patches")
+BY_LIBRARY: dict[str, libraries.Hooks] = {name: it.HOOKS for name, it in MODULES.items() if hasattr(it, "HOOKS")}
 
 
 def collect_patches() -> dict[str, Callable]:
-    patches = {}
-    for library, hooks in BY_LIBRARY.items():
-        # Otherwise one of the two patches would silently be lost.
-        if modules := patches.keys() & hooks.patches.keys():
-            raise ValueError(f"libraries/{library} patches {', '.join(modules)}, but another folder already does")
-        patches |= hooks.patches
-    return patches
+    """Returns the function for each module."""
+    functions = {}
+    for name, library in libraries.BY_NAME.items():
+        for patch in (it for patches in library.patches.values() for it in patches if not it.is_in_install):
+            function = getattr(MODULES[name], patch.function)
+            for module in patch.modules:
+                # Otherwise one of the two patches would silently be lost.
+                if functions.setdefault(module, function) is not function:
+                    raise ValueError(f"libraries/{name} patches {module}, but another patch already does")
+    return functions
 
 
 PATCHES = collect_patches()
-PATTERN_PATCHES = [pair for hooks in BY_LIBRARY.values() for pair in hooks.pattern_patches.items()]
+PATTERN_PATCHES = [(re.compile(fnmatch.translate(module)), patch) for module, patch in PATCHES.items() if "*" in module]
 
 
 def find_patch(module: str) -> Callable | None:

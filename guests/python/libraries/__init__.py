@@ -1,9 +1,10 @@
 """Adapts other people's libraries to the sandbox. Each library has a folder here, which we find by listing this one.
 
-    NAME/__init__.py   `LIBRARY = Library(…)`: facts about the library. This is the only required file.
+    NAME/__init__.py   `LIBRARY = Library(…)`: its tested versions, the list of its patches, and other facts. This is
+                       the only required file.
     NAME/install.py    `STEPS = Steps(…)`: changes its files. Runs on the build machine, and imports from `build`.
-    NAME/patches.py    `HOOKS = Hooks(…)`: changes its behaviour. Runs in the component, and imports from `...engine`
-                       and `...platform`.
+    NAME/patches.py    the functions of its patches, and perhaps `HOOKS = Hooks(…)`. Runs in the component, and imports
+                       from `...engine` and `...platform`.
     NAME/overlay/      files that install.py copies among the installed packages
     NAME/*_test.py     tests in plain Python. tests/libraries, at the repository's root, tests it in a handler.
 
@@ -16,7 +17,7 @@ import the library at their top, and a step or hook must do nothing if its libra
 import importlib
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 
 
 @dataclass
@@ -35,9 +36,38 @@ class RustModule:
     has_c_code: bool = False
 
 
+@dataclass
+class Patch:
+    """A change to a package. It *fits* if the package has one of `modules`, and their code has all texts of `find`.
+
+    If a needed patch doesn't fit, the build fails, and names the tested version. If the needed patches fit a version
+    that is newer than the tested one, the build prints a note. See build/patch_check.py.
+    """
+
+    #: The name of a function in patches.py. It gets each of the modules right after that module's code has run.
+    function: str
+    #: List several if the code has moved between versions. `*` stands for any text.
+    modules: Sequence[str]
+    _: KW_ONLY
+    #: What the function replaces or relies on, such as "def submit(". Submodules count too, but comments don't.
+    find: Sequence[str] = ()
+    #: Whether install.py calls the function instead, to change the modules' files.
+    is_in_install: bool = False
+    #: Whether the package also works without the patch, or fails with a clear error. The build doesn't check it then.
+    is_optional: bool = False
+    #: The patch is needed only from this version on, or only before it. It still runs in other versions.
+    needed_from: str | None = None
+    needed_before: str | None = None
+
+
 @dataclass(kw_only=True)
 class Library:
-    """A *package* is a name on PyPI, and a *module* is a name in an import statement."""
+    """A *package* is a name on PyPI, in lowercase and with hyphens. A *module* is a name in an import statement."""
+
+    #: For each package, the newest version that we have tested. A package with a needed patch must have one.
+    tested: dict[str, str] = field(default_factory=dict)
+    #: For each package, its patches.
+    patches: dict[str, list[Patch]] = field(default_factory=dict)
 
     # Advice
 
@@ -96,11 +126,6 @@ class Steps:
 class Hooks:
     """The runtime calls these. engine/hooks.py collects them."""
 
-    #: For a module's name, a function that gets the module right after its code has run.
-    patches: dict[str, Callable] = field(default_factory=dict)
-    #: The same for all modules whose whole name matches a compiled regular expression.
-    pattern_patches: dict = field(default_factory=dict)
-
     # During the build
 
     #: `()`: runs before the snapshot imports any library.
@@ -132,10 +157,11 @@ FOLDER = os.path.dirname(__file__)
 NAMES = sorted(name for name in os.listdir(FOLDER) if name[0].isalpha() and os.path.isdir(f"{FOLDER}/{name}"))
 
 
-def load(module: str, constant: str) -> dict:
-    """Imports this module from each folder that has it. Returns its constant, by the folder's name."""
+def load(module: str) -> dict:
+    """Imports this module from each folder that has it. Returns it by the folder's name."""
     names = [name for name in NAMES if os.path.exists(f"{FOLDER}/{name}/{module}.py")]
-    return {name: getattr(importlib.import_module(f".{name}.{module}", __name__), constant) for name in names}
+    return {name: importlib.import_module(f".{name}.{module}", __name__) for name in names}
 
 
-ALL_LIBRARIES: list[Library] = [importlib.import_module(f".{name}", __name__).LIBRARY for name in NAMES]
+BY_NAME: dict[str, Library] = {name: importlib.import_module(f".{name}", __name__).LIBRARY for name in NAMES}
+ALL_LIBRARIES = list(BY_NAME.values())

@@ -1,5 +1,4 @@
 from ...platform.connection import unsupported
-from .. import Hooks
 
 
 def patch_aiohttp(connector):
@@ -9,6 +8,3 @@ def patch_aiohttp(connector):
         raise unsupported("aiohttp can't use `grants.http`; for asynchronous HTTP, use httpx.AsyncClient")
 
     connector.TCPConnector._create_connection = refuse
-
-
-HOOKS = Hooks(patches={"aiohttp.connector": patch_aiohttp})

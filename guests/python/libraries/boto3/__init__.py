@@ -2,4 +2,6 @@
 
 from .. import Library
 
-LIBRARY = Library(unneeded_files=["botocore/data/*/*/examples-1.json*"])
+LIBRARY = Library(
+    tested={"boto3": "1.45.8", "botocore": "1.45.8"}, unneeded_files=["botocore/data/*/*/examples-1.json*"]
+)

@@ -2,4 +2,4 @@
 
 from .. import Library
 
-LIBRARY = Library()
+LIBRARY = Library(tested={"python-dateutil": "4.0.0"})

@@ -1,5 +1,8 @@
 """python-dotenv."""
 
-from .. import Library
+from .. import Library, Patch
 
-LIBRARY = Library()
+LIBRARY = Library(
+    tested={"python-dotenv": "1.2.4"},
+    patches={"python-dotenv": [Patch("patch_dotenv", ["dotenv.main"], find=["def dict(", "self.dotenv_path"])]},
+)

@@ -5,8 +5,6 @@ Without this, code that reads its settings only with `dotenv_values()` would fin
 
 import os
 
-from .. import Hooks
-
 
 def patch_dotenv(main):
     """Patches the module `dotenv.main`. A generated file wouldn't do: its parser would change values that contain
@@ -26,6 +24,3 @@ def wants_missing_file(dotenv) -> bool:
     if getattr(dotenv, "stream", None) is not None or not isinstance(path, (str, os.PathLike)):
         return False
     return os.path.basename(path) == ".env" and not os.path.exists(path)
-
-
-HOOKS = Hooks(patches={"dotenv.main": patch_dotenv})

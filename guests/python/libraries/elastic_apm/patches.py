@@ -5,7 +5,6 @@ It ignores that its thread doesn't start, and would wait ten seconds after each 
 
 import os
 
-from .. import Hooks
 
 MAX_WAITING_SPANS = 1000
 
@@ -41,11 +40,3 @@ def patch_elastic_options(disttracing):
             return self.asByte == other.asByte
 
     disttracing.TracingOptions = TracingOptions
-
-
-HOOKS = Hooks(
-    patches={
-        "elasticapm.transport.base": patch_elastic_transport,
-        "elasticapm.utils.disttracing": patch_elastic_options,
-    },
-)

@@ -2,4 +2,4 @@
 
 from .. import Library
 
-LIBRARY = Library(excluded_packages=["functions-framework"])
+LIBRARY = Library(tested={"functions-framework": "3.10.3"}, excluded_packages=["functions-framework"])

@@ -1,8 +1,62 @@
 """google-auth, and the clients in `google.cloud`. See docs/adr/0106."""
 
-from .. import Library
+from .. import Library, Patch
+
+#: It changes the generated clients of all packages. The build checks only those that list it.
+USE_REST = Patch(
+    "patch_generated_client",
+    ["google.*.services.*.client"],
+    find=["ClientMeta(type)", "_transport_registry["],
+    needed_from="2.0",
+)
 
 LIBRARY = Library(
+    tested={
+        "google-api-core": "2.46.2",
+        "google-auth": "2.63.7",
+        "google-cloud-firestore": "2.34.3",
+        "google-cloud-secret-manager": "2.34.0",
+    },
+    patches={
+        "google-api-core": [
+            Patch(
+                "patch_rest_streams",
+                ["google.api_core.rest_streaming"],
+                find=["class ResponseIterator", "self._response_itr", "self._process_chunk("],
+                needed_from="2.5",
+            ),
+            Patch("patch_streams", ["google.api_core.bidi"], is_optional=True),
+        ],
+        "google-auth": [
+            Patch("patch_metadata", ["google.auth.compute_engine._metadata"], find=["def ping("]),
+            Patch(
+                "use_host_signatures",
+                ["google.auth.crypt"],
+                find=["from cryptography."],
+                is_in_install=True,
+                needed_from="1.6",
+            ),
+        ],
+        "google-cloud-datastore": [Patch("prefer_http", ["google.cloud.datastore.client"], is_optional=True)],
+        "google-cloud-firestore": [
+            USE_REST,
+            Patch(
+                "patch_firestore",
+                ["google.cloud.firestore_v1.base_client"],
+                find=["def _firestore_api_helper(", "self._emulator_host"],
+                needed_from="2.0",
+            ),
+        ],
+        "google-cloud-logging": [
+            Patch("prefer_http", ["google.cloud.logging.client", "google.cloud.logging_v2.client"], is_optional=True),
+            Patch(
+                "patch_log_transports",
+                ["google.cloud.logging.handlers.transports", "google.cloud.logging_v2.handlers.transports"],
+                is_optional=True,
+            ),
+        ],
+        "google-cloud-secret-manager": [USE_REST],
+    },
     # Google advises importing its libraries inside of functions, but loading them from files is slow.
     large_namespaces=["google"],
     late_imports={

@@ -4,14 +4,10 @@ install.py has the changes to their files, and ../google_pubsub those to Pub/Sub
 """
 
 import os
-import re
 import sys
 
 from ...engine.unusable import PartialModule
 from .. import Hooks
-
-#: Such as `google.cloud.tasks_v2.services.cloud_tasks.client`.
-GENERATED_CLIENT = re.compile(r"google\..+\.services\.\w+\.client")
 
 STREAM_CHUNK_BYTES = 16 * 1024
 
@@ -130,18 +126,4 @@ def advise(error: BaseException) -> str | None:
     return None
 
 
-HOOKS = Hooks(
-    patches={
-        "google.api_core.bidi": patch_streams,
-        "google.api_core.rest_streaming": patch_rest_streams,
-        "google.auth.compute_engine._metadata": patch_metadata,
-        "google.cloud.datastore.client": prefer_http,
-        "google.cloud.firestore_v1.base_client": patch_firestore,
-        "google.cloud.logging.client": prefer_http,
-        "google.cloud.logging.handlers.transports": patch_log_transports,
-        "google.cloud.logging_v2.client": prefer_http,
-        "google.cloud.logging_v2.handlers.transports": patch_log_transports,
-    },
-    pattern_patches={GENERATED_CLIENT: patch_generated_client},
-    advise=advise,
-)
+HOOKS = Hooks(advise=advise)

@@ -1,8 +1,23 @@
 """google-cloud-pubsub. It also needs everything in ../google."""
 
-from .. import Library
+from .. import Library, Patch
+
+PUBLISHER = "google.cloud.pubsub_v1.publisher"
 
 LIBRARY = Library(
+    tested={"google-cloud-pubsub": "2.44.1"},
+    patches={
+        "google-cloud-pubsub": [
+            Patch(
+                "patch_batch",
+                [f"{PUBLISHER}._batch.thread"],
+                find=["def _commit(", "self._futures", "threading.Thread("],
+            ),
+            Patch("patch_client", [f"{PUBLISHER}.client"], find=["def publish(", "batch_settings"]),
+            Patch("patch_futures", [f"{PUBLISHER}.futures"], find=["class Future("]),
+            Patch("patch_subscriber", ["google.cloud.pubsub_v1.subscriber.client"], find=["def subscribe("]),
+        ]
+    },
     # They draw a UUID as a unique marker. Without this entry, all of Google's libraries would load from their files.
     harmless_modules=["google.cloud.pubsub_v1.futures", "google.cloud.pubsub_v1.subscriber._protocol.helper_threads"],
 )

@@ -133,17 +133,11 @@ def patch_futures(module):
 
 def patch_subscriber(client):
     def refuse(*_arguments, **_options):
-        raise NotImplementedError("`subscribe` needs gRPC, which a handler can't use; let the host receive the messages")
+        raise NotImplementedError(
+            "`subscribe` needs gRPC, which a handler can't use; let the host receive the messages"
+        )
 
     client.Client.subscribe = refuse
 
 
-HOOKS = Hooks(
-    patches={
-        "google.cloud.pubsub_v1.publisher._batch.thread": patch_batch,
-        "google.cloud.pubsub_v1.publisher.client": patch_client,
-        "google.cloud.pubsub_v1.publisher.futures": patch_futures,
-        "google.cloud.pubsub_v1.subscriber.client": patch_subscriber,
-    },
-    wrap_call=call_and_flush,
-)
+HOOKS = Hooks(wrap_call=call_and_flush)

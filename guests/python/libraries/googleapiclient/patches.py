@@ -1,6 +1,3 @@
-from .. import Hooks
-
-
 def patch_discovery_cache(cache):
     """install.py has compressed the descriptions of the APIs."""
     import gzip
@@ -18,11 +15,3 @@ def patch_discovery_cache(cache):
 def skip_schema_documentation(schema):
     """Each call such as `service.spreadsheets()` would write megabytes of examples into docstrings."""
     schema.Schemas.prettyPrintByName = schema.Schemas.prettyPrintSchema = lambda _self, _schema: ""
-
-
-HOOKS = Hooks(
-    patches={
-        "googleapiclient.discovery_cache": patch_discovery_cache,
-        "googleapiclient.schema": skip_schema_documentation,
-    },
-)

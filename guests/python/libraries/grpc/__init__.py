@@ -2,4 +2,4 @@
 
 from .. import Library
 
-LIBRARY = Library()
+LIBRARY = Library(tested={"grpcio": "1.86.1"})

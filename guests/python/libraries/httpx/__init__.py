@@ -1,8 +1,19 @@
 """httpx, and httpcore below it."""
 
-from .. import Library
+from .. import Library, Patch
 
 LIBRARY = Library(
+    tested={"httpcore": "1.0.9", "httpx": "0.29.0"},
+    patches={
+        "httpcore": [
+            Patch(
+                "patch_httpcore",
+                ["httpcore"],
+                # The first text is in `__all__`. Early releases have that class, but don't export it.
+                find=['"AsyncNetworkStream",', "class AutoBackend", "def connect_tcp(", "def map_exceptions("],
+            ),
+        ]
+    },
     late_imports={"httpx": ["import certifi", "import httpcore"]},
     http_clients=["httpcore"],
 )

@@ -4,7 +4,6 @@ import asyncio
 
 from ...platform.connection import Connection
 from ...platform.sockets import Socket
-from .. import Hooks
 
 
 def patch_httpcore(httpcore):
@@ -59,6 +58,3 @@ def patch_httpcore(httpcore):
         return Stream(Connection(host, port, timeout))
 
     httpcore._backends.auto.AutoBackend.connect_tcp = connect_tcp
-
-
-HOOKS = Hooks(patches={"httpcore": patch_httpcore})

@@ -1,7 +1,6 @@
 import socket
 
 from ...platform import tls
-from .. import Hooks
 from ..pymysql.patches import TLS_ADVICE
 
 
@@ -24,11 +23,3 @@ def patch_connector_network(network):
 def patch_connector_utils(utils):
     """The original starts a program."""
     utils.linux_distribution = lambda: ("", "", "")
-
-
-HOOKS = Hooks(
-    patches={
-        "mysql.connector.network": patch_connector_network,
-        "mysql.connector.utils": patch_connector_utils,
-    },
-)

@@ -2,4 +2,4 @@
 
 from .. import Library
 
-LIBRARY = Library()
+LIBRARY = Library(tested={"aws-lambda-powertools": "3.42.1"})

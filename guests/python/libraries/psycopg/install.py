@@ -14,15 +14,13 @@ from build.sources import Code
 from build.unused import package_name
 
 from .. import Steps
+from . import LIBRARY
 
 OVERLAY = Path(__file__).parent / "overlay"
 
-#: For each module, what we install.
-DRIVERS = {
-    "psycopg": "psycopg==3.3.11",
-    "psycopg2": "psycopg2-binary==2.9.13",
-    "psycopg_pool": "psycopg-pool==3.3.4",
-}
+#: For each module, the package that we install.
+PACKAGES = {"psycopg": "psycopg", "psycopg2": "psycopg2-binary", "psycopg_pool": "psycopg-pool"}
+DRIVERS = {module: f"{package}=={LIBRARY.tested[package]}" for module, package in PACKAGES.items()}
 
 #: The packages and modules that we replace, each with the drivers that it needs.
 REPLACED = {

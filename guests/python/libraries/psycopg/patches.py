@@ -3,8 +3,6 @@
 That file also fixes the drivers' versions, so the private names here can't change under us.
 """
 
-from .. import Hooks
-
 
 def patch_psycopg(psycopg):
     patch_connecting(psycopg)
@@ -77,6 +75,3 @@ def patch_pool(psycopg_pool):
     kind._start_initial_tasks = start_empty
     kind.run_task = kind.schedule_task = lambda pool, task, delay=0: task.run()
     kind.wait = lambda pool, timeout=None: pool._check_open_getconn()
-
-
-HOOKS = Hooks(patches={"psycopg": patch_psycopg, "psycopg_pool": patch_pool})

@@ -7,13 +7,12 @@ no fields: they would accept every message, and drop its data.
 import typing
 from annotationlib import Format, call_annotate_function, get_annotate_from_class_namespace
 
-from .. import Hooks
 
 #: Newer versions of Python add these to a class. pydantic would take them for private attributes of the model.
 CLASS_INTERNALS = {"__classdictcell__", "__firstlineno__", "__static_attributes__"}
 
 
-def patch(pydantic):
+def patch_pydantic(pydantic):
     # In pydantic 1, `pydantic.v1` only repeats the package's public names.
     if not str(pydantic.VERSION).startswith("1.") or not hasattr(pydantic, "main"):
         return
@@ -36,6 +35,3 @@ def patch(pydantic):
 def evaluate_reference(reference, globals, locals):
     """Resolves a type that is written as a string. The original calls a private method that has changed."""
     return typing.evaluate_forward_ref(reference, globals=globals, locals=locals, type_params=())
-
-
-HOOKS = Hooks(patches={"pydantic": patch, "pydantic.v1": patch})

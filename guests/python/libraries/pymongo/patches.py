@@ -10,7 +10,6 @@ import time
 import weakref
 
 from ...platform import tls
-from .. import Hooks
 
 #: The threads that aren't monitors. We run their functions before an operation, if they are due.
 HOUSEKEEPING = ("pymongo_kill_cursors_thread", "pymongo_events_thread")
@@ -123,17 +122,3 @@ def patch_resolver(resolver):
         raise resolver.ConfigurationError("a handler can't look up mongodb+srv://; list the servers after mongodb://")
 
     resolver._SrvResolver.__init__ = refuse
-
-
-HOOKS = Hooks(
-    patches={
-        "pymongo": patch_client,
-        "pymongo.periodic_executor": patch_executor,
-        "pymongo.synchronous.srv_resolver": patch_resolver,
-        "pymongo.synchronous.topology": patch_topology,
-        # In older releases.
-        "pymongo.srv_resolver": patch_resolver,
-        "pymongo.synchronous.periodic_executor": patch_executor,
-        "pymongo.topology": patch_topology,
-    },
-)

@@ -4,7 +4,6 @@ import binascii
 import os
 
 from ...platform import tls
-from .. import Hooks
 
 SHA1_BYTES = 20
 
@@ -70,6 +69,3 @@ def split_der(data: bytes) -> list[bytes]:
         contents.append(data[start : start + length])
         data = data[start + length :]
     return contents
-
-
-HOOKS = Hooks(patches={"pymysql._auth": patch_auth, "pymysql.connections": patch_pymysql})

@@ -9,8 +9,6 @@ import sys
 from collections import OrderedDict
 from collections.abc import ItemsView
 
-from .. import Hooks
-
 
 def skip_empty_searches(utils):
     """For each request, `requests` looks for ~/.netrc and for proxies. It can't find any unless a variable is set."""
@@ -75,14 +73,3 @@ def find_authorities_once(adapters):
             configure(self, conn, url, verify, cert)
 
     adapters.HTTPAdapter.cert_verify = cert_verify
-
-
-HOOKS = Hooks(
-    patches={
-        "requests.adapters": find_authorities_once,
-        "requests.cookies": skip_absent_cookies,
-        "requests.models": skip_empty_query,
-        "requests.structures": list_headers_directly,
-        "requests.utils": skip_empty_searches,
-    },
-)

@@ -55,7 +55,6 @@ def warn_without_lambda():
 
 
 HOOKS = Hooks(
-    patches={"sentry_sdk.integrations.aws_lambda": patch_sentry_lambda, "sentry_sdk.worker": patch_sentry},
     on_failed_import=report_failed_import,
     on_plain_handler=warn_without_lambda,
     wrap_lambda=call_lambda,

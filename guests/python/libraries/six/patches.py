@@ -1,7 +1,5 @@
 import importlib.util
 
-from .. import Hooks
-
 
 def patch_six(six):
     """Before 1.16, `six.moves` is found only through a method that Python no longer calls."""
@@ -12,6 +10,3 @@ def patch_six(six):
     # A project's own module may have this name.
     if hasattr(six, "_SixMetaPathImporter"):
         six._SixMetaPathImporter.find_spec = find_spec
-
-
-HOOKS = Hooks(patches={"six": patch_six, "urllib3.packages.six": patch_six})

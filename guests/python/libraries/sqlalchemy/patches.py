@@ -3,8 +3,6 @@
 from functools import cached_property
 from importlib.util import find_spec
 
-from .. import Hooks
-
 
 def patch_default_driver(postgresql):
     """Since SQLAlchemy 2.1, `postgresql://` means psycopg 3. Older programs expect psycopg2, and list only that."""
@@ -34,7 +32,9 @@ def patch_dialects(common):
 
         def initialize(self, connection):
             session = session_of(connection.connection.dbapi_connection)
-            self.default_isolation_level = session.options.get("default_transaction_isolation", "read committed").upper()
+            self.default_isolation_level = session.options.get(
+                "default_transaction_isolation", "read committed"
+            ).upper()
             self._parameters = session.parameters
 
         def do_ping(self, dbapi_connection):
@@ -77,11 +77,3 @@ def keep_abandoned_changes(dbapi_connection, record, _state):
     # `fairy_ref` is the pool's weak reference to the object that it lent out. It is dead if that was collected.
     if record is not None and record.fairy_ref is not None and record.fairy_ref() is None:
         session_of(dbapi_connection).connection._abandon()
-
-
-HOOKS = Hooks(
-    patches={
-        "sqlalchemy.dialects.postgresql": patch_default_driver,
-        "sqlalchemy.dialects.postgresql._psycopg_common": patch_dialects,
-    },
-)

@@ -54,4 +54,4 @@ def cache_urls():
     urllib.parse.urlparse = functools.lru_cache(32, typed=True)(urllib.parse.urlparse)
 
 
-HOOKS = Hooks(patches={"http.client": skip_email_parser, "urllib.request": patch_urllib}, install=cache_urls)
+HOOKS = Hooks(install=cache_urls)
