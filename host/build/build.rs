@@ -12,6 +12,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("PYTHON_SDK", "guests/python/sdk/pumphouse", &[""]),
     ("RUST_SDK", "guests/rust", &["Cargo.toml", "src"]),
     ("GO_PLATFORM", "guests/go/platform", &[""]),
+    ("GO_LIBRARIES", "guests/go", &["libraries"]),
     ("GO_CLOUD_RUN", "guests/go/triggers/cloud-run", &[""]),
     ("GO_LAMBDA", "guests/go/triggers/lambda", &[""]),
     (
@@ -39,7 +40,7 @@ const CONSTANTS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// Only these files are taken from a folder, so that caches and editors' backups stay out.
-const SOURCE_ENDINGS: [&str; 8] = [".c", ".h", ".go", ".js", ".py", ".rs", ".txt", ".wit"];
+const SOURCE_ENDINGS: [&str; 9] = [".c", ".h", ".go", ".js", ".py", ".rs", ".toml", ".txt", ".wit"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     let mut code = String::new();

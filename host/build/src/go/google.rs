@@ -1,7 +1,7 @@
-//! Cloud Run functions, and Google's clients. See ADR 108.
+//! Cloud Run functions. See ADR 108.
 
+use std::fs;
 use std::path::PathBuf;
-use std::{fs, io};
 
 use anyhow::{Result, ensure};
 
@@ -13,65 +13,6 @@ const METADATA_PACKAGE: &str = "cloud.google.com/go/functions/metadata";
 
 /// It seems to be in the function's folder, so that it can import an internal package too.
 const PROGRAM_FOLDER: &str = "pumphouse-main";
-
-/// Adds text to a library, on an existing line, so that stack traces stay true.
-struct Patch {
-    packages: &'static [&'static str],
-    after: &'static str,
-    insert: &'static str,
-}
-
-const PATCHES: [Patch; 5] = [
-    // The SDK for CloudEvents imports this. The fields hide unused methods of `reflect.Type`, for
-    // which the linker would keep every method of every type.
-    Patch {
-        packages: &["github.com/modern-go/reflect2"],
-        after: "type safeType struct {",
-        insert: "Method, MethodByName struct{};",
-    },
-    // Every call starts here. Clients would retry a failed dial until the deadline.
-    Patch {
-        packages: &["google.golang.org/grpc"],
-        after: "cc *ClientConn, method string, opts ...CallOption) (_ ClientStream, err error) {",
-        insert: "if len(method) > 8 && method[:8] == `/google.` { \
-                 return nil, status.Error(codes.Unimplemented, `handlers can't call Google over \
-                 gRPC; create the client with NewRESTClient, or its package's New...RESTClient: ` \
-                 + method) };",
-    },
-    // These send later. A function that doesn't read the result would acknowledge.
-    Patch {
-        packages: &["cloud.google.com/go/pubsub"],
-        after: ") Publish(ctx context.Context, msg *Message) *PublishResult {",
-        insert: "panic(`pubsub.NewClient needs gRPC; publish with NewPublisherRESTClient of \
-                 cloud.google.com/go/pubsub/apiv1, and update the module if it lacks that`);",
-    },
-    Patch {
-        packages: &["cloud.google.com/go/pubsub/v2"],
-        after: ") Publish(ctx context.Context, msg *Message) *PublishResult {",
-        insert: "panic(`pubsub.NewClient needs gRPC; publish with NewTopicAdminRESTClient of \
-                 cloud.google.com/go/pubsub/v2/apiv1`);",
-    },
-    Patch {
-        packages: &["golang.org/x/oauth2/google", "cloud.google.com/go/auth/credentials"],
-        after: "could not find default credentials",
-        insert: "; the handler needs grants.google_service_account",
-    },
-];
-
-/// A version that lacks the text of a patch stays as it is.
-pub(super) fn patch_libraries(packages: &[Package]) -> io::Result<Changes> {
-    let mut changes = Changes::new();
-    for Patch { packages: paths, after, insert } in PATCHES {
-        for package in packages.iter().filter(|it| paths.contains(&it.import_path.as_str())) {
-            for (path, text) in package.read_files()? {
-                if text.contains(after) {
-                    changes.insert(path, text.replace(after, &format!("{after}{insert}")));
-                }
-            }
-        }
-    }
-    Ok(changes)
-}
 
 /// A function of the package in the project's folder.
 pub(super) struct Function<'a> {

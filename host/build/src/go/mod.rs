@@ -6,21 +6,25 @@
 //! Go's installation nor the project is changed.
 
 mod google;
+mod libraries;
 mod packages;
 mod split;
 mod toolchain;
 
+use std::io::Write;
 use std::{fs, io};
 
 use anyhow::{Context, Result};
 
 use self::google::Function;
+use self::libraries::Libraries;
 use self::packages::{
     BROKER_ADVICE, Package, find_main, has_package, list, own_sources, with_own_sdk,
 };
 use self::split::split_large_functions;
 use self::toolchain::{LAMBDA_PACKAGE, Toolchain};
 use crate::bundle::Built;
+use crate::guests::GO_LIBRARIES;
 use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
@@ -33,22 +37,6 @@ const ENTRY_FILE: &str = "zzzz_pumphouse.go";
 const TRIGGER_PLACEHOLDER: &str = "TRIGGER";
 
 const AWS_LAMBDA_PACKAGE: &str = "github.com/aws/aws-lambda-go/lambda";
-
-/// The build tags that a program gets if it imports a package.
-const TAGS: [(&str, &str); 6] = [
-    // `net/rpc` makes the linker keep every method of every type.
-    (AWS_LAMBDA_PACKAGE, "lambda.norpc"),
-    // Before 1.9.4, it compiles only for systems that it knows. This one has no terminal either.
-    ("github.com/sirupsen/logrus", "nacl"),
-    // Version 1.10 also compiles only for systems that it knows.
-    ("github.com/lib/pq", "nacl"),
-    // It loads the `TimeZone` of its connection string.
-    ("gorm.io/driver/postgres", "timetzdata"),
-    // Leaves out xDS, which only its client for gRPC uses.
-    ("cloud.google.com/go/storage", "disable_grpc_modules"),
-    // Its page of traces needs `html/template`, which has the same effect as `net/rpc`.
-    ("google.golang.org/grpc", "grpcnotrace"),
-];
 
 pub(crate) fn build(project: &Project) -> Result<Built> {
     let scratch = tempfile::tempdir().context("can't create a temporary folder")?;
@@ -65,11 +53,16 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     }
 
     let packages = list(&go, &["-deps"])?;
-    let tags = tags_flag(&go, &packages)?;
+    let libraries = Libraries::parse(GO_LIBRARIES)?;
+    let tags = tags_flag(&go, &libraries, &packages)?;
     // Without `-trimpath`, Go's cache would miss, and each component would be different.
     go.flags.extend(["-trimpath".to_owned(), tags]);
 
-    let mut changes = google::patch_libraries(&packages).context("can't read a dependency")?;
+    let (mut changes, note) = libraries.patch(&packages)?;
+    if let Some(note) = note {
+        let _ = writeln!(io::stderr(), "note: {note}");
+    }
+
     let mut main = go.folder.clone();
     if let Some(function) = function {
         main = function.add_program(&go, &packages, &mut changes)?;
@@ -98,11 +91,10 @@ fn not_a_handler() -> String {
 }
 
 /// Repeats the tags from the user's `GOFLAGS`, which the flag replaces.
-fn tags_flag(go: &Toolchain, packages: &[Package]) -> Result<String> {
+fn tags_flag(go: &Toolchain, libraries: &Libraries, packages: &[Package]) -> Result<String> {
     let format = r#"{{join context.BuildTags " "}}"#;
     let users = tool::run(go.command("list").args(["-e", "-find", "-f", format]))?;
-    let ours = TAGS.iter().filter(|(path, _)| has_package(packages, path)).map(|(_, tag)| *tag);
-    let mut tags: Vec<_> = users.split_whitespace().chain(ours).collect();
+    let mut tags: Vec<_> = users.split_whitespace().chain(libraries.tags(packages)).collect();
     // This tag changes other libraries too, so only programs that can't compile without it get it.
     if packages.iter().any(Package::is_logrus_with_old_terminal) {
         tags.push("appengine");

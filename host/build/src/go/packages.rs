@@ -33,7 +33,7 @@ pub(super) struct Package {
     pub(super) name: String,
     /// Missing if Go can't find or download the package.
     pub(super) dir: Option<PathBuf>,
-    module: Module,
+    pub(super) module: Module,
     go_files: Vec<String>,
     cgo_files: Vec<String>,
     imports: Vec<String>,
@@ -44,7 +44,8 @@ pub(super) struct Package {
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Module {
+pub(super) struct Module {
+    pub(super) version: String,
     /// Whether it is the project's, and not a dependency.
     main: bool,
 }
