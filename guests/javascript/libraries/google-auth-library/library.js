@@ -1,7 +1,7 @@
 const AUTH = /\/google-auth-library\/build\/src\/auth\/googleauth\.js$/;
 
 export default {
-  tested: { "google-auth-library": "10.9.1" },
+  tested: { "google-auth-library": "11.4.1" },
   patches: [
     // Without `grants.google_service_account`, the library would try to start gcloud, and then wait seconds for the
     // metadata server.

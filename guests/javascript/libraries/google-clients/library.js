@@ -3,10 +3,11 @@
 const CLIENT = /\/(@google[\w-]*\/[^/]+)\/build\/(\w+\/)?src\/v\w+\/\w+_client\.js$/;
 
 export default {
+  // Older versions of Firestore and Pub/Sub have their clients in the main package. The patch finds them there too.
   tested: {
-    "@google-cloud/firestore": "8.7.1",
-    "@google-cloud/pubsub": "5.3.1",
-    "@google-cloud/secret-manager": "6.3.0",
+    "@google-cloud/firestore-api": "0.7.1",
+    "@google-cloud/pubsub-api": "0.7.0",
+    "@google-cloud/secret-manager": "8.0.0",
   },
   patches: [
     {

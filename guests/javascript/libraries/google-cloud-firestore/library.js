@@ -1,5 +1,5 @@
 export default {
-  tested: { "@google-cloud/firestore": "8.7.1" },
+  tested: { "@google-cloud/firestore": "9.4.1" },
   patches: [
     // Reading `Value` at startup would load all generated classes. See `lazyMessages` in ../google-gax/plugins.js.
     {

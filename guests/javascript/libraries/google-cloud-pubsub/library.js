@@ -2,7 +2,7 @@
 const RUNTIME = '__require_external("pumphouse/google-cloud-pubsub")';
 
 export default {
-  tested: { "@google-cloud/pubsub": "5.3.1" },
+  tested: { "@google-cloud/pubsub": "6.5.2" },
   patches: [
     // A publish that the handler didn't await would be lost. `find` reaches the end of the file.
     {
