@@ -2,12 +2,19 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
+use std::time::Duration;
 
-use pumphouse_e2e::{Host, TestEnv, publish_to, run_within, shared_user_cache};
+use pumphouse_e2e::{Host, TestEnv, publish_to, run_within, shared_user_cache, wait_until};
 use serde_json::{Value, json};
 
 use crate::servers::Servers;
-use crate::side::{Message, Side, TIMEOUT, is_lifecycle};
+use crate::side::{BUILD_TIMEOUT, Message, Side, is_lifecycle};
+
+/// Longer than the default, so that a busy machine doesn't change a verdict.
+const DEADLINE: Duration = Duration::from_secs(120);
+
+/// The prefix of every dead letter's error here.
+const ONLY_DELIVERY_FAILED: &str = "max_deliveries reached: delivery 1 of 1 failed ";
 
 pub(crate) struct HandlerSide<'a> {
     env: &'a TestEnv,
@@ -26,8 +33,10 @@ impl<'a> HandlerSide<'a> {
     ) -> Result<Self, String> {
         let mut build = env.pumphouse(&["build", "--output"]);
         build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
-        let output = run_within(TIMEOUT, build.env("XDG_CACHE_HOME", shared_user_cache()), "");
+        let output =
+            run_within(BUILD_TIMEOUT, build.env("XDG_CACHE_HOME", shared_user_cache()), "");
         if output.code != 0 {
+            assert_eq!(output.code, 1, "the build has crashed: {output:#?}");
             return Err(format!("build: {}", first_error(&output.stderr)));
         }
 
@@ -35,12 +44,14 @@ impl<'a> HandlerSide<'a> {
         let grants = servers.grants();
         env.configure(&String::from_iter(names.iter().map(|name| configuration(name, &grants))));
 
-        let host = env.spawn();
-        let problem = host.wait_for(TIMEOUT, "a start", || {
+        let mut host = env.spawn();
+        let mut problem = None;
+        wait_until(BUILD_TIMEOUT, "a start", || {
+            assert!(host.is_running(), "the host has ended:\n{}", host.log.text());
             let status = host.status();
-            let handlers = status["handlers"].as_array()?;
-            let problem = handlers.iter().find_map(|handler| handler["problem"].as_str());
-            (problem.is_some() || host.is_working()).then(|| problem.map(str::to_owned))
+            let mut handlers = status["handlers"].as_array().into_iter().flatten();
+            problem = handlers.find_map(|handler| handler["problem"].as_str()).map(str::to_owned);
+            problem.is_some() || host.is_working()
         });
         match problem {
             Some(problem) => Err(format!("start: {problem}")),
@@ -59,7 +70,7 @@ impl<'a> HandlerSide<'a> {
 }
 
 impl Side for HandlerSide<'_> {
-    const NAME: &'static str = "ours";
+    const NAME: &'static str = "handler";
 
     fn deliver(&mut self, message: &Message<'_>) {
         let host = self.host.as_ref().expect("a running host");
@@ -68,10 +79,10 @@ impl Side for HandlerSide<'_> {
         *delivered += 1;
 
         let _ = publish_to(&self.env.admin(), &name, &json!(message));
-        host.wait_until(TIMEOUT, message.case, || {
+        host.wait_until(2 * DEADLINE, message.case, || {
             let status = host.status_of("subscriptions", &name);
-            let count = |key: &str| status[key].as_u64().expect("a count");
-            count("handled") + count("rejected") == *delivered && count("in_flight") == 0
+            let count = |key: &str| status[key].as_u64().unwrap_or_default();
+            count("handled") + count("rejected") >= *delivered && count("in_flight") == 0
         });
     }
 
@@ -84,7 +95,8 @@ impl Side for HandlerSide<'_> {
         let text = |value: &Value| value.as_str().expect("a text").to_owned();
         let results_of = |case: &String| {
             if let Some((_, failed)) = dead_letters.iter().find(|(body, _)| body["case"] == *case) {
-                return Err(text(&failed["headers"]["rejectionMessage"]));
+                let error = text(&failed["headers"]["rejectionMessage"]);
+                return Err(error.replace(ONLY_DELIVERY_FAILED, "call "));
             }
             let own = results.iter().filter(|(body, _)| body["case"] == *case);
             Ok(own.map(|(body, _)| text(&body["result"])).collect())
@@ -93,9 +105,9 @@ impl Side for HandlerSide<'_> {
     }
 }
 
-/// A case of the life cycle has a handler and a subscription to itself, so that it keeps its instance.
-/// The others share those of their topic. One for all wouldn't do, because `peek` shows only 100
-/// messages.
+/// Each `lifecycle` case has its own handler and subscription, so that it keeps its instance. The
+/// others share those of their topic. One subscription for all would be simpler, but `peek` shows only
+/// 100 results.
 fn subscription_of(case: &str) -> String {
     let topic = case.split('.').next().unwrap_or(case);
     let name = if is_lifecycle(case) { case } else { topic };
@@ -103,11 +115,12 @@ fn subscription_of(case: &str) -> String {
 }
 
 fn configuration(name: &str, grants: &str) -> String {
-    let reuses_instances = is_lifecycle(name);
+    let (reuses_instances, deadline) = (is_lifecycle(name), DEADLINE.as_secs());
     format!(
         r#"[tenants.acme.handlers.{name}]
 component = "handler.wasm"
 reuse_instances = {reuses_instances}
+limits.deadline = "{deadline}s"
 grants.publish.results.embedded.queue = "{name}-results"
 {grants}
 

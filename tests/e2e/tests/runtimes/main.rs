@@ -15,10 +15,10 @@
 mod handler;
 mod page;
 mod project;
+mod real;
 mod servers;
 mod side;
 mod verdict;
-mod worker;
 
 use std::process::ExitCode;
 
@@ -27,17 +27,21 @@ use pumphouse_e2e::TestEnv;
 
 use handler::HandlerSide;
 use project::{Project, Suite};
+use real::RealSide;
 use servers::Servers;
 use verdict::Comparison;
-use worker::WorkerSide;
 
 fn main() -> ExitCode {
     let runs_all = std::env::var_os("PUMPHOUSE_ALL_RUNTIMES").is_some();
     let projects = Project::list().into_iter().filter(|it| runs_all || it.suite == Suite::Cases);
     let trials = projects.map(|project| Trial::test(project.trial(), move || check(&project)));
 
-    let conclusion = libtest_mimic::run(&Arguments::from_args(), trials.collect());
+    let arguments = Arguments::from_args();
+    let conclusion = libtest_mimic::run(&arguments, trials.collect());
     pumphouse_e2e::remove_binary_link();
+
+    let has_run_nothing = conclusion.num_passed + conclusion.num_failed == 0 && !arguments.list;
+    assert!(!(runs_all && has_run_nothing), "no project has this name");
     conclusion.exit_code()
 }
 
@@ -64,19 +68,19 @@ fn compare(project: &Project) -> Vec<Comparison> {
     let folder = env.path("project");
     project.copy_to(&folder);
 
-    let mut worker = WorkerSide::prepare(project.language, &folder, &servers);
-    let cases = worker.list_cases();
+    let mut real = RealSide::prepare(project.language, &folder, &servers);
+    let cases = real.list_cases();
     assert!(!cases.is_empty(), "{} has no cases", project.trial());
 
-    let real = side::observe(&mut worker, &cases, &servers);
-    let ours = match HandlerSide::start(&env, &folder, &cases, &servers) {
+    let outcomes = side::observe(&mut real, &cases, &servers).into_iter().zip(&cases);
+    let real = Vec::from_iter(outcomes.map(|(outcome, case)| {
+        outcome.unwrap_or_else(|error| panic!("{case} fails in the real runtime: {error}"))
+    }));
+    let handler = match HandlerSide::start(&env, &folder, &cases, &servers) {
         Ok(mut handler) => side::observe(&mut handler, &cases, &servers),
         Err(error) => vec![Err(error); cases.len()],
     };
 
-    let compare = |((case, real), ours): ((String, side::Outcome), _)| {
-        let real = real.unwrap_or_else(|error| panic!("{case} fails in the real runtime: {error}"));
-        Comparison { case, real, ours }
-    };
-    cases.into_iter().zip(real).zip(ours).map(compare).collect()
+    let sides = cases.into_iter().zip(real).zip(handler);
+    sides.map(|((case, real), handler)| Comparison { case, real, handler }).collect()
 }

@@ -15,10 +15,10 @@ const INTRODUCTION: &str = "\
 # Handlers and the real runtimes
 
 Look up where a handler behaves differently from Node 22, CPython 3.14 or Go. Each case is a small
-function that ran on both sides. We compared its result, and its requests to a server.
+function that ran on both sides. We compared its result, and the effects that a server recorded.
 
 A clear error is a build, a start or a call that fails. **Silently different** means that the message
-was acknowledged with another result. Some cases aim at weak spots that we knew, so the figures aren't
+was acknowledged, but the result or the effects differ. Some cases aim at weak spots that we knew, so the figures aren't
 the share of ordinary code that works.
 
 `cargo xtask runtimes --write` writes this page. [The cases](../../tests/runtimes/README.md) are in the repository.
@@ -93,8 +93,8 @@ pub(crate) fn describe_changes(project: &Project, comparisons: &[Comparison]) ->
             continue;
         }
 
-        let known = known.map_or("nothing", Verdict::text);
-        let _ = writeln!(changes, "{case}: {}, but the page says {known}", verdict.text());
+        let known = known.map_or("not on the page", Verdict::text);
+        let _ = writeln!(changes, "{case}: {} (before: {known})", verdict.text());
         for (side, text) in ["real:   ", "handler:"].into_iter().zip(comparison.differences()) {
             if !text.is_empty() {
                 let _ = writeln!(changes, "  {side} {text}");
@@ -123,9 +123,9 @@ pub(crate) fn update(project: &Project, comparisons: &[Comparison]) {
 }
 
 /// Shortens both texts to the part around their first difference.
-fn cells([real, ours]: [String; 2]) -> String {
-    let equal = real.chars().zip(ours.chars()).take_while(|(left, right)| left == right).count();
-    let is_long = [&real, &ours].iter().any(|text| text.chars().count() > MAX_CELL_LENGTH);
+fn cells([real, handler]: [String; 2]) -> String {
+    let equal = real.chars().zip(handler.chars()).take_while(|(left, right)| left == right).count();
+    let is_long = [&real, &handler].iter().any(|text| text.chars().count() > MAX_CELL_LENGTH);
     let skipped = if is_long { equal.saturating_sub(CONTEXT_LENGTH) } else { 0 };
 
     let cell = |text: &str| {
@@ -138,7 +138,7 @@ fn cells([real, ours]: [String; 2]) -> String {
         let part = part.replace('`', "'").replace('|', "\\|").replace(char::is_control, " ");
         format!("`{start}{}{end}`", part.trim())
     };
-    format!("{} | {}", cell(&real), cell(&ours))
+    format!("{} | {}", cell(&real), cell(&handler))
 }
 
 fn read() -> Rows {

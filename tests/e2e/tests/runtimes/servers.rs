@@ -11,8 +11,8 @@ use crate::project::{Suite, sources};
 
 /// They end when this is dropped.
 pub(crate) struct Servers {
-    /// `server.js`. It ends when its input is closed.
-    _process: Child,
+    /// `server.js`.
+    process: Child,
     /// The ports of `server.js`: two for HTTP, and then the one that echoes over TCP.
     ports: Vec<u16>,
     for_packages: Option<(Redis, Moto)>,
@@ -35,7 +35,7 @@ impl Servers {
         let mut output = BufReader::new(process.stdout.take().expect("a pipe"));
         output.read_line(&mut line).expect("the ports");
         let ports = line.split_whitespace().map(|port| port.parse().expect("a port")).collect();
-        Self { _process: process, ports, for_packages, runtime }
+        Self { process, ports, for_packages, runtime }
     }
 
     fn url(&self, index: usize) -> String {
@@ -90,5 +90,12 @@ impl Servers {
         let mut effects: Vec<String> = serde_json::from_value(response.json()).expect("a list");
         effects.sort();
         effects
+    }
+}
+
+impl Drop for Servers {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
     }
 }

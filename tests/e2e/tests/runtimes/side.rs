@@ -8,11 +8,12 @@ use serde::Serialize;
 use crate::servers::Servers;
 
 /// For downloading, building or compiling on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(20 * 60);
+pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 const LIFECYCLE_MESSAGES: usize = 3;
-/// After each message of a case of the life cycle. The pause after the last is twice as long.
-const PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_BETWEEN_MESSAGES: Duration = Duration::from_millis(500);
+/// Long enough for a real runtime on a busy machine to finish its background work.
+const PAUSE_BEFORE_STOP: Duration = Duration::from_secs(3);
 
 /// What a case gets.
 #[derive(Serialize)]
@@ -64,9 +65,9 @@ pub(crate) fn observe<S: Side>(side: &mut S, cases: &[String], servers: &Servers
             for case in &lifecycle {
                 deliver(case, number);
             }
-            sleep(PAUSE);
+            sleep(PAUSE_BETWEEN_MESSAGES);
         }
-        sleep(PAUSE);
+        sleep(PAUSE_BEFORE_STOP);
     }
 
     let observe = |(results, case): (Result<_, _>, &String)| {

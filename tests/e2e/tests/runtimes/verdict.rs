@@ -27,13 +27,13 @@ impl Verdict {
 pub(crate) struct Comparison {
     pub(crate) case: String,
     pub(crate) real: Observation,
-    pub(crate) ours: Outcome,
+    pub(crate) handler: Outcome,
 }
 
 impl Comparison {
     pub(crate) fn verdict(&self) -> Verdict {
-        match &self.ours {
-            Ok(ours) if *ours == self.real => Verdict::Same,
+        match &self.handler {
+            Ok(handler) if *handler == self.real => Verdict::Same,
             Ok(_) => Verdict::SilentlyDifferent,
             Err(_) => Verdict::ClearError,
         }
@@ -42,17 +42,17 @@ impl Comparison {
     /// What the real runtime did, and what the handler did. It leaves out results or effects that
     /// are equal.
     pub(crate) fn differences(&self) -> [String; 2] {
-        let ours = match &self.ours {
-            Ok(ours) => ours,
+        let handler = match &self.handler {
+            Ok(handler) => handler,
             Err(error) => return [String::new(), error.clone()],
         };
 
-        [&self.real, ours].map(|side| {
+        [&self.real, handler].map(|side| {
             let mut parts = Vec::new();
-            if self.real.results != ours.results {
+            if self.real.results != handler.results {
                 parts.push(side.results.join(", then "));
             }
-            if self.real.effects != ours.effects {
+            if self.real.effects != handler.effects {
                 parts.push(format!(
                     "effects ({}): {}",
                     side.effects.len(),

@@ -15,7 +15,6 @@ func init() {
 }
 
 func registerLockOwner(Message) any {
-	// The prefix keeps these owners apart from those of other languages.
-	owner := fmt.Sprintf("go@%s:%d", must(os.Hostname()), os.Getpid())
+	owner := fmt.Sprintf("%s:%d", must(os.Hostname()), os.Getpid())
 	return post(serverURL("/owners"), owner)
 }

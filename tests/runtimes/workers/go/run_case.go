@@ -24,7 +24,7 @@ func register(topic string, cases Cases) {
 
 // runCase returns the case's result as text.
 func runCase(message Message) string {
-	return fmt.Sprintf("%+v", allCases[message.Case](message))
+	return fmt.Sprintf("%#v", allCases[message.Case](message))
 }
 
 // must returns the value, unless there is an error.

@@ -10,11 +10,15 @@ function findCases(module, prefix) {
 
 export const cases = new Map(findCases(project, ""));
 
-/** Keeps the values apart that JSON would drop or confuse. */
-function describe(_key, value) {
+/** Keeps the values apart that JSON would drop or confuse. `value` is what `toJSON` has made of the original. */
+function describe(key, value) {
+  if (this[key] instanceof Date) return String(value);
   if (value === undefined || (typeof value === "number" && !Number.isFinite(value))) return `<${value}>`;
   if (typeof value === "bigint") return `<${value}n>`;
   if (value instanceof Map || value instanceof Set) return [...value];
+
+  const isOpaque = [ArrayBuffer, Error, Function, Headers, Promise, RegExp].some((type) => value instanceof type);
+  if (isOpaque) throw new TypeError(`JSON can't show a ${value.constructor.name}; return its contents`);
   return Object.is(value, -0) ? "<-0>" : value;
 }
 

@@ -4,14 +4,20 @@ export const sleep = (milliseconds, value) => new Promise((resolve) => setTimeou
 
 export const post = async (url, body) => (await fetch(url, { method: "POST", body })).text();
 
-const attempt = (action) => new Promise((resolve) => resolve(action()));
+/** Runs an action, and describes its error. A missing feature is never the error that a case expects. */
+function attempt(action, describe) {
+  return new Promise((resolve) => resolve(action())).catch((error) => {
+    if (/not a function|isn't supported/.test(error.message)) throw error;
+    return describe(error);
+  });
+}
 
 /** Runs an action that should fail, and returns its error's name. If it succeeds, returns its result. */
-export const errorNameOf = (action) => attempt(action).catch((error) => error.name);
+export const errorNameOf = (action) => attempt(action, (error) => error.name);
 
 /** Like `errorNameOf`, but prefers Node's code, such as `ENOENT`. */
 export const errorCodeOf = (action) =>
-  attempt(action).catch((error) => (typeof error.code === "string" ? error.code : error.name));
+  attempt(action, (error) => (typeof error.code === "string" ? error.code : error.name));
 
 export async function collect(items) {
   const all = [];

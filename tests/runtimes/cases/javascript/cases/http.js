@@ -70,10 +70,10 @@ export async function unpacksGzipResponses() {
     small: await fetchText("/gzip"),
     large: await readStartOfLargeGzip(),
     empty: await fetchText("/gzip/empty"),
-    // Node unpacks both layers, and we throw. Neither may return packed bytes.
-    twice: await (await fetch(at("/gzip/twice"))).text().catch(() => "unpacked"),
   };
 }
+
+export const unpacksTwoLayersOfGzip = () => fetchText("/gzip/twice");
 
 /** A response above 64 KiB continues as a stream, and a request above 64 KiB uses wasi:http. */
 export async function mirrorsBodiesAround64KiB() {
@@ -96,7 +96,7 @@ export async function mirrorsBodiesAround64KiB() {
   return results;
 }
 
-/** Timers share an alarm. One that an earlier timer has left must neither delay a timeout nor fire it early. */
+/** Timers share an alarm. An alarm left by a cleared timer must neither delay a timeout nor fire it early. */
 export async function timesOutAfterClearedTimer() {
   const results = [];
   for (const earlier of [3_600_000, 50]) {

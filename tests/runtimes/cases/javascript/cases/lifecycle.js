@@ -3,7 +3,7 @@ import { post, sleep } from "./helpers.js";
 
 export function sendsFromUnawaitedForEach({ effects, number }) {
   ["email", "invoice"].forEach(async (item) => {
-    await sleep(1);
+    await sleep(20);
     await post(effects, `${item} ${number}`);
   });
   return "accepted";
@@ -22,7 +22,7 @@ export function flushesOnInterval({ effects, number }) {
 const cache = new Map();
 
 export async function expiresCacheEntry({ effects, number }) {
-  // This request outlasts the entry, so the entry expires even if a busy machine shortens the gap between messages.
+  // The request takes longer than an entry lives, so the previous message's entry has expired.
   await post(`${effects}?delay=100`, `order ${number}`);
 
   if (!cache.has("rate")) {

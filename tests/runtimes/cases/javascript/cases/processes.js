@@ -5,6 +5,6 @@ import { post } from "./helpers.js";
 
 const registerOwner = () => post(`${process.env.SERVER_URL}/owners`, `${os.hostname()}:${process.pid}`);
 
-export const firstLockOwnerIsUnique = () => registerOwner();
+export const lockOwnerOfFirstWorker = () => registerOwner();
 
-export const secondLockOwnerIsUnique = () => registerOwner();
+export const lockOwnerOfSecondWorker = () => registerOwner();

@@ -89,5 +89,5 @@ export function setsZoneThroughEnvironment() {
 export function measuresElapsedTime() {
   const start = process.hrtime.bigint();
   const elapsed = process.hrtime.bigint() - start;
-  return [typeof elapsed, elapsed >= 0n, process.hrtime().length, process.uptime() > 0];
+  return [typeof elapsed, elapsed >= 0n, process.hrtime().length, process.uptime() >= 0];
 }

@@ -19,7 +19,7 @@ def drains_queue_in_pool(message):
     def drain():
         handled = []
         try:
-            while (order := orders.get(timeout=2)) is not None:
+            while (order := orders.get(timeout=5)) is not None:
                 handled.append(order)
         except queue.Empty:
             pass

@@ -3,13 +3,13 @@
 import locale
 import os
 import socket
+import sys
 from functools import cache
 from urllib.request import urlopen
 
 
 def _register_lock_owner():
-    # The prefix keeps these owners apart from those of other languages.
-    owner = f"python@{socket.gethostname()}:{os.getpid()}"
+    owner = f"{socket.gethostname()}:{os.getpid()}"
     with urlopen(os.environ["SERVER_URL"] + "/owners", owner.encode()) as response:
         return response.read().decode()
 
@@ -37,3 +37,8 @@ def recurses_through_cache(message):
         return 0 if days == 0 else balance_after(days - 1) + days
 
     return balance_after(400)
+
+
+def has_the_same_version(message):
+    """If this differs, update `tests/brokers/cpython/packages.txt`."""
+    return tuple(sys.version_info)

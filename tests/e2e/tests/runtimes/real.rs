@@ -16,12 +16,12 @@ use tempfile::NamedTempFile;
 
 use crate::project::Language;
 use crate::servers::Servers;
-use crate::side::{Message, Side, TIMEOUT, is_lifecycle};
+use crate::side::{BUILD_TIMEOUT, Message, Side, is_lifecycle};
 
-/// Starts the lines that a worker prints for us. Cases may print anything else.
+/// The prefix of the lines that a worker prints for us. Cases may print anything else.
 const ANSWER: &str = "answer: ";
 
-pub(crate) struct WorkerSide {
+pub(crate) struct RealSide {
     folder: PathBuf,
     /// The program, and its first arguments.
     command: Vec<OsString>,
@@ -31,12 +31,13 @@ pub(crate) struct WorkerSide {
     results: HashMap<String, Vec<Result<String, String>>>,
 }
 
-impl WorkerSide {
+impl RealSide {
     /// Installs the runtime and the project's packages, or compiles the project. Only npm writes
     /// into the project's folder, so that the handler gets the same packages.
     pub(crate) fn prepare(language: Language, folder: &Path, servers: &Servers) -> Self {
-        let prepare =
-            |command: &mut Command| run_within(TIMEOUT, command.current_dir(folder), "").ok();
+        let run_or_panic = |command: &mut Command| {
+            let _ = run_within(BUILD_TIMEOUT, command.current_dir(folder), "").ok();
+        };
         let mut variables = servers.variables();
         variables.extend([("TZ", "UTC".into()), ("LANG", "C.UTF-8".into())]);
 
@@ -46,8 +47,7 @@ impl WorkerSide {
                     .expect("a file")
                     .contains("dependencies")
                 {
-                    let _ =
-                        prepare(Command::new("npm").args(["install", "--no-audit", "--no-fund"]));
+                    run_or_panic(Command::new("npm").args(["install", "--no-audit", "--no-fund"]));
                 }
                 let node = servers.runtime.block_on(install_node()).expect("Node");
                 vec![node.into(), "worker.js".into()]
@@ -56,7 +56,7 @@ impl WorkerSide {
                 let python = servers.runtime.block_on(install_cpython()).expect("CPython");
                 if folder.join("requirements.txt").exists() {
                     let install = ["-m", "pip", "install", "--no-compile", "--target=../packages"];
-                    let _ = prepare(
+                    run_or_panic(
                         Command::new(&python).args(install).args(["-r", "requirements.txt"]),
                     );
                 }
@@ -65,7 +65,7 @@ impl WorkerSide {
             }
             Language::Go => {
                 let program = folder.with_file_name("worker");
-                let _ = prepare(Command::new("go").args(["build", "-o"]).arg(&program));
+                run_or_panic(Command::new("go").args(["build", "-o"]).arg(&program));
                 vec![program.into()]
             }
         };
@@ -91,7 +91,7 @@ impl WorkerSide {
     }
 }
 
-impl Side for WorkerSide {
+impl Side for RealSide {
     const NAME: &'static str = "real";
 
     fn deliver(&mut self, message: &Message<'_>) {
@@ -127,8 +127,8 @@ impl Worker {
         let output = BufReader::new(process.stdout.take().expect("a pipe"));
         let (sender, answers) = mpsc::channel();
         thread::spawn(move || {
-            for line in output.lines().map_while(Result::ok) {
-                if let Some(answer) = line.strip_prefix(ANSWER) {
+            for line in output.split(b'\n').map_while(Result::ok) {
+                if let Some(answer) = String::from_utf8_lossy(&line).strip_prefix(ANSWER) {
                     let _ = sender.send(answer.to_owned());
                 }
             }
