@@ -86,6 +86,19 @@ jobs:
       - uses: ./.github/actions/setup
       - run: cargo xtask runtimes
 
+  # Shows which new releases we must adapt to.
+  newest-libraries:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      - uses: google-github-actions/setup-gcloud@v2
+        with:
+          version: 528.0.0
+          install_components: cloud-firestore-emulator
+      - run: cargo xtask libraries --newest
+
   fuzz:
     runs-on: ubuntu-24.04
     timeout-minutes: 180

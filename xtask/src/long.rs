@@ -61,12 +61,20 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
 /// Runs the jobs of all libraries, and follows the guide to components with other toolchains than
 /// Rust's. `named` selects tests by a part of their name. A complete run writes the libraries' table.
 pub(crate) fn libraries(named: &[&str]) -> Result<()> {
-    guests::ensure_target()?;
     install::wac()?;
-    Build::Full.build_binaries()?;
-
     let programs = ["test", "--no-fail-fast", "--test", "libraries", "--test", "embedded"];
-    let mut suite = Build::Full.cargo(&programs);
+    run_libraries(&mut Build::Full.cargo(&programs), named)
+}
+
+/// Runs copies of the libraries' projects, with the newest versions of their direct dependencies.
+pub(crate) fn newest_libraries(named: &[&str]) -> Result<()> {
+    let mut suite = Build::Full.cargo(&["test", "--test", "libraries"]);
+    run_libraries(suite.env("PUMPHOUSE_NEWEST_LIBRARIES", "1"), named)
+}
+
+fn run_libraries(suite: &mut Command, named: &[&str]) -> Result<()> {
+    guests::ensure_target()?;
+    Build::Full.build_binaries()?;
     suite.arg("--").args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1").env("PATH", search_path()?))
 }

@@ -48,6 +48,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            run the suite in your cloud account, on temporary resources; tried only on emulators
                            `--list` only prints the permissions and the trials
   libraries [NAME]         run all libraries, or the projects with such a name, and write docs/results/libraries.md
+  libraries --newest [NAME]
+                           run copies of those projects with the newest versions of their dependencies
   runtimes [--write] [NAME]
                            compare handlers with Node, CPython and Go, in all projects or those with such a name;
                            `--write` accepts the verdicts, and updates docs/results/runtimes.md
@@ -113,6 +115,9 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["conformance", groups @ ..] => Some(long::conformance(groups)),
         ["bench", rest @ ..] => bench::run(rest),
         ["hostile", named @ ..] if named.len() < 2 => Some(long::hostile(named.first().copied())),
+        ["libraries", "--newest", named @ ..] if named.len() < 2 => {
+            Some(long::newest_libraries(named))
+        }
         ["libraries", named @ ..] if named.len() < 2 => Some(long::libraries(named)),
         ["runtimes", rest @ ..] => Some(long::runtimes(rest)),
         ["random", rest @ ..] => Some(long::random(rest)),

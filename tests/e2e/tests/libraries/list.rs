@@ -22,6 +22,12 @@ pub(crate) struct Language {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Library {
     pub(crate) name: String,
+    /// The name in the project's list of dependencies, if it isn't `name`. The table shows its version.
+    pub(crate) package: Option<String>,
+    /// Whether the runtime or the build provides the library, so that the project doesn't choose its
+    /// version.
+    #[serde(default)]
+    pub(crate) is_provided: bool,
     pub(crate) project: Option<String>,
     pub(crate) job: Option<String>,
     /// How often the handler gets the name. Once by default.

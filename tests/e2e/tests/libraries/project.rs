@@ -15,7 +15,7 @@ use crate::{COMMON, failures, own_commits, sockets, sql_js};
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Publishes the name of each library. The handler must acknowledge all of them.
-pub(crate) fn do_jobs(language: &Language, project: &str) {
+pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");
     let postgres = runtime.block_on(Postgres::start()).expect("PostgreSQL");
@@ -34,7 +34,7 @@ pub(crate) fn do_jobs(language: &Language, project: &str) {
     let mut env = TestEnv::with_host("http.ca_file = 'ca.pem'", &configuration);
     fs::write(env.path("ca.pem"), authorities).expect("a file");
     env.set_var("DATABASE_URL", &database_url);
-    let _ = build(&env, &language.path(project)).ok();
+    let _ = build(&env, folder).ok();
 
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
     let calls = |library: &Library| vec![json!(library.name); library.calls.unwrap_or(1)];

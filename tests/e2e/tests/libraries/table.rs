@@ -6,6 +6,7 @@ use std::sync::Arc;
 use pumphouse_e2e::root;
 
 use crate::list::{Language, Library};
+use crate::versions;
 
 const INTRODUCTION: &str = "\
 # Libraries
@@ -19,6 +20,8 @@ Clients with sockets used real servers.
 Nothing has run against Google. Its clients used emulators for Storage, Pub/Sub and Firestore, and stubs for the rest.
 Their requests equalled those of the same function outside the sandbox, over REST.
 `cargo xtask libraries` runs all jobs and writes this page.
+
+The version is the one that we test. *Provided* means that the runtime or the build chooses it.
 ";
 
 fn path() -> PathBuf {
@@ -29,19 +32,35 @@ pub(crate) fn page(languages: &[Arc<Language>]) -> String {
     let mut page = INTRODUCTION.to_owned();
     for language in languages {
         page += &format!("\n## {}\n\n", language.title);
-        page += "| library | works | what the test does | note |\n|---|---|---|---|\n";
-        page.extend(language.libraries.iter().map(row));
+        page +=
+            "| library | version | works | what the test does | note |\n|---|---|---|---|---|\n";
+        page.extend(language.libraries.iter().map(|library| row(language, library)));
     }
     page
 }
 
-fn row(library: &Library) -> String {
+fn row(language: &Language, library: &Library) -> String {
     let (works, job) = match &library.job {
         Some(job) => ("yes", job.as_str()),
         None => ("**no**", "sees that `pumphouse build` refuses it"),
     };
     let note = library.note.as_deref().unwrap_or_default();
-    format!("| {} | {works} | {job} | {note} |\n", library.name)
+    format!("| {} | {} | {works} | {job} | {note} |\n", library.name, version(language, library))
+}
+
+fn version(language: &Language, library: &Library) -> String {
+    if library.is_provided {
+        return "provided".to_owned();
+    }
+    if let Some(requirement) = &library.requirement {
+        return requirement.rsplit(['=', '@', ' ']).next().expect("a version").to_owned();
+    }
+
+    let project = language.path(library.project.as_ref().expect("a project"));
+    let package = library.package.as_ref().unwrap_or(&library.name);
+    versions::pinned(language, &project).remove(package).unwrap_or_else(|| {
+        panic!("{} doesn't pin {package}; set `package` or `is_provided`", project.display())
+    })
 }
 
 pub(crate) fn check(page: &str) {
