@@ -78,7 +78,11 @@ fn compare(project: &Project) -> Vec<Comparison> {
     }));
     let handler = match HandlerSide::start(&env, &folder, &cases, &servers) {
         Ok(mut handler) => side::observe(&mut handler, &cases, &servers),
-        Err(error) => vec![Err(error); cases.len()],
+        Err(error) => {
+            // The temporary folder's name would change the page in every run.
+            let error = error.replace(&env.path("").display().to_string(), "");
+            vec![Err(error); cases.len()]
+        }
     };
 
     let sides = cases.into_iter().zip(real).zip(handler);
