@@ -1,13 +1,25 @@
-//! Checks formatting, dependencies, lints and documentation.
+//! Checks formatting, dependencies, lints, types and documentation, in all our languages.
 
+mod c;
+mod check;
 mod dependencies;
+mod go;
+mod javascript;
+mod python;
+mod sources;
+mod tools;
 
-use anyhow::Result;
+use std::path::PathBuf;
+use std::thread;
 
+use anyhow::{Result, ensure};
+
+use self::check::{Check, report_failure, run_all};
+use self::sources::Sources;
 use crate::guests;
-use crate::run::{cargo, root, run};
+use crate::run::{cargo, join, root, run};
 
-/// The commands that together check all of our code: the folder, and cargo's arguments.
+/// The commands that together check all of our Rust code: the folder, and cargo's arguments.
 const CLIPPY: [(&str, &[&str]); 4] = [
     ("", &["--workspace", "--all-targets"]),
     ("", &["--package", "pumphouse", "--no-default-features"]),
@@ -35,11 +47,57 @@ pub(crate) fn lint() -> Result<()> {
     Ok(())
 }
 
-/// Runs the checks that compile nothing.
+/// Runs the checks that compile no Rust, and reports the findings of all of them.
 pub(crate) fn quick() -> Result<()> {
-    for workspace in [root(), root().join("guests")] {
-        run(cargo(&["fmt", "--all", "--check"]).current_dir(&workspace))?;
-        dependencies::check(&workspace)?;
+    let mut failed = install_tools();
+    for workspace in workspaces() {
+        failed.extend(report_failure("unused dependencies", dependencies::check(&workspace)));
     }
+
+    let sources = Sources::list()?;
+    let mut checks = formatters(&sources, false);
+    checks.extend(javascript::linters(&sources)?);
+    checks.extend(python::linters(&sources));
+    checks.push(c::linter(&sources));
+    failed.extend(run_all(checks));
+    // Concurrent runs would each compile the standard library.
+    failed.extend(go::linters()?.into_iter().flat_map(|vet| run_all(vec![vet])));
+
+    let advice = "`cargo xtask lint --fix` corrects the formatting";
+    ensure!(failed.is_empty(), "these checks failed: {}; {advice}", failed.join(", "));
     Ok(())
+}
+
+/// Formats the code in all languages.
+pub(crate) fn fix() -> Result<()> {
+    let mut failed = install_tools();
+    let sources = Sources::list()?;
+    failed.extend(run_all(vec![python::import_sorter(&sources)]));
+    failed.extend(run_all(formatters(&sources, true)));
+    ensure!(failed.is_empty(), "these steps failed: {}", failed.join(", "));
+    Ok(())
+}
+
+/// Returns the names of the installers that failed. The other languages can still be checked.
+fn install_tools() -> Vec<&'static str> {
+    thread::scope(|scope| {
+        let npm = scope.spawn(|| report_failure("npm", tools::install_from_npm()));
+        let pip = report_failure("pip", tools::install_from_pypi());
+        join(npm).into_iter().chain(pip).collect()
+    })
+}
+
+fn workspaces() -> [PathBuf; 2] {
+    [root(), root().join("guests")]
+}
+
+/// Unless `writes` is set, the formatters only check.
+fn formatters(sources: &Sources, writes: bool) -> Vec<Check> {
+    let rust = workspaces().map(|workspace| {
+        let mut format = cargo(&["fmt", "--all"]);
+        format.args((!writes).then_some("--check")).current_dir(workspace);
+        Check::from_command("cargo fmt", format)
+    });
+    let others = [javascript::formatter, python::formatter, go::formatter, c::formatter];
+    rust.into_iter().chain(others.map(|formatter| formatter(sources, writes))).collect()
 }

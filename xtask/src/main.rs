@@ -36,7 +36,8 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   test                     run the tests that need only Rust and a C compiler
   test --all|GROUP...      install servers and tools, and run all tests, or groups such as `kafka` or `python`;
                            see tests/README.md
-  lint [--quick]           check formatting and unused dependencies; without `--quick` also lints and documentation
+  lint [--quick]           check formatting, lints and types in all languages; `--quick` skips Clippy and Rust's documentation
+  lint --fix               format the code in all languages
   dist                     make this platform's archive, wheel and npm packages in target/dist;
                            PUMPHOUSE_BINARY names a finished program to pack
   dist --notices           only print the licences of third-party code
@@ -102,6 +103,7 @@ fn dispatch(arguments: &[&str]) -> Option<Result<()>> {
         ["test", groups @ ..] => Some(test::test(groups)),
         ["lint"] => Some(lint::lint()),
         ["lint", "--quick"] => Some(lint::quick()),
+        ["lint", "--fix"] => Some(lint::fix()),
         ["dist"] => Some(dist::dist()),
         ["dist", "--notices"] => Some(dist::print_notices()),
         ["updates"] => Some(updates::require_newest_patches()),
