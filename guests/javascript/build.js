@@ -21,7 +21,12 @@
 // libraries/, patches.js applies their patches, and patch-check.js fails if a needed one doesn't fit. umd.js handles
 // an old module format.
 import { BuildError } from "./build/errors.js";
-import { installDependencies, installTools, isMissingDevDependency, removeIncompleteProvided } from "./build/install.js";
+import {
+  installDependencies,
+  installTools,
+  isMissingDevDependency,
+  removeIncompleteProvided,
+} from "./build/install.js";
 
 const [project, work, tools, entry] = process.argv.slice(2);
 

@@ -29,7 +29,9 @@ function answerEffect({ pathname, searchParams }, method, body, response) {
 /** Stands in for a vendor's API, and describes the request. GraphQL clients return only `data`, so it has a copy. */
 function answerApi({ method, url, headers }, body, response) {
   const data = { method, path: url, body: String(body), authorization: headers.authorization };
-  return response.setHeader("content-type", "application/json").end(JSON.stringify({ ok: true, id: "1", ...data, data }));
+  return response
+    .setHeader("content-type", "application/json")
+    .end(JSON.stringify({ ok: true, id: "1", ...data, data }));
 }
 
 async function answer(request, response) {
@@ -48,10 +50,15 @@ async function answer(request, response) {
     case "/echo": {
       const shown = body.length < 1000 ? String(body) : createHash("md5").update(body).digest("hex");
       response.setHeader("set-cookie", ["a=1", "b=2"]);
-      return response.end(JSON.stringify({ method, body: shown, type: headers["content-type"], authorization: headers.authorization }));
+      return response.end(
+        JSON.stringify({ method, body: shown, type: headers["content-type"], authorization: headers.authorization }),
+      );
     }
     case "/mirror":
-      return response.setHeader("x-length", headers["content-length"] ?? "none").setHeader("x-note", headers["x-note"] ?? "").end(body);
+      return response
+        .setHeader("x-length", headers["content-length"] ?? "none")
+        .setHeader("x-note", headers["x-note"] ?? "")
+        .end(body);
     case "/notes":
       if (method === "POST") notes.push(body.length);
       return response.end(notes.join(" "));
@@ -60,7 +67,9 @@ async function answer(request, response) {
     case "/reset":
       return response.destroy();
     case "/redirect":
-      return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url }).end();
+      return response
+        .writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") ?? request.url })
+        .end();
     case "/gzip":
       return response.setHeader("content-encoding", "gzip").end(gzipSync("unpacked"));
     case "/zeros":
@@ -80,7 +89,9 @@ async function answer(request, response) {
       if (waiting.push(response) === 3) for (const open of waiting.splice(0)) open.end("together");
       return undefined;
     case "/webhook": {
-      const signature = createHmac("sha256", "webhook-key").update(`${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`);
+      const signature = createHmac("sha256", "webhook-key").update(
+        `${headers["webhook-id"]}.${headers["webhook-timestamp"]}.${body}`,
+      );
       return response.writeHead(headers["webhook-signature"] === `v1,${signature.digest("base64")}` ? 204 : 401).end();
     }
     case "/never":
@@ -90,15 +101,19 @@ async function answer(request, response) {
   }
 }
 
-const servers = [0, 1].map(() => createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"));
+const servers = [0, 1].map(() =>
+  createServer((request, response) => answer(request, response).catch(() => response.destroy())).listen(0, "127.0.0.1"),
+);
 function echo(socket) {
-  socket.on("error", () => {}).on("data", (bytes) => {
-    const text = String(bytes);
-    if (text === "quit") socket.end();
-    else if (text === "slow") setTimeout(() => socket.write(bytes), 1500);
-    else if (text === "split") socket.write("sp", () => setTimeout(() => socket.write("lit"), 1500));
-    else if (text !== "ignored") socket.write(bytes);
-  });
+  socket
+    .on("error", () => {})
+    .on("data", (bytes) => {
+      const text = String(bytes);
+      if (text === "quit") socket.end();
+      else if (text === "slow") setTimeout(() => socket.write(bytes), 1500);
+      else if (text === "split") socket.write("sp", () => setTimeout(() => socket.write("lit"), 1500));
+      else if (text !== "ignored") socket.write(bytes);
+    });
 }
 const greet = (socket) => (echo(socket), socket.write("hello"));
 function nats(socket) {

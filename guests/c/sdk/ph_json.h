@@ -4,14 +4,7 @@
 
 #include "pumphouse.h"
 
-typedef enum {
-    PH_JSON_NULL,
-    PH_JSON_BOOL,
-    PH_JSON_NUMBER,
-    PH_JSON_STRING,
-    PH_JSON_ARRAY,
-    PH_JSON_OBJECT
-} ph_json_kind;
+typedef enum { PH_JSON_NULL, PH_JSON_BOOL, PH_JSON_NUMBER, PH_JSON_STRING, PH_JSON_ARRAY, PH_JSON_OBJECT } ph_json_kind;
 
 /* A value within a JSON text. */
 typedef struct {

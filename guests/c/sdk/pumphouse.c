@@ -17,9 +17,7 @@ ph_outcome ph_ack(void) { return (ph_outcome){.kind = PH_ACK}; }
 
 ph_outcome ph_defer(void) { return (ph_outcome){.kind = PH_DEFER}; }
 
-ph_outcome ph_defer_for(uint64_t ms) {
-    return (ph_outcome){.kind = PH_DEFER, .has_delay = true, .delay_ms = ms};
-}
+ph_outcome ph_defer_for(uint64_t ms) { return (ph_outcome){.kind = PH_DEFER, .has_delay = true, .delay_ms = ms}; }
 
 static bool continues(unsigned char byte) { return (byte & 0xC0) == 0x80; }
 

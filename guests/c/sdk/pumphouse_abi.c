@@ -96,9 +96,7 @@ typedef struct {
 _Static_assert(sizeof(abi_message) == 80, "the layout of the record");
 _Static_assert(sizeof(abi_outcome) == 24, "the layout of the variant");
 
-static ph_text optional(const abi_optional_text *from) {
-    return from->there ? from->text : (ph_text){NULL, 0};
-}
+static ph_text optional(const abi_optional_text *from) { return from->there ? from->text : (ph_text){NULL, 0}; }
 
 static const char *string(ph_text text) {
     if (text.data == NULL) return NULL;
@@ -155,9 +153,7 @@ void ph_abi_post(abi_result *answer) {
 IMPORT("wasi:logging/logging@0.1.0-draft", "log")
 void ph_abi_log(uint32_t level, const char *context, size_t context_len, const char *text, size_t len);
 
-void ph_host_log(ph_level level, const char *text) {
-    ph_abi_log((uint32_t)level, "", 0, text, strlen(text));
-}
+void ph_host_log(ph_level level, const char *text) { ph_abi_log((uint32_t)level, "", 0, text, strlen(text)); }
 
 typedef struct {
     uint8_t failed;
@@ -229,7 +225,8 @@ ph_response ph_host_fetch(ph_request request) {
 IMPORT("pumphouse:handler/publisher@1.0.0", "publish")
 void ph_abi_publish(const char *destination, size_t destination_len, const char *body, size_t body_len,
                     const ph_header *headers, size_t header_count, bool has_type, const char *type, size_t type_len,
-                    bool has_key, const char *key, size_t key_len, bool has_delay, uint64_t delay, abi_optional_text *error);
+                    bool has_key, const char *key, size_t key_len, bool has_delay, uint64_t delay,
+                    abi_optional_text *error);
 
 const char *ph_host_publish(const char *destination, ph_outgoing_message message) {
     ph_header headers[PH_MAX_HEADERS];
@@ -237,8 +234,8 @@ const char *ph_host_publish(const char *destination, ph_outgoing_message message
     ph_text type = ph_text_of(message.content_type), key = ph_text_of(message.ordering_key);
     abi_optional_text error;
     ph_abi_publish(destination, strlen(destination), message.body.data, message.body.len, headers, count,
-                   type.data != NULL, type.data, type.len, key.data != NULL, key.data, key.len,
-                   message.delay_ms > 0, message.delay_ms, &error);
+                   type.data != NULL, type.data, type.len, key.data != NULL, key.data, key.len, message.delay_ms > 0,
+                   message.delay_ms, &error);
     return string(optional(&error));
 }
 

@@ -13,7 +13,8 @@ const ADVICE = [
 ];
 
 /** Errors that old code may get only because the libraries' bundle is an ES module. */
-const STRICT_MODE = /is not defined$|is read-only$|^no setter for|^invalid property access|not extensible$|^cannot set prop/;
+const STRICT_MODE =
+  /is not defined$|is read-only$|^no setter for|^invalid property access|not extensible$|^cannot set prop/;
 
 export function addLibraryAdvice(error) {
   if (!STRICT_MODE.test(error)) return error;

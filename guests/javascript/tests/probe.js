@@ -66,7 +66,7 @@ const cases = {
     throw new Error(message.text()); // place: fail
   },
   memory(message) {
-    for (const documents = []; ; ) documents.push(message.body.length > 0 ? message.json() : new Uint8Array(2 ** 20));
+    for (const documents = []; ;) documents.push(message.body.length > 0 ? message.json() : new Uint8Array(2 ** 20));
   },
   print() {
     for (const line of ["one", "two", "thrée"]) console.log(line);

@@ -34,8 +34,7 @@ class Installer:
         self.environment = {"UV_SYSTEM_CERTS": "1", "UV_LINK_MODE": "copy", **pip_settings(), **os.environ}
 
     def resolve(self, files: list[str], extra: list[str]) -> list[str]:
-        """Returns the lines of a requirements file that pins every package. `extra` are requirements beyond the files'.
-        """
+        """Returns the lines of a requirements file that pins every package. `extra` are requirements beyond the files'."""
         options = ["--no-header", "--no-annotate", "--emit-index-url", "--emit-find-links", *PLATFORM]
         with tempfile.NamedTemporaryFile("w", suffix=".txt") as excluded:
             print(*EXCLUDED, sep="\n", file=excluded, flush=True)

@@ -142,7 +142,9 @@ class Scanner:
                     "write MODULE.FUNCTION, like app.handler"
                 )
         if not module or not self.file_of(module):
-            raise BuildError(f"entry point {entry} names no file of the project; write MODULE.FUNCTION, like app.handler")
+            raise BuildError(
+                f"entry point {entry} names no file of the project; write MODULE.FUNCTION, like app.handler"
+            )
         # After `from other import *`, we can't tell which names the module has.
         if not {function, "*"} & self.names_in(module):
             raise BuildError(f"{self.file_of(module)} has no function {function}")

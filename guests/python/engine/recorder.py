@@ -159,8 +159,7 @@ def recording():
 
 
 def find_used_generators():
-    """Finds the libraries that have already drawn from their own generator. A new seed wouldn't change those numbers.
-    """
+    """Finds the libraries that have already drawn from their own generator. A new seed wouldn't change those numbers."""
     while seedings:
         generator, first_state, packages = seedings.pop()
         if random.Random.getstate(generator) != first_state:

@@ -125,8 +125,7 @@ def describe(error: BaseException) -> str:
 
 
 def resume():
-    """Corrects what an instance must not inherit. componentize-py has already filled `os.environ` and seeded `random`.
-    """
+    """Corrects what an instance must not inherit. componentize-py has already filled `os.environ` and seeded `random`."""
     # A log record's `relativeCreated` would count from the build.
     logging._startTime = time.time_ns()
     # The host passes no arguments, but argparse fails without the program's name.

@@ -142,8 +142,7 @@ class Exchange:
         return self._can_start() and self._is_body_complete and self._length <= MAX_SHORT_BODY
 
     def start_read(self, timeout: float | None) -> float | None:
-        """Notes that the library wants the response. Returns the seconds for `wait`, or None if the host measures them.
-        """
+        """Notes that the library wants the response. Returns the seconds for `wait`, or None if the host measures them."""
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
             self._first_byte_timeout = timeout
@@ -382,8 +381,7 @@ def poll_exchanges(exchanges: list[Exchange], seconds: float | None) -> list[Exc
 
 
 def send_unread():
-    """Sends the unread requests before the call ends. Raises if one has failed, so that the message isn't acknowledged.
-    """
+    """Sends the unread requests before the call ends. Raises if one has failed, so that the message isn't acknowledged."""
     while _open:
         # Closing removes the exchange from `_open`, so a `for` loop over the set would raise.
         next(iter(_open)).send_and_close()

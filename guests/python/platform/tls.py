@@ -143,7 +143,13 @@ class SSLContext:
         self.check_supported()
 
     def wrap_socket(
-        self, sock, server_side=False, do_handshake_on_connect=True, suppress_ragged_eofs=True, server_hostname=None, **_
+        self,
+        sock,
+        server_side=False,
+        do_handshake_on_connect=True,
+        suppress_ragged_eofs=True,
+        server_hostname=None,
+        **_,
     ):
         if server_side:
             raise SSLError("a handler can't be a TLS server")

@@ -96,7 +96,9 @@ class Transactions(unittest.TestCase):
 
     def test_only_a_transaction_with_statements_costs_round_trips(self):
         host, db = self.start_call(), sql.connect()
-        for statement in "ROLLBACK,BEGIN,COMMIT,SELECT 1,ROLLBACK,SAVEPOINT a,SELECT 2,RELEASE a,COMMIT,ROLLBACK".split(","):
+        for statement in "ROLLBACK,BEGIN,COMMIT,SELECT 1,ROLLBACK,SAVEPOINT a,SELECT 2,RELEASE a,COMMIT,ROLLBACK".split(
+            ","
+        ):
             db.execute(statement)
         self.assertEqual(host.statements, ["SAVEPOINT", "SELECT", "ROLLBACK", "SELECT"])
 

@@ -47,7 +47,9 @@ class Check(unittest.TestCase):
         self.assertEqual(self.check("import six"), "")
 
     def test_each_unsupported_client_is_an_error(self):
-        with self.assertRaisesRegex(BuildError, "app.py:1: pg8000 isn't supported.*psycopg2\nerror: app.py:3: aiomysql"):
+        with self.assertRaisesRegex(
+            BuildError, "app.py:1: pg8000 isn't supported.*psycopg2\nerror: app.py:3: aiomysql"
+        ):
             self.check("from pg8000.native import Connection\nimport pg8000\nimport aiomysql")
 
     def test_a_client_that_may_never_be_needed_is_a_warning(self):

@@ -73,9 +73,7 @@ test("a tenant sees only itself, and a reader can't act", async ({ page, startHo
   await expect(page.getByRole("banner")).toContainText("acme/viewer · read");
   await expect(heading(page)).toHaveText("1 thing needs attention");
   await expect(rows(page, "Subscriptions")).toHaveText([/billing/]);
-  await expect(page.getByRole("img", { name: "Last hour" }).first()).toHaveAccessibleName(
-    / 1 rejected/,
-  );
+  await expect(page.getByRole("img", { name: "Last hour" }).first()).toHaveAccessibleName(/ 1 rejected/);
   await expect(page.getByRole("main")).not.toContainText(/globex|invoices/);
   await expect(button(page, "Pause billing")).toBeDisabled();
 
@@ -95,11 +93,7 @@ test("a tenant sees only itself, and a reader can't act", async ({ page, startHo
   await expectAccessible(page, "unknown-handler");
 });
 
-test("another site can't frame the page, or act for its user", async ({
-  page,
-  startHost,
-  origins,
-}) => {
+test("another site can't frame the page, or act for its user", async ({ page, startHost, origins }) => {
   const host = await startHost(BILLING);
   await host.publish("billing", NO_CURRENCY);
   await host.waitForDeadLetters(1);
@@ -119,10 +113,7 @@ test("another site can't frame the page, or act for its user", async ({
     const body = '{"all": true, "unsaved": true}';
     const request = { method: "POST", body, credentials: "include" };
     const headers = { "content-type": "application/json" };
-    await Promise.allSettled([
-      fetch(url, { ...request, mode: "no-cors" }),
-      fetch(url, { ...request, headers }),
-    ]);
+    await Promise.allSettled([fetch(url, { ...request, mode: "no-cors" }), fetch(url, { ...request, headers })]);
   }, `${host.url}/v1/dead-letters/discard`);
 
   await expect.poll(() => host.log()).toContain("admin token missing or wrong");

@@ -5,8 +5,7 @@ import { expect, test } from "@playwright/test";
 
 // The page reads its address when its modules load.
 globalThis.location = { pathname: "/" };
-const { findAttention, uncountedDestinations } =
-  await import("../../../host/admin/ui/lib/attention.js");
+const { findAttention, uncountedDestinations } = await import("../../../host/admin/ui/lib/attention.js");
 
 test("a failing subscription is shown with its cause", () => {
   const problem = "59 of the last 60 messages failed";
@@ -15,9 +14,7 @@ test("a failing subscription is shown with its cause", () => {
     { name: "b", handler: "acme/b", healthy: false, condition: "failing", problem },
   ];
   const found = findAttention({ handlers: [], subscriptions });
-  expect(found).toMatchObject([
-    { level: "error", subject: "b", text: "is failing", detail: problem },
-  ]);
+  expect(found).toMatchObject([{ level: "error", subject: "b", text: "is failing", detail: problem }]);
 });
 
 test("uncounted destinations are reported", () => {

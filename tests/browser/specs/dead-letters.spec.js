@@ -42,9 +42,7 @@ test("from the alert to all handled", async ({ page, startHost }) => {
   await expect(region(page, "Error")).toContainText(`delivery 3 of 3 failed (error): ${CAUSE}`);
   await expect(region(page, "Headers").getByRole("term")).toHaveText(["type"]);
   await expect(region(page, "Headers").getByRole("definition")).toHaveText(["invoice"]);
-  await expect(page.getByRole("group", { name: "Content of the body" })).toHaveText(
-    '{"amount":120}',
-  );
+  await expect(page.getByRole("group", { name: "Content of the body" })).toHaveText('{"amount":120}');
   await expectAccessible(page, "dead-letter");
 
   await button(page, "Redrive").click();
@@ -104,10 +102,7 @@ test("a saved file equals the command's export", async ({ page, startHost }) => 
   expect(await host.countDeadLetters()).toBe(3);
 });
 
-test("a dead letter that arrives after the preview isn't discarded", async ({
-  page,
-  startHost,
-}) => {
+test("a dead letter that arrives after the preview isn't discarded", async ({ page, startHost }) => {
   const host = await startBilling(startHost, 3);
   await signIn(page, host);
   await link(page, "Show dead letters").click();

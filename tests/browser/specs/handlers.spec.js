@@ -2,16 +2,7 @@
 
 import { service } from "../support/config.js";
 import { versionOf } from "../support/host.js";
-import {
-  button,
-  expectAccessible,
-  expectResult,
-  goTo,
-  link,
-  region,
-  rows,
-  signIn,
-} from "../support/page.js";
+import { button, expectAccessible, expectResult, goTo, link, region, rows, signIn } from "../support/page.js";
 import { expect, test } from "../support/test.js";
 
 const ORDERS = service("acme/orders");
@@ -48,18 +39,13 @@ test("a rollback changes the version that writes the live log", async ({ page, s
   await button(page.getByRole("dialog"), `Roll back to ${one}`).click();
   await expectResult(page, `Version ${one} is active.`);
 
-  await expect(rows(page, "Versions").first()).toHaveText(
-    new RegExp(`${one}.*active.*acme/ci.*rollback`, "s"),
-  );
+  await expect(rows(page, "Versions").first()).toHaveText(new RegExp(`${one}.*active.*acme/ci.*rollback`, "s"));
   await host.waitForRollout("acme/orders");
   await host.publish("orders", MESSAGE);
   await expect(page.getByRole("log")).toHaveText(/version=2.*version=1/s);
 });
 
-test("a canary is shown next to the active version until it is ended", async ({
-  page,
-  startHost,
-}) => {
+test("a canary is shown next to the active version until it is ended", async ({ page, startHost }) => {
   const host = await startHost(ORDERS);
   await host.deploy("acme/orders", "version_one");
   await host.deploy("acme/orders", "version_two", { canary: 50 });
@@ -89,10 +75,7 @@ test("a canary is shown next to the active version until it is ended", async ({
   await expect(actions(page)).toHaveText([`Activate ${versionOf("version_two")} again`]);
 });
 
-test("a rolled-back version is marked, and returns only after a warning", async ({
-  page,
-  startHost,
-}) => {
+test("a rolled-back version is marked, and returns only after a warning", async ({ page, startHost }) => {
   const [one, two] = ["version_one", "version_two"].map(versionOf);
   const host = await startHost(ORDERS);
   await host.deploy("acme/orders", "version_one");

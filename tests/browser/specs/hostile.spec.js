@@ -1,17 +1,7 @@
 // A sender chooses bodies and headers, and through them errors and log lines.
 
 import { service } from "../support/config.js";
-import {
-  button,
-  download,
-  expectAccessible,
-  goTo,
-  heading,
-  link,
-  region,
-  rows,
-  signIn,
-} from "../support/page.js";
+import { button, download, expectAccessible, goTo, heading, link, region, rows, signIn } from "../support/page.js";
 import { expect, test } from "../support/test.js";
 
 const MARKUP =
@@ -95,9 +85,7 @@ test("formatted JSON keeps its numbers and repeated keys", async ({ page, startH
   await openDeadLetter(page, startHost, { body: '{"id":12345678901234567891,"id":"{ a, b }"}' });
 
   await button(page, "JSON").click();
-  await expect
-    .poll(() => body(page).textContent())
-    .toBe('{\n  "id": 12345678901234567891,\n  "id": "{ a, b }"\n}');
+  await expect.poll(() => body(page).textContent()).toBe('{\n  "id": 12345678901234567891,\n  "id": "{ a, b }"\n}');
 });
 
 test("a binary body is shown as hex, and corrected with a file", async ({ page, startHost }) => {
@@ -110,9 +98,7 @@ test("a binary body is shown as hex, and corrected with a file", async ({ page, 
 
   await button(page, "Correct").click();
   const buffer = Buffer.from('{"amount":1,"currency":"EUR"}');
-  await page
-    .getByLabel("Corrected body")
-    .setInputFiles({ name: "a", mimeType: "text/plain", buffer });
+  await page.getByLabel("Corrected body").setInputFiles({ name: "a", mimeType: "text/plain", buffer });
   await expectAccessible(page, "correct-file");
   await button(page, "Preview").click();
   await button(page, "Redrive 1 dead letter").click();

@@ -1,16 +1,7 @@
 // The screen that says whether everything is all right.
 
 import { handler, service, subscription } from "../support/config.js";
-import {
-  button,
-  expectAccessible,
-  goTo,
-  heading,
-  link,
-  region,
-  rows,
-  signIn,
-} from "../support/page.js";
+import { button, expectAccessible, goTo, heading, link, region, rows, signIn } from "../support/page.js";
 import { expect, test } from "../support/test.js";
 
 const SHIPPING = service("acme/shipping", "conformance");

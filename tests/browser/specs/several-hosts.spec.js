@@ -33,8 +33,7 @@ test("one overview shows and controls all hosts", async ({ page, store, startHos
   await expect(rows(page, "Subscriptions").getByRole("cell", { name: /^7$/ })).toBeVisible();
 
   await button(page, "Pause shipping").click();
-  const condition = async () =>
-    (await second.request("GET", "/status?local=true")).subscriptions[0].condition;
+  const condition = async () => (await second.request("GET", "/status?local=true")).subscriptions[0].condition;
   await waitFor("the other host is paused", condition, "paused");
 
   await second.kill();

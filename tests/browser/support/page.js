@@ -72,15 +72,11 @@ async function findViolations(colorScheme) {
   const { violations } = await window.axe.run({
     runOnly: colorScheme === "dark" ? ["cat.color"] : undefined,
     rules:
-      colorScheme === "dark"
-        ? { "color-contrast-enhanced": { enabled: false } }
-        : { "target-size": { enabled: true } },
+      colorScheme === "dark" ? { "color-contrast-enhanced": { enabled: false } } : { "target-size": { enabled: true } },
     resultTypes: ["violations"],
   });
 
-  return violations.flatMap(({ id, nodes }) =>
-    nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`),
-  );
+  return violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}\n${node.failureSummary}`));
 }
 
 /** Runs in the browser. Finds what scrolls sideways, or is cut off at the edge of a card. */

@@ -38,12 +38,12 @@ static ph_outcome publish(ph_text body) {
     if (error != NULL) return ph_fail("%s", error);
 
     error = ph_publish("shipping", (ph_outgoing_message){
-        .body = body,
-        .headers = {{"city", "Zürich"}, {"empty", ""}},
-        .content_type = "text/plain",
-        .ordering_key = "customer-7",
-        .delay_ms = 90000,
-    });
+                                       .body = body,
+                                       .headers = {{"city", "Zürich"}, {"empty", ""}},
+                                       .content_type = "text/plain",
+                                       .ordering_key = "customer-7",
+                                       .delay_ms = 90000,
+                                   });
     return error != NULL ? ph_fail("%s", error) : ph_ack();
 }
 

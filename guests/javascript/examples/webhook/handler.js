@@ -14,7 +14,9 @@ export async function handle(message) {
 
   // The ID stays the same if the message is delivered again, so the receiver can drop duplicates.
   const [body, timestamp] = [JSON.stringify(event), Math.floor(Date.now() / 1000)];
-  const signature = createHmac("sha256", secret("WEBHOOK_KEY")).update(`${message.id}.${timestamp}.${body}`).digest("base64");
+  const signature = createHmac("sha256", secret("WEBHOOK_KEY"))
+    .update(`${message.id}.${timestamp}.${body}`)
+    .digest("base64");
   const headers = {
     "content-type": "application/json",
     "webhook-id": message.id,
@@ -22,7 +24,13 @@ export async function handle(message) {
     "webhook-signature": `v1,${signature}`,
   };
 
-  const response = await fetch(url, { method: "POST", headers, body, redirect: "manual", signal: AbortSignal.timeout(15_000) });
+  const response = await fetch(url, {
+    method: "POST",
+    headers,
+    body,
+    redirect: "manual",
+    signal: AbortSignal.timeout(15_000),
+  });
   if (response.status === 410) throw new DeliveryError("the receiver wants no more webhooks");
   return response.ok ? ack() : defer();
 }

@@ -189,7 +189,14 @@ defineMissing(Client.prototype, "client", ["host", "port", "user", "database", "
 
 const ownConnect = Client.prototype.connect;
 
-const IGNORED_POOL_OPTIONS = ["connectionTimeoutMillis", "idleTimeoutMillis", "log", "maxLifetimeSeconds", "maxUses", "min"];
+const IGNORED_POOL_OPTIONS = [
+  "connectionTimeoutMillis",
+  "idleTimeoutMillis",
+  "log",
+  "maxLifetimeSeconds",
+  "maxUses",
+  "min",
+];
 const DEFAULT_MAX_CLIENTS = 10;
 const POOL_HAS_ENDED = "Cannot use a pool after calling end on the pool";
 

@@ -25,7 +25,12 @@ class Field {
     this.format = "text";
   }
 }
-defineMissing(Field.prototype, "field", "tableID columnID dataTypeSize dataTypeModifier".split(" "), "use pg_attribute");
+defineMissing(
+  Field.prototype,
+  "field",
+  "tableID columnID dataTypeSize dataTypeModifier".split(" "),
+  "use pg_attribute",
+);
 
 export function createError({ code, message, detail, hint, constraint }) {
   const fields = { code, detail: detail ?? undefined, hint: hint ?? undefined, constraint: constraint ?? undefined };

@@ -7,9 +7,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 const at = (path) => process.env.SERVER_URL + path;
 const post = (path, options) => fetch(at(path), { method: "POST", body: "a", ...options });
 const upload = (path, options) => post(path, { body: ReadableStream.from(["a"]), ...options });
-const put = (path, options) => new Promise((resolve, reject) => http.request(at(path), { method: "PUT", ...options }, resolve).on("error", reject).end("a"));
+const put = (path, options) =>
+  new Promise((resolve, reject) =>
+    http
+      .request(at(path), { method: "PUT", ...options }, resolve)
+      .on("error", reject)
+      .end("a"),
+  );
 
-const mustFail = (promise) => promise.then(() => Promise.reject(new Error("the request didn't fail")), () => {});
+const mustFail = (promise) =>
+  promise.then(
+    () => Promise.reject(new Error("the request didn't fail")),
+    () => {},
+  );
 
 /** Keeps some handles in use, so that a leak shows sooner. */
 export function occupyHandles(count) {

@@ -19,7 +19,8 @@ const cases = {
   names: async (record) => failures(record),
   plain: (record) => failures(record),
   malformed: async () => ({ batchItemFailures: [{}] }),
-  throws: async (record, context) => Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
+  throws: async (record, context) =>
+    Promise.reject(new Error(`${record.body} ${context.getRemainingTimeInMillis() > 0}`)),
   async quotes({ eventSourceARN, awsRegion, receiptHandle }) {
     throw new Error(`${eventSourceARN} ${awsRegion} ${receiptHandle}`);
   },

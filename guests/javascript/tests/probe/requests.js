@@ -25,7 +25,15 @@ export async function sendBadHeaders(size) {
   const changingName = { toString: () => names.shift() };
 
   const post = (options) =>
-    fetch(at("/mirror"), { method: "POST", body, ...options }).then((it) => it.headers.get("x-note") || "clean", (error) => (error.cause ?? error).code);
-  const requests = [{ body: file }, { body: form }, { headers: [[changingName, "b"]] }, { headers: { "proxy-authorization": "a" } }];
+    fetch(at("/mirror"), { method: "POST", body, ...options }).then(
+      (it) => it.headers.get("x-note") || "clean",
+      (error) => (error.cause ?? error).code,
+    );
+  const requests = [
+    { body: file },
+    { body: form },
+    { headers: [[changingName, "b"]] },
+    { headers: { "proxy-authorization": "a" } },
+  ];
   return (await Promise.all(requests.map(post))).join(" ");
 }

@@ -13,7 +13,8 @@ const { promise: nextMessage, resolve: startNextMessage } = Promise.withResolver
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
 /** Like a client's command. */
-const send = (text) => new Promise((resolve) => socket.on("data", () => received.endsWith(text) && resolve()).write(text));
+const send = (text) =>
+  new Promise((resolve) => socket.on("data", () => received.endsWith(text) && resolve()).write(text));
 
 function connect() {
   connectCount++;
@@ -51,7 +52,9 @@ export const socketCases = {
   },
   /** Like a client with a promise for its queued command. */
   "socket-queue"() {
-    const reconnected = once(socket, "close").then(() => sleep(2500)).then(connect);
+    const reconnected = once(socket, "close")
+      .then(() => sleep(2500))
+      .then(connect);
     reconnected.then(() => send("queued"));
     socket.write("quit");
     return ack();

@@ -40,6 +40,12 @@ export function useUnsupported() {
   assert.deepEqual(loadParts(), Array(4).fill("MODULE_NOT_FOUND"));
   assert.deepEqual(["test", "test.js", "live"].map(loadStage), ["file", "file", "folder"]);
   assert.throws(() => loadStage("other"), { code: "MODULE_NOT_FOUND" });
-  const throws = (use) => Promise.try(use).then(() => false, (error) => /isn't supported|add its package/.test(error.message));
-  return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then((names) => names.join(""));
+  const throws = (use) =>
+    Promise.try(use).then(
+      () => false,
+      (error) => /isn't supported|add its package/.test(error.message),
+    );
+  return Promise.all(Object.entries(uses).map(async ([name, use]) => ((await throws(use)) ? "" : `${name} `))).then(
+    (names) => names.join(""),
+  );
 }

@@ -14,5 +14,7 @@ def use_host_signatures(libraries: Path, package: str):
     for path in folder.glob("*.py"):
         code = path.read_bytes()
         code = re.sub(rb"from cryptography[\w.]* import ", b"from %s._crypto import " % name, code)
-        code = re.sub(rb"import cryptography\.(exceptions|x509)", b"from %s import _crypto as cryptography" % name, code)
+        code = re.sub(
+            rb"import cryptography\.(exceptions|x509)", b"from %s import _crypto as cryptography" % name, code
+        )
         path.write_bytes(code)

@@ -57,7 +57,8 @@ function TargetFields({ subscriptions }) {
       html`<div key=${to} class="stack tight" role="group" aria-labelledby="to-handlers">
         <p id="to-handlers">Handlers that haven't handled them yet</p>
         ${handlers.map(
-          (name) => html`<label><input type="checkbox" name="handler" value=${name} /> ${name}</label>`,
+          (name) =>
+            html`<label><input type="checkbox" name="handler" value=${name} /> ${name}</label>`,
         )}
       </div>`
     }

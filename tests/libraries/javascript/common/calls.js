@@ -29,7 +29,11 @@ export const callJobs = {
 
   async mixed() {
     await note("mixed");
-    const transact = () => sql.query("BEGIN").then(() => sql.query("COMMIT"), () => sql.query("ROLLBACK"));
+    const transact = () =>
+      sql.query("BEGIN").then(
+        () => sql.query("COMMIT"),
+        () => sql.query("ROLLBACK"),
+      );
     await Promise.all([transact(), transact()]);
   },
 
@@ -79,7 +83,12 @@ export const callJobs = {
 
     publish("published", (await sql.query({ text: "SELECT * FROM calls ORDER BY name", rowMode: "array" })).rows);
     publish("published", Buffer.from("-bytes").subarray(1), { headers: new Map([["color", "blue"]]) });
-    publish("published", "é", { headers: { color: "red", size: undefined }, contentType: "text/plain", orderingKey: "A", delay: 900_000 });
+    publish("published", "é", {
+      headers: { color: "red", size: undefined },
+      contentType: "text/plain",
+      orderingKey: "A",
+      delay: 900_000,
+    });
 
     assert.throws(() => publish("other", ""), /other/);
     assert.throws(() => publish("published", Promise.resolve()), /not Promise/);

@@ -77,13 +77,20 @@ const jobs = {
   async axios() {
     assert.deepEqual((await axios.post(`${httpbin}/post`, order, { timeout: 60_000 })).data.json, order);
     assert.equal((await axios.get(`${httpbin}/gzip`)).data.gzipped, true);
-    assert.equal((await axios.get(`${httpbin}/redirect-to`, { params: { url: `${httpbin}/get?a=1` } })).data.args.a, "1");
+    assert.equal(
+      (await axios.get(`${httpbin}/redirect-to`, { params: { url: `${httpbin}/get?a=1` } })).data.args.a,
+      "1",
+    );
     await assert.rejects(axios.get(`${httpbin}/status/503`), { status: 503 });
     await assert.rejects(axios.get(`${httpbin}/delay/3`, { timeout: 50 }), { code: "ECONNABORTED" });
   },
 
   zod() {
-    const schema = z.object({ id: z.string(), items: z.array(z.object({ name: z.string(), cents: z.int() })), paid: z.boolean() });
+    const schema = z.object({
+      id: z.string(),
+      items: z.array(z.object({ name: z.string(), cents: z.int() })),
+      paid: z.boolean(),
+    });
     assert.deepEqual(schema.parse(order), order);
     assert.deepEqual(schema.safeParse({ ...order, paid: 1 }).error.issues[0].path, ["paid"]);
   },

@@ -25,7 +25,12 @@ async function withTable(use) {
 }
 
 async function convertValues() {
-  const times = ["2024-02-29T23:59:58.123Z", "0033-01-02T03:04:05Z", "-000043-03-15T00:00:00Z", "+012345-01-01T00:00:00Z"];
+  const times = [
+    "2024-02-29T23:59:58.123Z",
+    "0033-01-02T03:04:05Z",
+    "-000043-03-15T00:00:00Z",
+    "+012345-01-01T00:00:00Z",
+  ];
   const cases = [
     // The type, the parameter, and the result if it differs.
     ["bool[]", [true, false]],
@@ -40,7 +45,13 @@ async function convertValues() {
     ["text", Buffer.from("\\x00 é"), "\\x00 é"],
     ["text[]", AWKWARD],
     ["text[]", []],
-    ["int4[]", [[1, null], [3, 4]]],
+    [
+      "int4[]",
+      [
+        [1, null],
+        [3, 4],
+      ],
+    ],
     ["int4[]", "[0:1]={1,2}", [1, 2]],
     ["uuid", "2ed6657d-e927-568b-95e1-2665a8aea6a2"],
     ["jsonb", { items: AWKWARD }],
@@ -63,9 +74,15 @@ async function convertValues() {
   assert.equal(span.toISO(), "P1Y0M-3DT-4H-5M-6.000007S");
 
   const types = { getTypeParser: () => (text) => text };
-  const exact = await pool.query({ text: "SELECT $1::interval AS span, $2::timestamptz AS time", types }, [span, "2024-01-01 00:00:00.000001Z"]);
+  const exact = await pool.query({ text: "SELECT $1::interval AS span, $2::timestamptz AS time", types }, [
+    span,
+    "2024-01-01 00:00:00.000001Z",
+  ]);
   assert.deepEqual(exact.rows, [{ span: "1 year -3 days -04:05:06.000007", time: "2024-01-01 00:00:00.000001+00" }]);
-  assert.deepEqual([exact.command, exact.rowCount, exact.fields[1].dataTypeID], ["SELECT", 1, pg.types.builtins.TIMESTAMPTZ]);
+  assert.deepEqual(
+    [exact.command, exact.rowCount, exact.fields[1].dataTypeID],
+    ["SELECT", 1, pg.types.builtins.TIMESTAMPTZ],
+  );
 }
 
 async function useTransactions() {
@@ -77,7 +94,10 @@ async function useTransactions() {
   await insert(client, "b");
   const error = await insert(client, "a").catch((error) => error);
   assert.ok(error instanceof pg.DatabaseError);
-  assert.deepEqual([error.code, error.constraint, error.detail], ["23505", "accounts_pkey", "Key (name)=(a) already exists."]);
+  assert.deepEqual(
+    [error.code, error.constraint, error.detail],
+    ["23505", "accounts_pkey", "Key (name)=(a) already exists."],
+  );
   await assert.rejects(client.query("COMMIT"), /was rolled back/);
 
   await client.query("begin read only;");
@@ -93,7 +113,10 @@ async function useTransactions() {
 
 async function runScripts() {
   const results = await pool.query("SELECT ';' a; /* ; /* ; */ ; */ SELECT $x$;$$;$x$ a; -- ;\n SELECT E'\\';' a;;");
-  assert.deepEqual(results.map(({ rows }) => rows[0].a), [";", ";$$;", "';"]);
+  assert.deepEqual(
+    results.map(({ rows }) => rows[0].a),
+    [";", ";$$;", "';"],
+  );
   assert.deepEqual((await pool.query("-- nothing")).rows, []);
 
   const query = new Client().query(new pg.Query("SELECT $1::int AS n", [7]));
@@ -186,16 +209,26 @@ export const sqlJobs = {
       const committed = kysely.transaction().execute((trx) => add(trx, "committed"));
       await Promise.all([assert.rejects(undone, /undo/), committed, sleep(1).then(() => add(kysely, "plain"))]);
 
-      await assert.rejects(kysely.transaction().execute(() => add(kysely, "stuck")), /`trx`, not `db`/);
+      await assert.rejects(
+        kysely.transaction().execute(() => add(kysely, "stuck")),
+        /`trx`, not `db`/,
+      );
 
       const rows = await kysely.selectFrom("accounts").select(["name", "cents"]).orderBy("name").execute();
-      assert.deepEqual(rows, ["committed", "plain"].map((name) => ({ name, cents: String(LARGE) })));
+      assert.deepEqual(
+        rows,
+        ["committed", "plain"].map((name) => ({ name, cents: String(LARGE) })),
+      );
       assert.equal((await kysely.deleteFrom("accounts").executeTakeFirst()).numDeletedRows, 2n);
     }),
 
   "drizzle-orm": () =>
     withTable(async () => {
-      const accounts = pgTable("accounts", { name: text(), cents: bigint({ mode: "bigint" }), opened: timestamp({ withTimezone: true }) });
+      const accounts = pgTable("accounts", {
+        name: text(),
+        cents: bigint({ mode: "bigint" }),
+        opened: timestamp({ withTimezone: true }),
+      });
       const account = { name: "a", cents: LARGE, opened: new Date() };
       const db = drizzle("postgres://ignored");
 

@@ -61,9 +61,14 @@ const jobs = {
   async "@aws-sdk/s3-request-presigner"() {
     const credentials = { accessKeyId: "AKIAEXAMPLE", secretAccessKey: "example" };
     const s3 = new S3({ credentials, region: "eu-west-1", endpoint: "https://s3.example.com", forcePathStyle: true });
-    const url = await getSignedUrl(s3, new GetObjectCommand({ Bucket: "orders", Key: "köln.txt" }), { signingDate: new Date(0) });
+    const url = await getSignedUrl(s3, new GetObjectCommand({ Bucket: "orders", Key: "köln.txt" }), {
+      signingDate: new Date(0),
+    });
     // What the same call returns in Node.
-    assert.equal(new URL(url).searchParams.get("X-Amz-Signature"), "25c64fd9d73d2d0f5893cf7c6c3c5255856fe88e9040c9991d898a3d02553f3b");
+    assert.equal(
+      new URL(url).searchParams.get("X-Amz-Signature"),
+      "25c64fd9d73d2d0f5893cf7c6c3c5255856fe88e9040c9991d898a3d02553f3b",
+    );
   },
 
   async "aws-sdk"() {
@@ -96,7 +101,9 @@ const jobs = {
 
   async winston() {
     const line = await new Promise((resolve) => {
-      const transport = new winston.transports.Console().on("logged", (info) => resolve(JSON.parse(info[Symbol.for("message")])));
+      const transport = new winston.transports.Console().on("logged", (info) =>
+        resolve(JSON.parse(info[Symbol.for("message")])),
+      );
       winston.createLogger({ format: winston.format.json(), transports: [transport] }).info("paid", { order: "A-1" });
     });
     assert.deepEqual(line, { level: "info", message: "paid", order: "A-1" });
@@ -133,7 +140,9 @@ const jobs = {
     assert.equal((await jwtVerify(signed, key)).payload.order, "A-1");
     await assert.rejects(jwtVerify(signed, randomBytes(32)), { code: "ERR_JWS_SIGNATURE_VERIFICATION_FAILED" });
 
-    const encrypted = await new EncryptJWT({ order: "A-1" }).setProtectedHeader({ alg: "dir", enc: "A256GCM" }).encrypt(key);
+    const encrypted = await new EncryptJWT({ order: "A-1" })
+      .setProtectedHeader({ alg: "dir", enc: "A256GCM" })
+      .encrypt(key);
     assert.equal((await jwtDecrypt(encrypted, key)).payload.order, "A-1");
   },
 

@@ -30,7 +30,9 @@ const jobs = {
     apm.start({ serviceName: "orders", serverUrl: `${httpbin}/anything`, ...likeLambda });
     // The wrapper answers through the callback, after it has sent the transaction.
     const wrapped = apm.lambda((_event, _context, done) => void status().then((value) => done(null, value), done));
-    const result = await new Promise((resolve) => wrapped(event, { ...context }, (error, value) => resolve(error ?? value)));
+    const result = await new Promise((resolve) =>
+      wrapped(event, { ...context }, (error, value) => resolve(error ?? value)),
+    );
     assert.deepEqual([result, apm._apmClient.sent], [200, 1]);
     await apm.destroy();
   },

@@ -25,7 +25,11 @@ const jobs = {
   async ioredis(id) {
     for (const client of ioredisClients) {
       const replies = await client.multi().set(id, LARGE).get(id).del(id).exec();
-      assert.deepEqual(replies, [[null, "OK"], [null, LARGE], [null, 1]]);
+      assert.deepEqual(replies, [
+        [null, "OK"],
+        [null, LARGE],
+        [null, 1],
+      ]);
     }
   },
 

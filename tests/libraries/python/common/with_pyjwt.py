@@ -59,7 +59,9 @@ def sign_and_verify(key, raises):
 def fetch_keys(keys):
     """The set also has keys that a handler can't use."""
     key_set = json.dumps({"keys": [key["jwk"] for key in keys.values()]})
-    client = jwt.PyJWKClient(f"{os.environ['HTTPBIN_URL']}/base64/{base64.urlsafe_b64encode(key_set.encode()).decode()}")
+    client = jwt.PyJWKClient(
+        f"{os.environ['HTTPBIN_URL']}/base64/{base64.urlsafe_b64encode(key_set.encode()).decode()}"
+    )
     for token in [keys["rsa"]["tokens"]["RS256"], keys["p384"]["tokens"]["ES384"]]:
         assert jwt.decode(token, client.get_signing_key_from_jwt(token)) == CLAIMS
 

@@ -72,7 +72,8 @@ const isWaiting = (connection) => connection.isWaiting;
 const mayReconnect = ({ timerId }) => hasTimersBetween(timerId, Infinity);
 
 /** The servers that owe a reply, or to which a client is about to reconnect. */
-const listAwaitedServers = () => [...open.filter(isWaiting), ...losses.filter(mayReconnect)].map(({ server }) => server);
+const listAwaitedServers = () =>
+  [...open.filter(isWaiting), ...losses.filter(mayReconnect)].map(({ server }) => server);
 
 /** Whether an ack could lose a command. */
 function mustWait() {

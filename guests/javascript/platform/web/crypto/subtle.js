@@ -149,5 +149,4 @@ export const subtle = {
   },
 };
 
-for (const name of ["deriveKey", "wrapKey", "unwrapKey"])
-  subtle[name] = async () => unsupported(`${name}()`);
+for (const name of ["deriveKey", "wrapKey", "unwrapKey"]) subtle[name] = async () => unsupported(`${name}()`);

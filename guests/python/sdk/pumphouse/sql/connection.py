@@ -121,8 +121,7 @@ class Connection:
                 raise
 
     def _undo_after_error(self, undo: Callable):
-        """Only logs if undoing fails, so that the caller sees the original error. The host can't commit the call then.
-        """
+        """Only logs if undoing fails, so that the caller sees the original error. The host can't commit the call then."""
         try:
             undo()
         except Error as error:

@@ -110,7 +110,11 @@ RaiseException = _define("RaiseException", "P0001")
 
 def from_host(failure) -> DatabaseError:
     """Converts the host's `query-error`."""
-    lines = [failure.message, failure.detail and f"DETAIL:  {failure.detail}", failure.hint and f"HINT:  {failure.hint}"]
+    lines = [
+        failure.message,
+        failure.detail and f"DETAIL:  {failure.detail}",
+        failure.hint and f"HINT:  {failure.hint}",
+    ]
     error = lookup(failure.code)("\n".join(filter(None, lines)))
     error.sqlstate = failure.code
     error.diag = Diagnostic(failure.code, failure.message, failure.detail, failure.hint, failure.constraint)

@@ -27,7 +27,9 @@ struct Server {
 impl Server {
     fn start() -> Self {
         let mut node = Command::new("node");
-        node.arg(root().join("tests/runtimes/server.js")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        node.arg(root().join("tests/runtimes/server.js"))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
         let mut process = node.spawn().unwrap();
 
         let line = BufReader::new(process.stdout.take().unwrap()).lines().next().unwrap().unwrap();

@@ -11,7 +11,9 @@ const sqs = new SQSClient({ endpoint });
 
 // The consumer deletes the returned messages with one request.
 async function handleMessageBatch(messages) {
-  await Promise.all(messages.map(({ MessageId, Body }) => handler({ Records: [{ messageId: MessageId, body: Body }] })));
+  await Promise.all(
+    messages.map(({ MessageId, Body }) => handler({ Records: [{ messageId: MessageId, body: Body }] })),
+  );
   return messages;
 }
 

@@ -1,9 +1,20 @@
 """Sends and reads with pgmq's own client, which is in `client`."""
 
 HEADERS = {
-    "text": "blå", "empty": "", "": "no name", "looks true": "true", "looks like JSON": "[1]",
-    "integer": 2**70, "long": 10**150, "fraction": -1.5, "false": False, "null": None,
-    "object": {"a": [1, None]}, "array": [], "content-type": "a/b", "x-pgmq-group": "key",
+    "text": "blå",
+    "empty": "",
+    "": "no name",
+    "looks true": "true",
+    "looks like JSON": "[1]",
+    "integer": 2**70,
+    "long": 10**150,
+    "fraction": -1.5,
+    "false": False,
+    "null": None,
+    "object": {"a": [1, None]},
+    "array": [],
+    "content-type": "a/b",
+    "x-pgmq-group": "key",
 }
 MESSAGES = [
     ({"name": "Zoë", "id": 2**70, "list": [True, None, 0.1]}, HEADERS),

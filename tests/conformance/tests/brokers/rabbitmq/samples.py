@@ -5,13 +5,28 @@ import itertools
 
 TIME = datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc)
 HEADERS = {
-    "text": "blå", "empty": "", "long": "x" * 5000, "looks false": "false", "integer": -7,
-    "large": 2**40, "false": False, "null": None, "bytes": b"\xff\x00", "time": TIME,
-    "x-text": "a", "x-table": {"a": [1, "b", None], "at": TIME}, "x-array": [True],
+    "text": "blå",
+    "empty": "",
+    "long": "x" * 5000,
+    "looks false": "false",
+    "integer": -7,
+    "large": 2**40,
+    "false": False,
+    "null": None,
+    "bytes": b"\xff\x00",
+    "time": TIME,
+    "x-text": "a",
+    "x-table": {"a": [1, "b", None], "at": TIME},
+    "x-array": [True],
 }
 PROPERTIES = {
-    "content_type": "a/b", "content_encoding": "gzip", "correlation_id": "c-1",
-    "reply_to": "answers/é", "type": "order", "app_id": "shop", "priority": 3,
+    "content_type": "a/b",
+    "content_encoding": "gzip",
+    "correlation_id": "c-1",
+    "reply_to": "answers/é",
+    "type": "order",
+    "app_id": "shop",
+    "priority": 3,
 }
 MESSAGES = [
     (pika.BasicProperties(headers=HEADERS, message_id="m-1", **PROPERTIES), bytes(range(256))),

@@ -66,8 +66,11 @@ def read(queue, count):
     sqs, samples, deadline = connect("sqs"), [], time.monotonic() + 60
     while len(samples) < count and time.monotonic() < deadline:
         answer = sqs.receive_message(
-            QueueUrl=url(queue), WaitTimeSeconds=1, VisibilityTimeout=120,
-            AttributeNames=["All"], MessageAttributeNames=["All"],
+            QueueUrl=url(queue),
+            WaitTimeSeconds=1,
+            VisibilityTimeout=120,
+            AttributeNames=["All"],
+            MessageAttributeNames=["All"],
         )
         for it in answer.get("Messages", []):
             group = it["Attributes"].get("MessageGroupId")

@@ -128,7 +128,9 @@ def _rsa_private_key(data: bytes):
 def _point(data: bytes, curve: keys.EllipticCurve) -> keys.EllipticCurvePublicNumbers:
     size = curve.key_size // 8
     if data[:1] in (b"\x02", b"\x03"):
-        raise keys.UnsupportedAlgorithm("a handler can't use a compressed key; run `openssl ec -conv_form uncompressed`")
+        raise keys.UnsupportedAlgorithm(
+            "a handler can't use a compressed key; run `openssl ec -conv_form uncompressed`"
+        )
     if data[:1] != b"\x04" or len(data) != 1 + 2 * size:
         raise ValueError(MALFORMED)
     x, y = data[1 : 1 + size], data[1 + size :]

@@ -195,7 +195,9 @@ class Session:
     def check_settings(self):
         for name, other in Session.call.changed_by.items():
             if other.settings.get(name) != self.settings.get(name) and not HARMLESS.fullmatch(name):
-                raise NotSupportedError(f"the connections of a call share one session, so they must have the same {name}")
+                raise NotSupportedError(
+                    f"the connections of a call share one session, so they must have the same {name}"
+                )
 
     def remember(self, change: Change, statement: str, parameters: list[Parameter]):
         names = {change.name}
