@@ -22,11 +22,11 @@ import sys
 from pathlib import Path
 
 # Before the import below, which would fail with a confusing error in an older Python.
-if sys.version_info < (3, 10):
+if sys.version_info < (3, 10):  # noqa: UP036
     sys.exit(f"error: the build needs Python 3.10 or later, but python3 is {sys.version.split()[0]}")
 sys.dont_write_bytecode = True
 
-from build import BuildError, dependencies, refusals, snapshot, sources, tools, vendored
+from build import BuildError, dependencies, refusals, snapshot, sources, tools, vendored  # noqa: E402
 
 
 def build(project: Path, work: Path, tools_folder: Path, entry: str | None):

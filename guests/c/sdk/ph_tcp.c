@@ -134,9 +134,9 @@ static const char *open_socket(ph_socket *opened, const char *host, uint16_t por
 
     for (struct addrinfo *at = addresses; at != NULL && !opened->is_open; at = at->ai_next) {
         opened->id = socket(at->ai_family, SOCK_STREAM, 0);
-        opened->is_open = connect(opened->id, at->ai_addr, at->ai_addrlen) == 0;
+        opened->is_open = opened->id >= 0 && connect(opened->id, at->ai_addr, at->ai_addrlen) == 0;
         code = errno;
-        if (!opened->is_open) close(opened->id);
+        if (!opened->is_open && opened->id >= 0) close(opened->id);
     }
     freeaddrinfo(addresses);
     return opened->is_open ? NULL : strerror(code);

@@ -14,7 +14,7 @@ extern "C" {
 #endif
 
 #ifdef __GNUC__
-#define PH_PRINTF(at) __attribute__((format(printf, at, at + 1)))
+#define PH_PRINTF(at) __attribute__((format(printf, at, (at) + 1)))
 #define PH_CHECK __attribute__((warn_unused_result))
 #else
 #define PH_PRINTF(at)

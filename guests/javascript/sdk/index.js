@@ -1,7 +1,11 @@
 // The module "pumphouse". pumphouse.d.ts documents it.
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "./pumphouse.js";
 
-/** `load` returns another module of the runtime. Handlers that don't use `publish` or `sql` never load their code. */
+/**
+ * `load` returns another module of the runtime. Handlers that don't use `publish` or `sql` never load their code.
+ *
+ * @returns {typeof import("pumphouse")}
+ */
 export function createSdk(load) {
   let publish, pool;
   return {

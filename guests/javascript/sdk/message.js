@@ -6,6 +6,8 @@ import { Unacceptable } from "./pumphouse.js";
 // caught.
 const MAX_DEPTH = 1000;
 
+/** @import * as types from "pumphouse" */
+/** @implements {types.Message} */
 export class Message {
   constructor(fields) {
     this.id = fields.id;

@@ -7,6 +7,7 @@ import { toWholeMilliseconds } from "./pumphouse.js";
 
 const toText = (value) => (value == null ? null : String(value).toWellFormed());
 
+/** @type {typeof import("pumphouse").publish} */
 export function publish(destination, body, { headers, contentType, orderingKey, delay, ...others } = {}) {
   throwIfLoading("publish()");
   const [unknown] = Object.keys(others);

@@ -8,8 +8,10 @@ import { throwIfBuilding } from "../engine/snapshot.js";
 export class Unacceptable extends Error {}
 export class DeliveryError extends Error {}
 
+/** @type {typeof import("pumphouse").ack} */
 export const ack = () => ({ tag: "ack" });
 
+/** @type {typeof import("pumphouse").defer} */
 export function defer(milliseconds = null) {
   return { tag: "defer", val: milliseconds === null ? null : toWholeMilliseconds(milliseconds, "defer()") };
 }
@@ -27,6 +29,7 @@ export function toWholeMilliseconds(milliseconds, caller) {
   return BigInt(Math.min(Math.ceil(milliseconds), Number.MAX_SAFE_INTEGER));
 }
 
+/** @type {typeof import("pumphouse").reject} */
 export function reject(description = "") {
   return { tag: "reject", val: { reason: "none", description: String(description).toWellFormed() } };
 }

@@ -55,6 +55,7 @@ const cases = {
   },
   async destructuring(message) {
     await sleep(1);
+    // eslint-disable-next-line no-unused-vars -- destructuring throws
     const { city } = message.json().address; // place: destructuring
   },
   unawaited() {

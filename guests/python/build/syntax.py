@@ -12,7 +12,7 @@ from pathlib import Path
 
 from . import PYTHON_VERSION, BuildError, tools
 
-OUR_VERSION = "%d.%d" % sys.version_info[:2]
+OUR_VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 IS_OLDER = sys.version_info[:2] < tuple(map(int, PYTHON_VERSION.split(".")))
 
 

@@ -45,7 +45,7 @@ export const test = base.extend({
     await context.exposeFunction("reportViolation", (text) => problems.push(text));
     await context.addInitScript(() => {
       addEventListener("securitypolicyviolation", ({ violatedDirective, sourceFile, lineNumber }) =>
-        reportViolation(`${violatedDirective} violated by ${sourceFile}:${lineNumber}`),
+        window.reportViolation(`${violatedDirective} violated by ${sourceFile}:${lineNumber}`),
       );
     });
 

@@ -20,7 +20,7 @@ export async function handle(message) {
   const headers = {
     "content-type": "application/json",
     "webhook-id": message.id,
-    "webhook-timestamp": timestamp,
+    "webhook-timestamp": String(timestamp),
     "webhook-signature": `v1,${signature}`,
   };
 

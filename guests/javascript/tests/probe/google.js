@@ -45,7 +45,9 @@ const styles = {
   async "catching-lambda"(event, _context) {
     try {
       for (const record of event.Records ?? []) console.log(record);
-    } catch {}
+    } catch {
+      // The function hides its error.
+    }
   },
   "both-clouds": async (event, _context) => reject(event.Records ? event.Records[0].body : atob(event.data)),
   callback(_, { eventId }, callback) {

@@ -32,7 +32,7 @@ def patch_auth(auth):
 
     def mask(data: bytes, seed: bytes) -> bytes:
         blocks = [sha1(seed + index.to_bytes(4)) for index in range(len(data) // SHA1_BYTES + 1)]
-        return bytes(a ^ b for a, b in zip(data, b"".join(blocks)))
+        return bytes(a ^ b for a, b in zip(data, b"".join(blocks), strict=False))
 
     def encrypt(password: bytes, salt: bytes, public_key: bytes) -> bytes:
         """RSA with OAEP, as in section 7.1.1 of RFC 8017."""

@@ -8,10 +8,11 @@ import asyncio
 import json as _json
 import math
 import os
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
 from itertools import accumulate
-from typing import Any, Callable, Iterable, Optional, Union
+from typing import Any
 
 
 class Unacceptable(Exception):
@@ -31,7 +32,7 @@ class Ack:
 class Defer:
     """Try again later: after this many milliseconds, or after the subscription's `retry` delay."""
 
-    milliseconds: Optional[int] = None
+    milliseconds: int | None = None
 
     def __post_init__(self):
         if not isinstance(self.milliseconds, (int, float, type(None))):
@@ -46,7 +47,7 @@ class Reject:
     reason: str = "none"
 
 
-Outcome = Union[Ack, Defer, Reject]
+Outcome = Ack | Defer | Reject
 
 
 def _refuse_constant(word: str):
@@ -96,12 +97,12 @@ class Message:
     delivery_count: int = 0
     #: Pairs of name and value.
     headers: list[tuple[str, str]] = field(default_factory=list)
-    content_type: Optional[str] = None
-    ordering_key: Optional[str] = None
+    content_type: str | None = None
+    ordering_key: str | None = None
     #: Milliseconds since 1970 (UTC).
-    published_at: Optional[int] = None
+    published_at: int | None = None
 
-    def header(self, name: str) -> Optional[str]:
+    def header(self, name: str) -> str | None:
         """Returns the first header with this name."""
         return next((value for found, value in self.headers if found == name), None)
 
@@ -188,10 +189,10 @@ class Published:
     destination: str
     body: bytes
     headers: list[tuple[str, str]] = field(default_factory=list)
-    content_type: Optional[str] = None
-    ordering_key: Optional[str] = None
+    content_type: str | None = None
+    ordering_key: str | None = None
     #: In milliseconds.
-    delay: Optional[int] = None
+    delay: int | None = None
 
     def json(self) -> Any:
         """Parses the body as JSON."""
@@ -200,12 +201,12 @@ class Published:
 
 def publish(
     destination: str,
-    body: Union[bytes, str, dict, list],
+    body: bytes | str | dict | list,
     *,
-    headers: Union[dict[str, str], Iterable[tuple[str, str]], None] = None,
-    content_type: Optional[str] = None,
-    ordering_key: Optional[str] = None,
-    delay: Union[timedelta, float, None] = None,
+    headers: dict[str, str] | Iterable[tuple[str, str]] | None = None,
+    content_type: str | None = None,
+    ordering_key: str | None = None,
+    delay: timedelta | float | None = None,
 ) -> None:
     """Publishes a message to a destination of `grants.publish`. It leaves only if the handler answers Ack().
 
@@ -225,7 +226,7 @@ def publish(
     if delay is not None and not (isinstance(delay, (int, float)) and delay >= 0):
         raise TypeError(f"delay must be a timedelta or a number of milliseconds, 0 or more, not {delay!r}")
 
-    pairs = headers.items() if hasattr(headers, "items") else headers or []
+    pairs = headers.items() if headers is not None and hasattr(headers, "items") else headers or []
     message = Published(
         _text("destination", destination),
         bytes(body),
@@ -266,7 +267,7 @@ class Response:
     #: Pairs of lowercase name and value.
     headers: list[tuple[str, str]] = field(default_factory=list)
 
-    def header(self, name: str) -> Optional[str]:
+    def header(self, name: str) -> str | None:
         """Returns the first header with this name in any case."""
         return next((value for found, value in self.headers if found == name.lower()), None)
 
@@ -290,11 +291,11 @@ class Response:
 def fetch(
     url: str,
     *,
-    method: Optional[str] = None,
-    headers: Optional[dict[str, str]] = None,
-    body: Union[bytes, str, None] = None,
+    method: str | None = None,
+    headers: dict[str, str] | None = None,
+    body: bytes | str | None = None,
     json: Any = None,
-    timeout: Optional[float] = None,
+    timeout: float | None = None,
 ) -> Response:
     """Sends a request and waits for the response. Needs `grants.http`. Raises FetchError if there is no response.
 
@@ -322,10 +323,10 @@ class _TestHost:
     hold = staticmethod(holds_for_test.append)
 
     def advice(self, name):
-        return "; in tests, set the environment variable %s" % name
+        return f"; in tests, set the environment variable {name}"
 
     def fetch(self, method, url, headers, body, timeout):
         raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")
 
 
-_host = _TestHost()
+_host: Any = _TestHost()

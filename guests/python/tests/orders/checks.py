@@ -11,6 +11,7 @@ import sample_date
 import sample_plain
 import sample_time
 import sample_unusable
+
 from pumphouse import Ack, FetchError, answer, fetch
 
 LARGE = bytes(range(256)) * 12_000
@@ -61,7 +62,7 @@ def unusable_imports():
         with raises(ImportError, reason):
             use()
     with raises(AttributeError, "can't use multiprocessing.synchronize.Lock"):
-        library.multiprocessing.synchronize.Lock
+        _ = library.multiprocessing.synchronize.Lock
 
 
 def new_syntax():

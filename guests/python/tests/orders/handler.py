@@ -1,6 +1,7 @@
 """The example handler of guests/testing/vectors/README.md in Python."""
 
 from probe import probe
+
 from pumphouse import Ack, Defer, DeliveryError, Message, Reject, Unacceptable
 
 MAX_QUANTITY = 0xFFFF_FFFF

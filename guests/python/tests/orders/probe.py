@@ -10,6 +10,7 @@ import sample_node
 import sample_plain
 import sample_token
 from pricing import price
+
 from pumphouse import Ack, Message, Reject, fetch, hold, setting
 
 if "IMPORT_ERROR" in os.environ:

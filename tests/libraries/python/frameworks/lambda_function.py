@@ -10,7 +10,7 @@ from django.db import IntegrityError, connection, models, transaction
 from sentry_sdk.integrations.aws_lambda import AwsLambdaIntegration
 
 with suppress(ImportError):
-    import not_installed
+    import not_installed  # noqa: F401 (the import is the test)
 
 events = []
 sentry_sdk.init(

@@ -2,8 +2,9 @@
 
 import json
 
-from pumphouse import Ack, publish
 from run_case import run_case
+
+from pumphouse import Ack, publish
 
 
 def handle(message):

@@ -17,8 +17,18 @@ from datetime import time as Time
 from . import errors
 from .connection import Connection, connect
 from .cursor import Column, Cursor, dict_row, results_for_test, statements_for_test, tuple_row
-from .errors import DatabaseError, DataError, Error, IntegrityError, InterfaceError, InternalError
-from .errors import NotSupportedError, OperationalError, ProgrammingError, Warning
+from .errors import (
+    DatabaseError,
+    DataError,
+    Error,
+    IntegrityError,
+    InterfaceError,
+    InternalError,
+    NotSupportedError,
+    OperationalError,
+    ProgrammingError,
+    Warning,
+)
 from .parameters import Json, Jsonb
 from .types import BINARY, DATETIME, NUMBER, ROWID, STRING
 

@@ -8,8 +8,9 @@ the server, through manual.py.
 import json
 import logging
 import re
+from collections.abc import Callable
 from contextlib import contextmanager
-from typing import Any, Callable, Optional
+from typing import Any
 
 import pumphouse
 
@@ -60,7 +61,7 @@ class Connection:
         self.row_factory = row_factory
         self.json_loads = json_loads
         self.closed = False
-        self._transaction: Optional[Transaction] = None
+        self._transaction: Transaction | manual.Transaction | None = None
 
     def __enter__(self) -> "Connection":
         return self
@@ -71,7 +72,7 @@ class Connection:
         elif not self.closed:
             self.commit()
 
-    def cursor(self, *, row_factory: Optional[Callable] = None) -> Cursor:
+    def cursor(self, *, row_factory: Callable | None = None) -> Cursor:
         self._check_open()
         return Cursor(self, row_factory or self.row_factory)
 
@@ -82,19 +83,19 @@ class Connection:
     def commit(self):
         """Protects the changes from a later rollback(). Unless transactions are manual, they still need an Ack()."""
         self._check_open()
-        if self._is_in_transaction():
-            self._transaction.commit()
+        if transaction := self._open_transaction():
+            transaction.commit()
 
     def rollback(self):
         """Undoes this call's statements since the last commit(). Doesn't undo publish()."""
         self._check_open()
-        if self._is_in_transaction():
-            self._transaction.roll_back()
+        if transaction := self._open_transaction():
+            transaction.roll_back()
 
     def close(self):
         """Rolls back, as PEP 249 requires."""
-        if self._is_in_transaction():
-            if self._transaction.has_changes:
+        if transaction := self._open_transaction():
+            if transaction.has_changes:
                 log.warning("connection closed without commit(); its changes are rolled back")
             self.rollback()
         self.closed = True
@@ -105,12 +106,11 @@ class Connection:
         self._check_open()
         if pumphouse._host.is_test:
             yield
-        elif not self._is_in_transaction():
+        elif not (transaction := self._open_transaction()):
             self._begin()
             with self:
                 yield
         else:
-            transaction = self._transaction
             transaction.add_savepoint(BLOCK)
             try:
                 yield
@@ -137,24 +137,27 @@ class Connection:
             raise InterfaceError("the connection is closed")
 
     def _is_in_transaction(self) -> bool:
-        return self._transaction is not None and self._transaction.is_open
+        return self._open_transaction() is not None
 
-    def _begin(self) -> Transaction:
-        if not self._is_in_transaction():
-            self._transaction = manual.Transaction() if manual.is_enabled() else Transaction()
-        return self._transaction
+    def _open_transaction(self) -> Transaction | manual.Transaction | None:
+        return self._transaction if self._transaction and self._transaction.is_open else None
+
+    def _begin(self) -> Transaction | manual.Transaction:
+        if not (transaction := self._open_transaction()):
+            transaction = self._transaction = manual.Transaction() if manual.is_enabled() else Transaction()
+        return transaction
 
     def _run(self, statement: str, parameters: list[Parameter]):
         """Returns the host's result, or None if we have imitated the statement."""
         match = CONTROL.fullmatch(statement)
         if manual.is_enabled():
-            if not self._is_in_transaction():
-                self._transaction = manual.Transaction(self.autocommit)
+            if not (transaction := self._open_transaction()):
+                transaction = self._transaction = manual.Transaction(self.autocommit)
             elif match and match["commit"] and not match["chain"]:
                 # psycopg commits this way. The host would fail it after any failed statement, even if nothing is lost.
                 self.commit()
                 return None
-            return self._transaction.run(statement, parameters)
+            return transaction.run(statement, parameters)
 
         if match:
             self._control(match)

@@ -1,7 +1,8 @@
 """Cursors. The host returns all rows of a statement together."""
 
+from collections.abc import Callable, Iterable
 from itertools import islice
-from typing import Any, Callable, Iterable, NamedTuple, Optional
+from typing import Any, NamedTuple
 
 import pumphouse
 
@@ -37,8 +38,8 @@ def tuple_row(cursor: "Cursor") -> Callable:
 
 def dict_row(cursor: "Cursor") -> Callable:
     """A `row_factory`: each row is a dict with the names of the columns."""
-    names = [column.name for column in cursor.description]
-    return lambda values: dict(zip(names, values))
+    names = [column.name for column in cursor.description or []]
+    return lambda values: dict(zip(names, values, strict=False))
 
 
 class Cursor:
@@ -88,7 +89,7 @@ class Cursor:
     def fetchone(self):
         return next(self, None)
 
-    def fetchmany(self, size: Optional[int] = None) -> list:
+    def fetchmany(self, size: int | None = None) -> list:
         return list(islice(self._remaining_rows(), self.arraysize if size is None else size))
 
     def fetchall(self) -> list:
@@ -106,7 +107,7 @@ class Cursor:
 
     def _clear(self):
         #: The columns, or None if the last statement is of a kind that returns no rows.
-        self.description: Optional[list[Column]] = None
+        self.description: list[Column] | None = None
         #: The number of rows that the last statement returned or changed, or -1.
         self.rowcount = -1
         self._rows = None

@@ -3,17 +3,17 @@
 A SQLSTATE is PostgreSQL's code for an error. It has five characters, and the first two are its category.
 """
 
-from typing import NamedTuple, Optional
+from typing import NamedTuple, cast
 
 
 class Diagnostic(NamedTuple):
     """What the server said about an error."""
 
-    sqlstate: Optional[str] = None
-    message_primary: Optional[str] = None
-    message_detail: Optional[str] = None
-    message_hint: Optional[str] = None
-    constraint_name: Optional[str] = None
+    sqlstate: str | None = None
+    message_primary: str | None = None
+    message_detail: str | None = None
+    message_hint: str | None = None
+    constraint_name: str | None = None
 
 
 class Warning(Exception):
@@ -23,11 +23,11 @@ class Warning(Exception):
 class Error(Exception):
     """The base class of this module's errors."""
 
-    sqlstate: Optional[str] = None
+    sqlstate: str | None = None
     diag = Diagnostic()
 
     @property
-    def pgcode(self) -> Optional[str]:
+    def pgcode(self) -> str | None:
         """psycopg2's name for `sqlstate`."""
         return self.sqlstate
 
@@ -81,7 +81,7 @@ def lookup(sqlstate: str) -> type[DatabaseError]:
 
 
 def _define(name: str, sqlstate: str) -> type[DatabaseError]:
-    _CLASSES[sqlstate] = type(name, (lookup(sqlstate),), {"sqlstate": sqlstate})
+    _CLASSES[sqlstate] = cast(type[DatabaseError], type(name, (lookup(sqlstate),), {"sqlstate": sqlstate}))
     return _CLASSES[sqlstate]
 
 

@@ -5,6 +5,7 @@ their statements would become a part of it.
 """
 
 import weakref
+from collections.abc import Callable
 
 import pumphouse
 
@@ -31,7 +32,7 @@ class Transaction:
     """Has the same methods as the class in savepoints.py. The server knows whether it is open or has failed."""
 
     #: A weak reference to the newest one. Only that can be open.
-    newest = None
+    newest: Callable[[], "Transaction | None"]
     #: Whether the newest one has changes. It is in the class, so that it outlasts a dropped connection.
     has_changes = False
 

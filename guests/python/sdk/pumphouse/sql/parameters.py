@@ -2,18 +2,18 @@
 
 import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any, Callable, Optional
+from typing import Any
 from uuid import UUID
 
 from . import types
 from .errors import DataError, ProgrammingError
 
 #: The OID of a type, and a value as text or None for NULL.
-Parameter = tuple[int, Optional[str]]
+Parameter = tuple[int, str | None]
 
 #: `%s` or `%(name)s`. The groups are the name and the letter. It matches any letter, so that we can report a wrong one.
 PLACEHOLDER = re.compile(r"%(?:\(([^)]+)\))?(.?)", re.DOTALL)
@@ -57,7 +57,7 @@ def bind(statement: str, values) -> tuple[str, list[Parameter]]:
 @lru_cache(maxsize=64)
 def number_placeholders(statement: str) -> tuple[str, tuple]:
     """Turns `%(a)s + %(b)s + %(a)s` into `$1 + $2 + $1`. Also returns the name or index of each parameter."""
-    numbers = {}
+    numbers: dict[str | int, int] = {}
 
     def replace(match: re.Match) -> str:
         if match[0] == "%%":
@@ -134,6 +134,7 @@ def encode_list(values: list) -> Parameter:
         if isinstance(item, list):
             return "{" + ",".join(map(write, item)) + "}"
         oid, text = encode(item)
+        assert text is not None
         oids.add(oid)
         return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
@@ -142,4 +143,4 @@ def encode_list(values: list) -> Parameter:
         if not oids <= {types.INT4, types.INT8, types.FLOAT8, types.NUMERIC}:
             raise DataError("the items of a list must have the same type; for JSON, use sql.Jsonb(items)")
         oids = {types.INT8 if oids == {types.INT4, types.INT8} else types.NUMERIC}
-    return types.ARRAY_OF.get(next(iter(oids), None), types.UNKNOWN), text
+    return types.ARRAY_OF.get(next(iter(oids), types.UNKNOWN), types.UNKNOWN), text

@@ -1,10 +1,11 @@
 """Converts PostgreSQL's text format to Python's values. Values of other types stay strings."""
 
 import re
+from collections.abc import Callable
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial
-from typing import Any, Callable
+from typing import Any
 from uuid import UUID
 
 from . import types
@@ -45,7 +46,7 @@ def decoder(oid: int, json_loads: Callable[[str], Any]) -> Callable[[str], Any]:
 
 def decode_array(decode_item: Callable[[str], Any], text: str) -> list:
     # The lists whose closing brace hasn't come yet, innermost last. The first only receives the result.
-    open_lists = [[]]
+    open_lists: list[list] = [[]]
     # An array whose indexes don't start at 1 has a prefix, such as `[0:1]=`.
     for match in ARRAY_TOKEN.finditer(text, text.index("{")):
         token, quoted = match[0], match[1]

@@ -14,6 +14,7 @@ change too. We raise an error instead, and the call fails.
 """
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Optional
 
@@ -58,7 +59,7 @@ class Savepoints:
         self.segments: list[Segment] = []
         self.next_number = 0
         #: Set if a rollback was impossible. The call must not be committed then.
-        self.error: Optional[errors.Error] = None
+        self.error: errors.Error | None = None
 
     def enter(self, owner: "Transaction", min_number: int) -> Segment:
         """Returns the segment for the owner's next statement, after opening a new one if necessary.
@@ -82,7 +83,7 @@ class Savepoints:
     def release_unneeded(self):
         """Joins the last segments if every rollback would undo either all of them or none."""
         batch = self.segments[-RELEASE_BATCH:]
-        if len(batch) == RELEASE_BATCH and len({it.owner.scope_of(it) for it in batch}) == 1:
+        if len(batch) == RELEASE_BATCH and len({it.owner and it.owner.scope_of(it) for it in batch}) == 1:
             # Releasing a savepoint also releases all later ones. Their work becomes part of the batch's first segment.
             second = len(self.segments) - RELEASE_BATCH + 1
             query(f"RELEASE pumphouse_{second}")
@@ -124,7 +125,7 @@ class Transaction:
         #: The savepoints that the user has named, each with the number of its first segment.
         self.named: list[tuple[str, int]] = []
         #: The values that `SET LOCAL` has replaced. The server would restore them only at the end of the call.
-        self.replaced_settings: dict[str, Optional[str]] = {}
+        self.replaced_settings: dict[str, str | None] = {}
         self.has_ended = False
         self.has_failed = False
 
@@ -137,7 +138,7 @@ class Transaction:
     def has_changes(self) -> bool:
         return any(it.owner is self and it.has_changes for it in self.savepoints.segments)
 
-    def scope_of(self, segment: Segment) -> Optional[tuple]:
+    def scope_of(self, segment: Segment) -> tuple | None:
         """Returns a value that is equal for segments that can only be undone together.
 
         It is this transaction, with the count of its named savepoints before the segment. After its end, it is None.
@@ -223,7 +224,7 @@ def is_change(statement: str, result) -> bool:
     return result.command not in ("SELECT", "SHOW") or bool(CHANGE.search(statement))
 
 
-def query(statement: str, parameters: list[Parameter] = ()):
+def query(statement: str, parameters: Sequence[Parameter] = ()):
     result, failure = pumphouse._host.query(statement, parameters)
     if failure:
         raise errors.from_host(failure)

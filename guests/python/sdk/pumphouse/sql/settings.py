@@ -5,7 +5,7 @@ the program expects it.
 """
 
 import re
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from .errors import NotSupportedError
 from .parameters import Parameter
@@ -58,7 +58,7 @@ class Change(NamedTuple):
     is_reset: bool = False
 
 
-def parse_change(statement: str, parameters: list[Parameter]) -> Optional[Change]:
+def parse_change(statement: str, parameters: list[Parameter]) -> Change | None:
     """Returns None for other statements. We see `set_config` only if the statement does nothing else."""
     if match := SET.match(statement):
         name, value = name_in(match), match["value"].strip().upper()

@@ -108,7 +108,9 @@ class PGconn:
 
         values = [None if value is None else str(value, "utf-8") for value in param_values or ()]
         with self.sending():
-            self.results.append(PGresult(self._session.run(command.decode(), list(zip(param_types or (), values)))))
+            self.results.append(
+                PGresult(self._session.run(command.decode(), list(zip(param_types or (), values, strict=False))))
+            )
 
     def send_describe_portal(self, name: bytes):
         """Gets the columns of a named cursor."""

@@ -3,15 +3,49 @@
 psycopg2's documentation describes the names in this package.
 """
 
-from .adaptation import AsIs, Binary, Boolean, Date, DateFromPy, DateFromTicks, Decimal, Float, Int, IntervalFromPy
-from .adaptation import ISQLQuote, QuotedString, Time, TimeFromPy, TimeFromTicks, Timestamp, TimestampFromPy
-from .adaptation import TimestampFromTicks, adapt, adapters, quote_ident
+from .adaptation import (
+    AsIs,
+    Binary,
+    Boolean,
+    Date,
+    DateFromPy,
+    DateFromTicks,
+    Decimal,
+    Float,
+    Int,
+    IntervalFromPy,
+    ISQLQuote,
+    QuotedString,
+    Time,
+    TimeFromPy,
+    TimeFromTicks,
+    Timestamp,
+    TimestampFromPy,
+    TimestampFromTicks,
+    adapt,
+    adapters,
+    quote_ident,
+)
 from .casters import BY_NAME, new_array_type, new_type, register_type, string_types
 from .connections import ConnectionInfo, _connect, connection, parse_dsn
 from .cursors import Column, cursor
-from .errors import DatabaseError, DataError, Diagnostics, Error, IntegrityError, InterfaceError, InternalError
-from .errors import NotSupportedError, OperationalError, ProgrammingError, QueryCanceledError, TransactionRollbackError
-from .errors import Warning, refuse, sqlstate_errors
+from .errors import (
+    DatabaseError,
+    DataError,
+    Diagnostics,
+    Error,
+    IntegrityError,
+    InterfaceError,
+    InternalError,
+    NotSupportedError,
+    OperationalError,
+    ProgrammingError,
+    QueryCanceledError,
+    TransactionRollbackError,
+    Warning,
+    refuse,
+    sqlstate_errors,
+)
 
 globals().update(BY_NAME)
 

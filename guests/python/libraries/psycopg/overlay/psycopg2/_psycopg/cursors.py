@@ -142,7 +142,7 @@ class cursor:
         return rows
 
     def _make_row(self, texts: list):
-        values = [caster(text, self) if caster else text for caster, text in zip(self._casters, texts)]
+        values = [caster(text, self) if caster else text for caster, text in zip(self._casters, texts, strict=False)]
         if self.row_factory is None:
             return tuple(values)
         row = self.row_factory(self)

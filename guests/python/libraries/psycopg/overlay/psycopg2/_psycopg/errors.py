@@ -1,21 +1,22 @@
 """The exceptions. As the original does, this also fills the module `psycopg2.errors`."""
 
 from contextlib import contextmanager
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 from psycopg2 import errorcodes
 from psycopg2 import errors as public
+
 from pumphouse import sql
 
 
 class Diagnostics(NamedTuple):
-    sqlstate: Optional[str] = None
-    message_primary: Optional[str] = None
-    message_detail: Optional[str] = None
-    message_hint: Optional[str] = None
-    constraint_name: Optional[str] = None
-    severity: Optional[str] = None
-    severity_nonlocalized: Optional[str] = None
+    sqlstate: str | None = None
+    message_primary: str | None = None
+    message_detail: str | None = None
+    message_hint: str | None = None
+    constraint_name: str | None = None
+    severity: str | None = None
+    severity_nonlocalized: str | None = None
 
     # The host doesn't pass these on.
     column_name = context = datatype_name = internal_position = internal_query = schema_name = None

@@ -8,7 +8,7 @@ raises an error rather than run a statement with the settings of another.
 import os
 import re
 from dataclasses import dataclass, field
-from typing import NamedTuple, Optional
+from typing import NamedTuple
 
 import pumphouse
 
@@ -36,10 +36,10 @@ FORMAT_NAME = re.compile(r"DateStyle|IntervalStyle|Time\s*Zone", re.IGNORECASE)
 class Result(NamedTuple):
     #: Each has a `name` and a `type_oid`.
     columns: list
-    rows: list[list[Optional[str]]]
+    rows: list[list[str | None]]
     command: str
     #: None if the command doesn't count rows.
-    row_count: Optional[int] = None
+    row_count: int | None = None
 
     @property
     def has_rows(self) -> bool:
@@ -59,7 +59,7 @@ class Call:
 
     number: int
     options: dict[str, str]
-    dbname: Optional[str] = None
+    dbname: str | None = None
     #: For each setting, the session that has changed it last.
     changed_by: dict[str, "Session"] = field(default_factory=dict)
 
@@ -82,7 +82,7 @@ class Session:
         #: For each setting that the connection has changed, the statement and its parameters.
         self.settings: dict[str, tuple] = {}
         #: `settings` at each savepoint, and under None at the start of the transaction.
-        self.saved_settings: dict[Optional[str], dict] = {}
+        self.saved_settings: dict[str | None, dict] = {}
         #: The last call in which we have repeated `settings`.
         self.call_number = None
 
@@ -139,14 +139,14 @@ class Session:
         row_count = result.row_count if result.command in COUNTING else None
         return Result(result.columns, result.rows, result.command, row_count)
 
-    def ask(self, statement: str, parameters: list[Parameter] = ()) -> Optional[str]:
+    def ask(self, statement: str, parameters: list[Parameter] = ()) -> str | None:
         """Returns one fact about the server. Unlike `run`, it also works while another connection has a transaction."""
         if not pumphouse._host.is_in_call:
             raise InterfaceError("the server can't be asked while the handler is imported; do that in its function")
         self.join_call()
         return query(statement, parameters).rows[0][0]
 
-    def setting(self, name: str) -> Optional[str]:
+    def setting(self, name: str) -> str | None:
         if name in FORMATS and not Session.has_changed_formats:
             return FORMATS[name]
         return self.ask("SELECT current_setting($1, true)", [(TEXT, name)])
