@@ -5,7 +5,6 @@ It ignores that its thread doesn't start, and would wait ten seconds after each 
 
 import os
 
-
 MAX_WAITING_SPANS = 1000
 
 

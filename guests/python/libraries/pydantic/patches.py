@@ -7,7 +7,6 @@ no fields: they would accept every message, and drop its data.
 import typing
 from annotationlib import Format, call_annotate_function, get_annotate_from_class_namespace
 
-
 #: Newer versions of Python add these to a class. pydantic would take them for private attributes of the model.
 CLASS_INTERNALS = {"__classdictcell__", "__firstlineno__", "__static_attributes__"}
 
