@@ -48,7 +48,15 @@ pub(crate) const OTHERS: Schedule = Schedule {
         Stage { concurrency: 1, jobs: &["kafka/", "sandbox/", "hostile/"] },
         Stage {
             concurrency: 2,
-            jobs: &["rocketmq/", "bench/", "e2e/libraries", "rabbitmq/", "pgmq/", REMAINING],
+            jobs: &[
+                "rocketmq/",
+                "bench/",
+                "e2e/libraries",
+                "e2e/runtimes",
+                "rabbitmq/",
+                "pgmq/",
+                REMAINING,
+            ],
         },
     ],
     background: &["lint", "guests", "documentation", "test-config/"],
