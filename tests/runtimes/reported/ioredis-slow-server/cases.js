@@ -1,16 +1,11 @@
 // The handler stops waiting for a slow write. Redis must still get that write only once.
 import Redis from "ioredis";
 
-// Writes first, and answers 200 ms later. A blocking command wouldn't do: Redis drops it if its connection closes.
+// Writes first, and then keeps Redis busy for a moment. It counts, because Redis's clock stands still in a script. A
+// blocking command wouldn't do: Redis drops it if its connection closes.
 const SLOW_INCREMENT = `
-  local function now()
-    local time = redis.call("TIME")
-    return time[1] * 1000 + time[2] / 1000
-  end
-
   local count = redis.call("INCR", KEYS[1])
-  local deadline = now() + 200
-  while now() < deadline do end
+  for _ = 1, 30000000 do end
   return count
 `;
 
