@@ -322,8 +322,8 @@ class _TestHost:
     secret = setting = staticmethod(os.getenv)
     hold = staticmethod(holds_for_test.append)
 
-    def advice(self, name):
-        return f"; in tests, set the environment variable {name}"
+    def advice(self, variable):
+        return f"; in tests, set the environment variable {variable}"
 
     def fetch(self, method, url, headers, body, timeout):
         raise FetchError("tests don't send requests; replace fetch with unittest.mock.patch")
