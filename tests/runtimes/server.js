@@ -59,6 +59,8 @@ async function answer(request, response) {
         .setHeader("x-length", headers["content-length"] ?? "none")
         .setHeader("x-note", headers["x-note"] ?? "")
         .end(body);
+    case "/empty":
+      return response.writeHead(204).end();
     case "/notes":
       if (method === "POST") notes.push(body.length);
       return response.end(notes.join(" "));

@@ -1,4 +1,7 @@
-"""Code that works in an ordinary Python, and must work in a handler. Each function checks its own result."""
+"""What only a handler does, so that there is no real runtime to compare with. Each function checks its own result.
+
+Code that must behave as in CPython belongs in tests/runtimes/cases.
+"""
 
 import asyncio
 import os
@@ -69,20 +72,6 @@ def new_syntax():
     from new_syntax import Box
 
     assert Box().label({"id": 7}) == ("7", ({"id": 7},))
-
-
-def files():
-    import shutil
-    import tempfile
-    from pathlib import Path
-
-    with tempfile.TemporaryDirectory() as folder:
-        assert "def files" in Path(shutil.copy2("checks.py", folder)).read_text()
-    with tempfile.NamedTemporaryFile() as file:
-        file.write(LARGE)
-        file.seek(0)
-        assert file.read() == LARGE
-    assert not os.path.exists(folder) and not os.path.exists(file.name)
 
 
 def snapshot():
@@ -234,23 +223,6 @@ def threads():
         threading.Event().wait()
 
 
-def one_connection_for_many_requests():
-    import http.client
-
-    connection = http.client.HTTPConnection(os.environ["SERVER"])
-
-    def send(*request):
-        connection.request(*request)
-        response = connection.getresponse()
-        return response.status, response.read(), response.headers.get_all("set-cookie")
-
-    assert send("HEAD", "/cookies") == (200, b"", ["a=1", "b=2"])
-    assert send("GET", "/cookies") == (200, b"two", ["a=1", "b=2"])
-    assert send("GET", "/empty") == (204, b"", None)
-    assert send("POST", "/echo", LARGE, {"Expect": "100-continue"}) == (200, LARGE, None)
-    assert send("POST", "/echo", iter([b"a\r\n", LARGE, b"0\r\n\r\n"]))[1] == b"a\r\n" + LARGE + b"0\r\n\r\n"
-
-
 def write_request(method, path, body=None, headers=None):
     import http.client
 
@@ -269,11 +241,6 @@ def unread_requests():
 
 def unread_request_without_grant():
     write_request("PUT", "/echo").close()
-
-
-def concurrent_requests():
-    for connection in [write_request("GET", "/pair") for _ in range(2)]:
-        assert connection.getresponse().status == 200
 
 
 def read_timeouts():
@@ -373,7 +340,7 @@ def network_errors():
     from urllib.request import urlopen
 
     with raises(OSError, "needs the header Content-Length"):
-        write_request("GET", "/cookies", iter([b"streamed"]))
+        write_request("GET", "/hello", iter([b"streamed"]))
     with raises(URLError, 'needs a rule like `{ host = "example.com", methods = ["GET"] }`'):
         urlopen("https://example.com")
     with raises(URLError, '`{ host = "http://127.0.0.1:1", methods = ["GET"], private = true }`'):
@@ -432,7 +399,7 @@ def handles_are_returned():
 
     steps = [
         lambda: urlopen(f"{url}/echo", b"text", timeout=60).read(),
-        lambda: urlopen(f"{url}/cookies", timeout=60),
+        lambda: urlopen(f"{url}/hello", timeout=60),
         lambda: fail("timed out", urlopen, f"{url}/never", timeout=0.001),
         lambda: fail("incomplete", urlopen, f"{url}/incomplete", timeout=60),
         lambda: fail("not granted", urlopen, "https://example.com", bytes(200_000), timeout=60),

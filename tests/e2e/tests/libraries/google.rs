@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 
-use pumphouse_e2e::{TestEnv, root, run_within};
+use pumphouse_e2e::{BUILD_TIMEOUT, TestEnv, build_project, root, run_within};
 use pumphouse_test_brokers::{FirestoreEmulator, Google, PubsubEmulator, raw};
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use crate::project::{TIMEOUT, build, expect_acks};
+use crate::project::expect_acks;
 
 const ACCOUNT: &str = "jobs@acme-shop.iam.gserviceaccount.com";
 
@@ -27,10 +27,10 @@ pub(crate) fn compare_requests(project: &Path) {
          grants.http = [{{ host = '*.googleapis.com', methods = ['*'] }}]"
     );
     let mut env = TestEnv::new(&configuration(&pubsub, &grants));
-    let _ = build(&env, project).ok();
+    let _ = build_project(&env, project).ok();
     env.set_vars(&google.variables());
     let host = env.spawn();
-    host.wait_until(TIMEOUT, "a working host", || host.is_working());
+    host.wait_until(BUILD_TIMEOUT, "a working host", || host.is_working());
 
     env.publish("jobs", &json!("hello"));
     expect_acks(&env, &host, 1);
@@ -50,7 +50,7 @@ pub(crate) fn compare_requests(project: &Path) {
     let mut compare = Command::new("python3");
     compare.arg(root().join("tests/libraries/functions-framework/compare.py"));
     compare.arg(project).arg(env.path("native")).arg(env.port().to_string());
-    let output = run_within(TIMEOUT, &mut compare, &input.to_string());
+    let output = run_within(BUILD_TIMEOUT, &mut compare, &input.to_string());
     assert!(output.code == 0, "{}{}", output.stdout, output.stderr);
 }
 
@@ -59,9 +59,9 @@ pub(crate) fn parse_events(project: &Path) {
     let runtime = Runtime::new().expect("a runtime");
     let pubsub = runtime.block_on(PubsubEmulator::start()).expect("Pub/Sub");
     let env = TestEnv::new(&configuration(&pubsub, ""));
-    let _ = build(&env, project).ok();
+    let _ = build_project(&env, project).ok();
     let host = env.spawn();
-    host.wait_until(TIMEOUT, "a working host", || host.is_working());
+    host.wait_until(BUILD_TIMEOUT, "a working host", || host.is_working());
 
     let messages = [
         json!({ "data": "AP/+", "attributes": { "city": "Zürich" }, "orderingKey": "a" }),

@@ -5,11 +5,10 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use pumphouse_e2e::{root, run_within};
+use pumphouse_e2e::{BUILD_TIMEOUT, copy_folder, root, run_within};
 use tempfile::TempDir;
 
 use crate::list::Language;
-use crate::project::TIMEOUT;
 use crate::versions::{self, Versions};
 
 /// Lock files, and the results of earlier builds.
@@ -30,7 +29,7 @@ impl<'a> UpdatedCopy<'a> {
     pub(crate) fn create(language: &'a Language, name: &'a str) -> Self {
         let (original, parent) = (language.path(name), TempDir::new().expect("a folder"));
         let folder = parent.path().join(name);
-        copy(&original, &folder);
+        copy_folder(&original, &folder, &NOT_COPIED);
 
         let pins = versions::pinned(language, &original);
         let latest = pins.keys().map(|package| format!("{package}@latest"));
@@ -91,21 +90,6 @@ fn installed_version(project: &Path, package: &str) -> Option<String> {
     })
 }
 
-fn copy(from: &Path, to: &Path) {
-    if from.is_file() {
-        fs::copy(from, to).expect("a copied file");
-        return;
-    }
-
-    fs::create_dir(to).expect("a folder");
-    for entry in fs::read_dir(from).expect("a project") {
-        let name = entry.expect("a file").file_name();
-        if !NOT_COPIED.iter().any(|it| name == *it) {
-            copy(&from.join(&name), &to.join(&name));
-        }
-    }
-}
-
 fn edit_lines(path: &Path, edit: impl Fn(&str) -> String) {
     let text = fs::read_to_string(path).expect("a list of dependencies");
     let edited: String = text.lines().map(|line| edit(line) + "\n").collect();
@@ -122,6 +106,6 @@ fn with_newer_versions(line: &str) -> String {
 }
 
 fn run(command: &mut Command, folder: &Path) {
-    let output = run_within(TIMEOUT, command.current_dir(folder), "");
+    let output = run_within(BUILD_TIMEOUT, command.current_dir(folder), "");
     assert!(output.code == 0, "{output:#?}");
 }

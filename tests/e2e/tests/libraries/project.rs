@@ -2,17 +2,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
-use pumphouse_e2e::{Host, Output, TestEnv, run_within, shared_user_cache};
+use pumphouse_e2e::{BUILD_TIMEOUT, Host, TestEnv, build_project};
 use pumphouse_test_brokers::{Moto, Postgres};
 use serde_json::{Value, json};
 
 use crate::list::{Language, Library};
 use crate::{COMMON, failures, own_commits, sockets, sql_js};
-
-/// For downloading, building or compiling on a busy machine.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Publishes the name of each library. The handler must acknowledge all of them.
 pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
@@ -34,7 +30,7 @@ pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
     let mut env = TestEnv::with_host("http.ca_file = 'ca.pem'", &configuration);
     fs::write(env.path("ca.pem"), authorities).expect("a file");
     env.set_var("DATABASE_URL", &database_url);
-    let _ = build(&env, folder).ok();
+    let _ = build_project(&env, folder).ok();
 
     let libraries = language.libraries.iter().filter(|it| it.project.as_deref() == Some(project));
     let calls = |library: &Library| vec![json!(library.name); library.calls.unwrap_or(1)];
@@ -80,12 +76,12 @@ fn start_and_run(env: &TestEnv, names: &[Value]) -> Host {
 }
 
 pub(crate) fn expect_acks(env: &TestEnv, host: &Host, messages: usize) {
-    host.wait_until(TIMEOUT, "all answers", || {
+    host.wait_until(BUILD_TIMEOUT, "all answers", || {
         let status = host.status_of("subscriptions", "jobs");
         let count = |name: &str| status[name].as_u64().expect("a count") as usize;
         count("handled") + count("rejected") >= messages
     });
-    host.wait_until_settled(TIMEOUT);
+    host.wait_until_settled(BUILD_TIMEOUT);
 
     let failed = env.peek("failed");
     assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
@@ -128,16 +124,9 @@ pub(crate) fn expect_refusal(language: &Language, library: &Library) {
         fs::write(folder.join(name), text).expect("a file");
     }
 
-    let output = build(&env, &folder);
+    let output = build_project(&env, &folder);
     let expected = library.refused.as_deref().unwrap_or_default();
     assert!(output.code == 1 && output.stderr.contains(expected), "{output:#?}");
-}
-
-pub(crate) fn build(env: &TestEnv, folder: &Path) -> Output {
-    let mut build = env.pumphouse(&["build", "--output"]);
-    build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
-    build.env("XDG_CACHE_HOME", shared_user_cache());
-    run_within(TIMEOUT, &mut build, "")
 }
 
 fn configuration(moto: &Moto, more_grants: &str) -> String {

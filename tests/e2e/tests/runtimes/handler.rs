@@ -4,11 +4,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
-use pumphouse_e2e::{Host, TestEnv, publish_to, run_within, shared_user_cache, wait_until};
+use pumphouse_e2e::{BUILD_TIMEOUT, Host, TestEnv, build_project, publish_to, wait_until};
 use serde_json::{Value, json};
 
 use crate::servers::Servers;
-use crate::side::{BUILD_TIMEOUT, Message, Side, is_lifecycle};
+use crate::side::{Message, Side, is_lifecycle};
 
 /// Longer than the default, so that a busy machine doesn't change a verdict.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -31,10 +31,7 @@ impl<'a> HandlerSide<'a> {
         cases: &[String],
         servers: &Servers,
     ) -> Result<Self, String> {
-        let mut build = env.pumphouse(&["build", "--output"]);
-        build.arg(env.path("handler.wasm")).arg("-C").arg(folder);
-        let output =
-            run_within(BUILD_TIMEOUT, build.env("XDG_CACHE_HOME", shared_user_cache()), "");
+        let output = build_project(env, folder);
         if output.code != 0 {
             assert_eq!(output.code, 1, "the build has crashed: {output:#?}");
             return Err(format!("build: {}", first_error(&output.stderr)));

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use pumphouse_e2e::root;
+use pumphouse_e2e::{copy_folder, root};
 
 /// A folder of projects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,10 +91,10 @@ impl Project {
 
     /// Writes a complete project: the cases, and the code that runs them on each side.
     pub(crate) fn copy_to(&self, folder: &Path) {
-        copy(&sources().join("workers").join(self.language.name()), folder);
-        copy(&sources().join(self.suite.folder()).join(&self.name), folder);
+        copy_folder(&sources().join("workers").join(self.language.name()), folder, &[]);
+        copy_folder(&sources().join(self.suite.folder()).join(&self.name), folder, &[]);
         if self.language == Language::Go {
-            copy(&root().join("guests/go/sdk"), &folder.join("pumphouse"));
+            copy_folder(&root().join("guests/go/sdk"), &folder.join("pumphouse"), &[]);
         }
     }
 }
@@ -104,16 +104,4 @@ fn list_folder(folder: &Path) -> Vec<PathBuf> {
     let mut paths = Vec::from_iter(entries.map(|entry| entry.expect("a file").path()));
     paths.sort();
     paths
-}
-
-fn copy(from: &Path, to: &Path) {
-    if from.is_file() {
-        fs::copy(from, to).expect("a copy");
-        return;
-    }
-
-    fs::create_dir_all(to).expect("a folder");
-    for path in list_folder(from) {
-        copy(&path, &to.join(path.file_name().expect("a name")));
-    }
 }

@@ -9,14 +9,14 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 
-use pumphouse_e2e::run_within;
+use pumphouse_e2e::{BUILD_TIMEOUT, run_within};
 use pumphouse_test_brokers::{install_cpython, install_node};
 use serde::de::DeserializeOwned;
 use tempfile::NamedTempFile;
 
 use crate::project::Language;
 use crate::servers::Servers;
-use crate::side::{BUILD_TIMEOUT, Message, Side, is_lifecycle};
+use crate::side::{Message, Side, is_lifecycle};
 
 /// The prefix of the lines that a worker prints for us. Cases may print anything else.
 const ANSWER: &str = "answer: ";

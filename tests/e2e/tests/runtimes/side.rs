@@ -7,9 +7,6 @@ use serde::Serialize;
 
 use crate::servers::Servers;
 
-/// For downloading, building or compiling on a busy machine.
-pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(20 * 60);
-
 const LIFECYCLE_MESSAGES: usize = 3;
 const PAUSE_BETWEEN_MESSAGES: Duration = Duration::from_millis(500);
 /// Long enough for a real runtime on a busy machine to finish its background work.

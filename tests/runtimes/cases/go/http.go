@@ -3,20 +3,29 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
+	"sync"
 	"time"
 )
 
 func init() {
 	register("http", Cases{
-		"sendsJSONWithToken":  sendsJSONWithToken,
-		"followsRedirect":     followsRedirect,
-		"unpacksGzipResponse": unpacksGzipResponse,
-		"timesOutSlowRequest": timesOutSlowRequest,
+		"sendsJSONWithToken":         sendsJSONWithToken,
+		"followsRedirect":            followsRedirect,
+		"unpacksGzipResponse":        unpacksGzipResponse,
+		"timesOutSlowRequest":        timesOutSlowRequest,
+		"keepsRequestedGzipPacked":   keepsRequestedGzipPacked,
+		"usesTransportWithDialer":    usesTransportWithDialer,
+		"sendsBodiesOfManySizes":     sendsBodiesOfManySizes,
+		"keepsConcurrentBodiesApart": keepsConcurrentBodiesApart,
 	})
 }
 
@@ -61,4 +70,46 @@ func timesOutSlowRequest(Message) any {
 		return "timed out"
 	}
 	return readBody(must(response, err))
+}
+
+func keepsRequestedGzipPacked(Message) any {
+	request := must(http.NewRequest(http.MethodGet, serverURL("/gzip"), nil))
+	request.Header.Set("Accept-Encoding", "gzip")
+	return fmt.Sprintf("%x", readBody(must(http.DefaultClient.Do(request))))
+}
+
+// The AWS SDK has such a transport.
+func usesTransportWithDialer(Message) any {
+	client := http.Client{Transport: &http.Transport{
+		Proxy:           http.ProxyFromEnvironment,
+		DialContext:     (&net.Dialer{}).DialContext,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12},
+	}}
+	return readBody(must(client.Get(serverURL("/echo"))))
+}
+
+// A handler streams the bodies above 64 KiB.
+func sendsBodiesOfManySizes(Message) any {
+	digits := strings.Repeat("0123456789", 30_000)
+	isEchoed := map[int]bool{}
+	for _, size := range []int{0, 1, 64<<10 - 1, 64 << 10, 64<<10 + 1, len(digits)} {
+		isEchoed[size] = post(serverURL("/mirror"), digits[:size]) == digits[:size]
+	}
+	return isEchoed
+}
+
+// The garbage collector runs before each goroutine reads its response.
+func keepsConcurrentBodiesApart(Message) any {
+	var isEchoed [8]bool
+	var group sync.WaitGroup
+	for number := range isEchoed {
+		group.Go(func() {
+			sent := strings.Repeat(fmt.Sprint(number), 1000)
+			response := must(http.Post(serverURL("/mirror"), "text/plain", strings.NewReader(sent)))
+			runtime.GC()
+			isEchoed[number] = readBody(response) == sent
+		})
+	}
+	group.Wait()
+	return isEchoed
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode, Uri};
-use axum::response::{AppendHeaders, IntoResponse, Redirect};
+use axum::response::{AppendHeaders, IntoResponse};
 use axum::routing::{any, get, post};
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::ports::{Handler, Invocation};
@@ -24,10 +24,6 @@ use crate::languages::{self, built};
 
 const MIB: u64 = 1024 * 1024;
 
-/// "hello", packed with gzip.
-const PACKED: &[u8] =
-    b"\x1f\x8b\x08\0\0\0\0\0\0\x03\xcb\x48\xcd\xc9\xc9\x07\0\x86\xa6\x10\x36\x05\0\0\0";
-
 /// Runs each probe in a separate test, and compares its result.
 macro_rules! probes {
     ($($test:ident: $probe:literal => $expected:literal;)+) => {$(
@@ -42,19 +38,13 @@ macro_rules! probes {
 
 probes! {
     a_package_can_send_a_request_while_it_is_initialized: "start" => "hello";
-    the_client_follows_a_redirect: "redirect" => "hello";
-    gzip_is_unpacked: "gzip" => "hello";
-    gzip_stays_packed_if_the_caller_asked_for_it: "packed" => "1f8b";
     query_headers_and_body_arrive: "request" =>
         r#"409 Conflict [a b] /describe?a=%20b ["one", "two"] "Go-http-client/1.1" body"#;
-    a_broker_may_have_a_dialer: "dialer" => "hello";
     a_check_that_the_host_would_skip_is_refused: "refused" => "their own checks of certificates";
     a_denied_request_names_the_grant: "denied" => "HTTP-request-denied: `grants.http`";
     timers_end_a_wait: "timeouts" => "true true true";
     goroutines_send_concurrently: "together" => "40";
     both_bodies_are_streams: "dialogue" => "onetwo";
-    bodies_arrive_on_both_sides_of_each_size_limit: "sizes" => "all equal";
-    concurrent_requests_keep_their_own_bodies: "crowd" => "8 equal";
     headers_keep_their_bytes: "latin1" => r#"["a:\xe9" "" "é"]"#;
     connection_headers_are_dropped_at_every_size: "dropped" => "None None";
     a_wrong_length_fails_the_request: "length" => "ContentLength=3 with Body length 4";
@@ -282,8 +272,6 @@ async fn start_server() -> String {
     };
     let router = Router::new()
         .route("/hello", get("hello"))
-        .route("/redirect", get(Redirect::to("/hello")))
-        .route("/gzip", get(([("content-encoding", "gzip")], PACKED)))
         .route("/describe", any(describe))
         .route("/headers", get(async |headers: HeaderMap| headers))
         .route(

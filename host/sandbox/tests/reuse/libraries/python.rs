@@ -2,19 +2,18 @@
 //! inside the handler.
 
 use std::convert::Infallible;
-use std::sync::{Arc, LazyLock};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path};
-use axum::http::{HeaderMap, StatusCode};
-use axum::response::AppendHeaders;
+use axum::http::HeaderMap;
 use axum::routing::{get, post};
 use futures_util::{StreamExt as _, stream};
 use pumphouse_contract::{FaultKind, Outcome};
 use pumphouse_sandbox::{Grants, HttpGrant, HttpRule, InstancePolicy};
-use tokio::sync::{Barrier, watch};
+use tokio::sync::watch;
 
 use super::Probe;
 use crate::common::description;
@@ -37,7 +36,6 @@ checks! {
     modules_encodings_and_time_zones_load_late: "late_imports",
     an_unusable_import_of_a_library_fails_only_when_it_is_used: "unusable_imports",
     the_handler_may_have_newer_syntax_than_the_build_machine: "new_syntax",
-    bundled_and_temporary_files_work: "files",
     a_library_comes_from_the_snapshot: "snapshot",
     using_a_library_does_not_write_to_the_snapshot: "sharing",
     large_holes_in_the_snapshot_are_split: "large_holes",
@@ -47,8 +45,6 @@ checks! {
     a_publish_to_google_leaves_before_the_ack_or_fails_the_call: "deferred_publishes",
     a_module_that_python_has_removed_is_explained: "removed_modules",
     executors_work_and_threads_fail_clearly: "threads",
-    a_connection_serves_every_kind_of_request: "one_connection_for_many_requests",
-    requests_that_are_written_first_run_concurrently: "concurrent_requests",
     only_large_uploads_are_streamed_and_bodies_stay_complete: "body_sizes",
     a_response_can_be_read_before_its_end: "stalled_response",
     headers_keep_their_bytes_and_cannot_add_others: "header_bytes",
@@ -74,9 +70,6 @@ async fn probe_with_server() -> Probe {
         NOTES.send_modify(|notes| notes.push(body));
         std::future::pending::<()>().await;
     };
-    let barrier = Arc::new(Barrier::new(2));
-    let pair = async move || _ = barrier.wait().await;
-    let cookies = async || (AppendHeaders([("set-cookie", "a=1"), ("set-cookie", "b=2")]), "two");
     let count = async |body: Body| {
         let sizes = body.into_data_stream().map(|piece| piece.unwrap().len());
         sizes.collect::<Vec<_>>().await.iter().sum::<usize>().to_string()
@@ -98,17 +91,15 @@ async fn probe_with_server() -> Probe {
         ([("x-name", headers["x-name"].clone())], headers["x-name"].as_bytes().to_vec())
     };
     let router = Router::new()
-        .route("/cookies", get(cookies))
         .route("/count", post(count))
         .route("/echo", post(async |body: Bytes| body))
-        .route("/empty", get(StatusCode::NO_CONTENT))
         .route("/gzip", post(async |body: Bytes| ([("content-encoding", "gzip")], body)))
         .route("/header", post(header))
+        .route("/hello", get("hello"))
         .route("/incomplete", get(incomplete))
         .route("/large", get(async || vec![0_u8; 30 << 20]))
         .route("/never", get(std::future::pending::<()>))
         .route("/note", post(note))
-        .route("/pair", get(pair))
         .route("/stalled", get(stalled))
         .route("/zeros/{mebibytes}", get(zeros))
         .layer(DefaultBodyLimit::disable());
@@ -118,7 +109,7 @@ async fn probe_with_server() -> Probe {
     tokio::spawn(axum::serve(listener, router).into_future());
 
     let rule = HttpRule {
-        methods: vec!["GET".into(), "HEAD".into(), "POST".into()],
+        methods: vec!["GET".into(), "POST".into()],
         private: true,
         ..HttpRule::parse(&format!("http://{address}")).unwrap()
     };

@@ -42,6 +42,20 @@ def copies_and_renames_files(message):
         return sorted((str(path.relative_to(folder)), path.stat().st_size) for path in folder.rglob("*.csv"))
 
 
+def copies_own_source_file(message):
+    with tempfile.TemporaryDirectory() as folder:
+        first_line = Path(shutil.copy2(__file__, folder)).read_text().splitlines()[0]
+    return first_line, Path(folder).exists()
+
+
+def reads_back_large_temporary_file(message):
+    content = REPORT * 100_000
+    with tempfile.TemporaryFile() as file:
+        file.write(content)
+        file.seek(0)
+        return file.read() == content
+
+
 def compresses_with_gzip(message):
     import gzip
 

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"runtime"
@@ -27,12 +26,8 @@ var (
 
 var httpProbes = map[string]func() string{
 	"start":    func() string { return answerAtStart },
-	"redirect": func() string { return text(http.Get(server + "/redirect")) },
-	"gzip":     func() string { return text(http.Get(server + "/gzip")) },
 	"denied":   func() string { return text(http.Get("https://example.com")) },
-	"packed":   packed,
 	"request":  request,
-	"dialer":   dialer,
 	"refused":  refused,
 	"timeouts": timeouts,
 	"together": together,
@@ -40,8 +35,6 @@ var httpProbes = map[string]func() string{
 	"large":    large,
 	"broken":   broken,
 	"unclosed": unclosed,
-	"sizes":    sizes,
-	"crowd":    crowd,
 	"latin1":   latin1,
 	"dropped":  droppedHeaders,
 	"length":   wrongLength,
@@ -76,12 +69,6 @@ func post(path string, body io.Reader, length int64) (*http.Response, error) {
 	return http.DefaultClient.Do(request)
 }
 
-func packed() string {
-	request := must(http.NewRequest("GET", server+"/gzip", nil))
-	request.Header.Set("Accept-Encoding", "gzip")
-	return fmt.Sprintf("%.2x", text(http.DefaultClient.Do(request)))
-}
-
 // request sends a GET whose body has no known length.
 func request() string {
 	request := must(http.NewRequest("GET", server+"/describe?a=%20b", io.MultiReader(strings.NewReader("body"))))
@@ -89,16 +76,6 @@ func request() string {
 	request.Header.Set("Connection", "close")
 	response := must(http.DefaultClient.Do(request))
 	return fmt.Sprint(response.Status, " ", response.Header["X-Tag"], " ", text(response, nil))
-}
-
-// dialer uses a transport like that of the AWS SDK.
-func dialer() string {
-	client := http.Client{Transport: &http.Transport{
-		Proxy:           http.ProxyFromEnvironment,
-		DialContext:     (&net.Dialer{}).DialContext,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12},
-	}}
-	return text(client.Get(server + "/hello"))
 }
 
 func refused() string {
@@ -165,36 +142,6 @@ func large() string {
 	response := must(http.Post(server+"/echo", "", io.MultiReader(parts...)))
 	defer response.Body.Close()
 	return fmt.Sprint(must(io.Copy(io.Discard, response.Body)) >> 20)
-}
-
-// sizes crosses the limits for a whole request, and for a response without a stream.
-func sizes() string {
-	digits := strings.Repeat("0123456789", 30_000)
-	for _, size := range []int{0, 1, 64<<10 - 1, 64 << 10, 64<<10 + 1, len(digits)} {
-		sent := digits[:size]
-		if echoed := text(http.Post(server+"/echo", "", strings.NewReader(sent))); echoed != sent {
-			return fmt.Sprintf("sent %d bytes, received %d: %.200s", size, len(echoed), echoed)
-		}
-	}
-	return "all equal"
-}
-
-// crowd sends different bodies concurrently, and collects garbage before it reads their echoes.
-func crowd() string {
-	var equal atomic.Int32
-	var group sync.WaitGroup
-	for number := range 8 {
-		group.Go(func() {
-			sent := strings.Repeat(fmt.Sprint(number), 1000)
-			response, err := http.Post(server+"/echo", "", strings.NewReader(sent))
-			runtime.GC()
-			if text(response, err) == sent {
-				equal.Add(1)
-			}
-		})
-	}
-	group.Wait()
-	return fmt.Sprint(equal.Load(), " equal")
 }
 
 func latin1() string {
