@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 
 use crate::errors::ComponentError;
 use crate::settings::SandboxSettings;
@@ -47,7 +47,7 @@ pub(crate) struct ComponentReader {
     /// From just before the first read. A compiler may take long to start, or to answer.
     fingerprint: Option<Fingerprint>,
     has_changed: bool,
-    hasher: Sha256,
+    hasher: Context,
 }
 
 impl ComponentReader {
@@ -60,7 +60,7 @@ impl ComponentReader {
         if size > limit {
             return Err(ComponentError::TooLarge { size, limit });
         }
-        let (file, hasher) = (file.take(size), Sha256::new());
+        let (file, hasher) = (file.take(size), Context::new(&SHA256));
         Ok(Self { file, size, fingerprint: None, has_changed: false, hasher })
     }
 
@@ -80,7 +80,7 @@ impl ComponentReader {
         if self.has_changed || self.remaining() > 0 {
             return Err(ComponentError::FileChanged);
         }
-        Ok(hex::encode(self.hasher.finalize()))
+        Ok(hex::encode(self.hasher.finish()))
     }
 }
 

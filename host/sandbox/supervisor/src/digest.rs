@@ -1,10 +1,12 @@
 //! Digests of components and artifacts.
+//!
+//! These are large, so we use ring. Unlike `sha2`, it has assembly for processors without SHA instructions.
 
-use sha2::{Digest, Sha256};
+use ring::digest::{SHA256, digest};
 
 /// Returns the SHA-256 digest as hexadecimal text.
 pub(crate) fn sha256(bytes: impl AsRef<[u8]>) -> String {
-    hex::encode(Sha256::digest(bytes))
+    hex::encode(digest(&SHA256, bytes.as_ref()))
 }
 
 #[cfg(test)]

@@ -37,22 +37,58 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// `cargo xtask test --all` runs the first seed that has each of these combinations. A broker that isn't
-/// listed gets one run with any features.
-const FIXED_RUNS: [&str; 13] = [
-    "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
-    "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
-    "sqs,isolation,hosts=2,shared-store,reset-tenant",
-    "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
-    "pubsub,isolation,hosts=2,stream,existing-queues,cloud-event,service-accounts,publishes,kill,stop",
-    "rocketmq,isolation,hosts=1,handlers=1,ordered,existing-queues,key=id,stop,pause,rotate-secret",
-    "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive",
-    "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts,alarm,rehearse",
-    "kafka,isolation,hosts=3,no-classic,no-three-servers,ordered,publishes,kill,long-freeze,redrive",
-    "embedded,no-isolation,socket,database,publishes,reuse-keys,rename,rotate-role,test-messages",
-    "embedded,isolation,socket,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
-    "embedded,isolation,database,no-manual-transactions,publishes,kill-worker,freeze-worker,long-freeze-worker",
-    "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
+/// `cargo xtask test --all` runs each of these combinations. A broker that isn't listed gets one run with any
+/// features.
+///
+/// The search for a seed starts at the number. If a new choice has changed what that seed means, the
+/// search can take a minute, so enter the seed that the run prints.
+const FIXED_RUNS: [(u64, &str); 13] = [
+    (
+        14_399,
+        "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
+    ),
+    (
+        3_471,
+        "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
+    ),
+    (5, "sqs,isolation,hosts=2,shared-store,reset-tenant"),
+    (
+        197_743,
+        "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
+    ),
+    (
+        5_695,
+        "pubsub,isolation,hosts=2,stream,existing-queues,cloud-event,service-accounts,publishes,kill,stop",
+    ),
+    (
+        39_219,
+        "rocketmq,isolation,hosts=1,handlers=1,ordered,existing-queues,key=id,stop,pause,rotate-secret",
+    ),
+    (1_969, "pgmq,isolation,hosts=3,shared-store,ordered,publishes,crash-broker,redrive"),
+    (
+        502_732,
+        "rabbitmq,isolation,hosts=2,no-classic,no-three-servers,handlers=2,publishes,crash-broker,kill,restart-hosts,alarm,rehearse",
+    ),
+    (
+        10_165,
+        "kafka,isolation,hosts=3,no-classic,no-three-servers,ordered,publishes,kill,long-freeze,redrive",
+    ),
+    (
+        136_122,
+        "embedded,no-isolation,socket,database,publishes,reuse-keys,rename,rotate-role,test-messages",
+    ),
+    (
+        8_450,
+        "embedded,isolation,socket,no-database,no-shared-store,no-ordered,kill,reload-during-slow-call,redrive,discard",
+    ),
+    (
+        435,
+        "embedded,isolation,database,no-manual-transactions,publishes,kill-worker,freeze-worker,long-freeze-worker",
+    ),
+    (
+        18_401,
+        "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
+    ),
 ];
 
 const MESSAGES: u64 = 180;
@@ -83,23 +119,25 @@ fn main() -> ExitCode {
 fn fixed_trials() -> Vec<Trial> {
     let mut runs = FIXED_RUNS.to_vec();
     for broker in brokers::ALL {
-        if !runs.iter().any(|tags| tags.starts_with(broker.name)) {
-            runs.push(broker.name);
+        if !runs.iter().any(|(_, tags)| tags.starts_with(broker.name)) {
+            runs.push((0, broker.name));
         }
     }
 
-    runs.into_iter().enumerate().map(|(number, tags)| fixed_trial(number, tags)).collect()
+    runs.into_iter()
+        .enumerate()
+        .map(|(number, (seed, tags))| fixed_trial(number, seed, tags))
+        .collect()
 }
 
-/// The search for a seed can take seconds, so only a trial that runs does it.
-fn fixed_trial(number: usize, tags: &'static str) -> Trial {
+fn fixed_trial(number: usize, first_seed: u64, tags: &'static str) -> Trial {
     let group = match tags.split(',').next().unwrap() {
         "embedded" if tags.contains("no-database,no-shared-store") => "quick",
         "embedded" => "postgres",
         broker => broker,
     };
     Trial::test(format!("{group}::run_{number}"), move || {
-        let mut plan = find_plans(0, MESSAGES as usize, tags, 1).remove(0);
+        let mut plan = find_plans(first_seed, MESSAGES as usize, tags, 1).remove(0);
         // These runs must work without root.
         plan.features.has_short_memory = false;
         run_and_check(&plan)

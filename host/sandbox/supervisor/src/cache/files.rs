@@ -5,8 +5,8 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 
+use ring::digest::{Context, SHA256};
 use rustix::fs::{Mode, OFlags};
-use sha2::{Digest, Sha256};
 
 /// The suffix of a file that is still being written.
 pub(super) const TEMPORARY: &str = ".tmp";
@@ -95,12 +95,12 @@ pub(super) fn replace(folder: &Path, name: &str, content: impl Read) -> io::Resu
 /// Returns the size and the digest of what it has copied.
 pub(super) fn copy(source: impl Read, mut target: impl Write) -> io::Result<(u64, String)> {
     let mut source = BufReader::with_capacity(COPY_BUFFER_BYTES, source);
-    let (mut size, mut digest) = (0, Sha256::new());
+    let (mut size, mut digest) = (0, Context::new(&SHA256));
     while !source.fill_buf()?.is_empty() {
         size += source.buffer().len() as u64;
         digest.update(source.buffer());
         target.write_all(source.buffer())?;
         source.consume(source.buffer().len());
     }
-    Ok((size, hex::encode(digest.finalize())))
+    Ok((size, hex::encode(digest.finish())))
 }
