@@ -86,8 +86,8 @@ pub(crate) fn runtimes(arguments: &[&str]) -> Result<()> {
     ensure!(named.len() < 2, "usage: cargo xtask runtimes [--write] [NAME]");
     Build::Full.build_binaries()?;
 
-    let mut suite = Build::Full.cargo(&["test", "--test", "runtimes", "--"]);
-    suite.args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
+    let mut suite = Build::Full.cargo(&["test", "--test", "runtimes"]);
+    suite.arg("--").args(named).env("PUMPHOUSE_BINARY", Build::Full.pumphouse());
     if !writes.is_empty() {
         suite.env("PUMPHOUSE_WRITE_RUNTIMES", "1");
     }

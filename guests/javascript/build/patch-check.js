@@ -71,10 +71,17 @@ function findProblem(library, { name, version, folder, files }, misses) {
 
     // If the file exists but isn't in the bundle, the handler doesn't use that part of the package.
     const isTarget = (file) => patch.file.test(file);
-    if (isTested(library, name) && !files.some(isTarget) && !listFiles(folder).some(isTarget))
+    if (needsFile(library, patch, name) && !files.some(isTarget) && !listFiles(folder).some(isTarget))
       return `lacks a file that we need to patch; ${advice}`;
   }
   return undefined;
+}
+
+/** A patch is for all tested packages, unless its `file` names some of them. */
+function needsFile(library, patch, name) {
+  const pattern = patch.file.source.replaceAll("\\", "");
+  const named = Object.keys(library.tested ?? {}).filter((other) => pattern.includes(`/${other}/`));
+  return named.length > 0 ? named.includes(name) : isTested(library, name);
 }
 
 /** Leaves out the packages that are installed inside this one. */
