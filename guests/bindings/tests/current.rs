@@ -42,8 +42,10 @@ fn the_bindings_of_the_test_handlers_are_current() {
         check(&format!("{package}/src/bindings.rs"), &generate(&[wit], world, Opts::default()));
     }
 
-    let paths = ["../wit/internal/google.wit", "testing/random/wit/world.wit"];
+    let paths = ["../wit", "../wit/internal/google.wit", "testing/random/wit/world.wit"];
     check("testing/random/src/google/bindings.rs", &generate(&paths, "google", Opts::default()));
+    let background = generate(&paths, "background", Opts::default());
+    check("testing/random/src/background/bindings.rs", &background);
 
     let paths = ["../wit", "testing/settings/wit/world.wit"];
     check("testing/settings/src/bindings.rs", &generate(&paths, "settings", Opts::default()));

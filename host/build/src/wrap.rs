@@ -1,5 +1,6 @@
 //! Turns a module from a C or Go compiler into a component.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, anyhow, bail};
@@ -13,23 +14,20 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::wit;
 
-/// The interfaces that a module may use. The component imports only those that the module imports.
-/// But a module must have all exports of its world, so there are two.
-const WORLDS: &str = "
+/// The start of the world for a module. The component imports only the interfaces that the module
+/// imports. But a module must have all exports of its world, so the optional ones are added later.
+const WORLD_START: &str = "
     package pumphouse:wrap;
 
-    world without-loader {
+    world module {
         include pumphouse:worlds/middleware;
         import pumphouse:load/loader@1.0.0;
+        import pumphouse:background/last-call@1.0.0;
         import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
-        import pumphouse:requests/client@1.0.0;
-    }
+        import pumphouse:requests/client@1.0.0;";
 
-    world with-loader {
-        include without-loader;
-        export pumphouse:load/loader@1.0.0;
-    }";
+const OPTIONAL_EXPORTS: [&str; 2] = ["pumphouse:load/loader@", "pumphouse:background/last-call@"];
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];
@@ -47,7 +45,7 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
     }
 
     let mut module = without_debug_info(module)?;
-    let (resolve, world) = world(choose_world(&module)?)?;
+    let (resolve, world) = world(&optional_exports(&module)?)?;
     embed_component_metadata(&mut module, &resolve, world, StringEncoding::UTF8)?;
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
 }
@@ -61,17 +59,17 @@ fn is_go_program(module: &[u8]) -> bool {
 }
 
 /// Refuses a module with other exports for Pumphouse, because the component would silently lack them.
-fn choose_world(module: &[u8]) -> Result<&'static str> {
-    let mut world = "without-loader";
+fn optional_exports(module: &[u8]) -> Result<BTreeSet<&'static str>> {
+    let mut found = BTreeSet::new();
     // The canonical ABI has several spellings, but each contains the name of the interface.
     for name in exports(module).filter(|name| name.contains("pumphouse:")) {
-        if name.contains("pumphouse:load/loader@") {
-            world = "with-loader";
+        if let Some(export) = OPTIONAL_EXPORTS.into_iter().find(|export| name.contains(export)) {
+            found.insert(export);
         } else if !name.contains("pumphouse:handler/incoming-handler@") {
             bail!("it exports {name:?}, which this release would never call");
         }
     }
-    Ok(world)
+    Ok(found)
 }
 
 fn exports(module: &[u8]) -> impl Iterator<Item = &str> {
@@ -105,16 +103,19 @@ fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
     Ok(kept)
 }
 
-fn world(name: &str) -> Result<(Resolve, WorldId)> {
-    let parse = |(path, text)| {
+fn world(optional_exports: &BTreeSet<&str>) -> Result<(Resolve, WorldId)> {
+    let exports = String::from_iter(optional_exports.iter().map(|it| format!("export {it}1.0.0;")));
+    let world = format!("{WORLD_START} {exports} }}");
+
+    let parse = |(path, text): (&str, &str)| {
         UnresolvedPackageGroup::parse(Path::new(path), text)
             .map_err(|(_, error)| anyhow!("{path}: {error}"))
     };
     let dependencies = wit::packages().into_iter().map(parse).collect::<Result<_>>()?;
 
     let mut resolve = Resolve::default();
-    let package = resolve.push_groups(parse(("worlds.wit", WORLDS))?, dependencies)?;
-    let world = resolve.select_world(&[package], Some(name))?;
+    let package = resolve.push_groups(parse(("world.wit", &world))?, dependencies)?;
+    let world = resolve.select_world(&[package], Some("module"))?;
     Ok((resolve, world))
 }
 
@@ -145,14 +146,20 @@ mod tests {
         let choose = |name: &str| {
             let (mut module, mut section) = (Module::new(), ExportSection::new());
             module.section(section.export(name, ExportKind::Func, 0));
-            choose_world(&module.finish()).map_err(|error| error.to_string())
+            let found = optional_exports(&module.finish());
+            found.map(String::from_iter).map_err(|error| error.to_string())
         };
 
-        assert_eq!(choose("pumphouse:handler/incoming-handler@1.0.0#handle"), Ok("without-loader"));
-        assert_eq!(choose("pumphouse:load/loader@1.0.0#load"), Ok("with-loader"));
-        assert_eq!(choose("cm32p2|pumphouse:load/loader@1|load"), Ok("with-loader"));
+        for (name, expected) in [
+            ("pumphouse:handler/incoming-handler@1.0.0#handle", ""),
+            ("pumphouse:load/loader@1.0.0#load", "pumphouse:load/loader@"),
+            ("cm32p2|pumphouse:load/loader@1|load", "pumphouse:load/loader@"),
+            ("pumphouse:background/last-call@1.0.0#run", "pumphouse:background/last-call@"),
+        ] {
+            assert_eq!(choose(name).as_deref(), Ok(expected));
+        }
         assert!(choose("pumphouse:later/hook@1.0.0#run").unwrap_err().contains("never call"));
-        world("with-loader").unwrap();
+        world(&OPTIONAL_EXPORTS.into()).unwrap();
     }
 
     #[test]

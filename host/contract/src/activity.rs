@@ -20,10 +20,11 @@ pub struct Activity {
     pub failed_requests: Vec<FailedRequest>,
 }
 
-/// Recent requests of a handler that have failed in the same way, whatever their calls answered.
+/// Recent requests or background work of a handler that have failed in the same way, whatever their
+/// calls answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedRequest {
-    /// Whether the handler lacks a grant. Otherwise, a server has failed.
+    /// Whether the handler lacks a grant. Otherwise, a server or background work has failed.
     pub is_denied: bool,
     /// Names the server or the grant, and says what to change. Has no secrets.
     pub detail: String,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::isolation::{IsolationStatus, WorkerStatus};
-use crate::{CallReport, FaultKind, Outcome};
+use crate::{CallReport, CallUsage, FaultKind, Outcome};
 
 /// The resources that a tenant or a handler has used since the host started. All numbers only
 /// increase, except `instances` and `memory_recent_peak`.
@@ -22,6 +22,8 @@ pub struct Usage {
     pub faults: [u64; FaultKind::ALL.len()],
     /// Calls that a shutdown aborted. `calls` doesn't include them.
     pub dropped: u64,
+    /// How often background work has failed or was cut off.
+    pub background_failures: u64,
     /// The total duration of `calls`, from handing each to its worker until its end.
     pub duration: Duration,
     /// The duration of the longest call.
@@ -36,9 +38,9 @@ pub struct Usage {
     pub memory_recent_peak: u64,
     /// Calls of host functions.
     pub host_calls: u64,
-    /// The sum of [`CallUsage::bytes_in`](crate::CallUsage::bytes_in).
+    /// The sum of [`CallUsage::bytes_in`].
     pub bytes_in: u64,
-    /// The sum of [`CallUsage::bytes_out`](crate::CallUsage::bytes_out).
+    /// The sum of [`CallUsage::bytes_out`].
     pub bytes_out: u64,
     /// Lines that were written to the host's log.
     pub log_lines: u64,
@@ -109,6 +111,7 @@ impl Usage {
             rejects: with(self.rejects, other.rejects),
             faults,
             dropped: with(self.dropped, other.dropped),
+            background_failures: with(self.background_failures, other.background_failures),
             duration: time(self.duration, other.duration),
             cpu: time(self.cpu, other.cpu),
             waited: time(self.waited, other.waited),
@@ -137,7 +140,11 @@ impl Usage {
             }
         }
 
-        let usage = &ended.usage;
+        self.add_resources(&ended.usage);
+    }
+
+    /// Adds what a call has used, without counting the call.
+    pub fn add_resources(&mut self, usage: &CallUsage) {
         self.cpu += usage.cpu;
         self.memory_peak = self.memory_peak.max(usage.memory_peak);
         self.host_calls += usage.host_calls;

@@ -119,6 +119,12 @@ impl Line {
         self.value[name].as_u64()
     }
 
+    /// Whether the field is `true`.
+    #[must_use]
+    pub fn flag(&self, name: &str) -> bool {
+        self.value[name] == true
+    }
+
     /// The time of the line.
     #[must_use]
     pub fn at(&self) -> Timestamp {

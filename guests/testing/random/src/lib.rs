@@ -2,9 +2,10 @@
 //!
 //! Each call writes a row, publishes an event and uses a socket, if its settings say so. Only then
 //! does it fail as its message says, so that the host has something to undo. It logs `began` first,
-//! and `succeeded` before it acknowledges.
+//! and `succeeded` before it acknowledges. As background work, it later logs `flushed`.
 #![cfg(target_family = "wasm")]
 
+mod background;
 #[rustfmt::skip]
 #[path = "../../requests/src/bindings.rs"]
 mod bindings;
@@ -38,6 +39,7 @@ pumphouse_sdk::handler!(handle);
 type Result<T> = std::result::Result<T, pumphouse_sdk::Failure>;
 
 fn handle(message: Message) -> Result<Outcome> {
+    background::flush();
     let body = read_body(&message)?;
     let call = describe_call(&message, &body)?;
     let text = serde_json::to_string(&call)?;
@@ -97,6 +99,7 @@ fn handle(message: Message) -> Result<Outcome> {
     if let Ok(queue_url) = env::var("DELETES_FROM") {
         delete_message(&queue_url, body.number)?;
     }
+    background::log_later(text);
     Ok(Outcome::ack())
 }
 

@@ -16,7 +16,7 @@ use pumphouse_dead_letters::DeadLetterService;
 use pumphouse_pump::Stopped;
 use pumphouse_store::dead_letters::DeadLetters;
 use tokio::sync::Mutex;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -168,16 +168,28 @@ impl Host {
         tracing::error!("state folder removed or replaced: stopping");
     }
 
-    /// Stops receiving, waits up to `host.shutdown_timeout` for running calls and jobs, and closes
-    /// the connections. The result says whether all messages were settled.
+    /// Stops receiving, waits up to `host.shutdown_timeout` for running calls, jobs and last calls,
+    /// and closes the connections. The result says whether all messages were settled.
     pub async fn stop(&self) -> Stopped {
         self.services.registry.closing.cancel();
         let _changing = self.changing.lock().await;
+        let deadline = Instant::now() + self.services.registry.shutdown_timeout;
         let is_settled = self.drain().await;
+        self.finish_background_work(deadline).await;
         join(self.close(), self.services.pumps.databases.close()).await;
 
         tracing::info!(clean = is_settled, "pumphouse stopped");
         Stopped { clean: is_settled && self.lock.is_held() }
+    }
+
+    /// Gives the handlers' instances their last calls.
+    async fn finish_background_work(&self, deadline: Instant) {
+        let last_calls = timeout_at(deadline, self.services.sandbox.finish_background_work());
+        let finished = self.aborted.run_until_cancelled(last_calls).await;
+        if !matches!(finished, Some(Ok(()))) {
+            let active = self.services.registry.active();
+            active.handlers.values().for_each(|handler| handler.loaded.cancel_last_calls());
+        }
     }
 
     /// Flushes the store, ends the background tasks, and closes the connections to the brokers.

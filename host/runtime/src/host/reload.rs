@@ -163,6 +163,7 @@ fn apply(
     let old = registry.active();
     old.connections.release_unused(&new.connections);
     log_grant_changes(&changes.handlers, &old.config, &new.config);
+    cancel_revoked_last_calls(&changes.handlers, &old, &new.config);
     registry.set_active(new);
     // Secrets may have changed while the new handlers were loaded.
     services.update_handlers();
@@ -171,6 +172,20 @@ fn apply(
     outdated.filter_map(|name| old.handlers.get(name)).for_each(|handler| handler.unload());
     registry.warn_about_unread_queues();
     log_changes(changes);
+}
+
+/// A handler's old instances still have its old grants, so they must not run again if it has lost one.
+fn cancel_revoked_last_calls(handlers: &Delta, old: &ActiveConfig, new: &Config) {
+    for name in handlers.restarted.iter().chain(&handlers.stopped) {
+        let Some(before) = old.config.handlers.get(name) else { continue };
+        let is_revocation = new.handlers.get(name).is_none_or(|after| {
+            let (before, after) = (before.list_permissions(), after.list_permissions());
+            before.difference(&after).any(|permission| !permission.starts_with("settings."))
+        });
+        if is_revocation && let Some(handler) = old.handlers.get(name) {
+            handler.loaded.cancel_last_calls();
+        }
+    }
 }
 
 fn log_grant_changes(handlers: &Delta, old: &Config, new: &Config) {

@@ -75,7 +75,9 @@ impl Logged {
     fn new_usage(&mut self, name: &str, usage: &Usage) -> Option<Usage> {
         let before = self.0.insert(name.to_owned(), *usage).unwrap_or_default();
         let new = usage.since(&before);
-        (new.calls > 0 || new.dropped > 0 || new.log_dropped > 0).then_some(new)
+        // A last call may only have made requests.
+        let has_run = new.calls > 0 || new.dropped > 0 || new.host_calls > 0;
+        (has_run || new.log_dropped > 0).then_some(new)
     }
 }
 

@@ -20,7 +20,7 @@ mod start;
 /// Answers each inspection with the summary of a small component, but never finishes a compilation.
 fn endless_compiler() -> pumphouse_runtime::WorkerProgram {
     let no_bundle = r"A\0\0\0\0\0\0\0\0";
-    let summary = r"A\011\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";
+    let summary = r"A\012\0\0\0\0\0\0\0\0\0\0\001\377\377\377\177\0\0";
     let line =
         format!("[ $7 = 0 ] && exec sleep 600; cat > /dev/null; printf '{no_bundle}{summary}'");
     let arguments = ["-c", &line, "worker"].map(Into::into).into();

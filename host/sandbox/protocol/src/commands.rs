@@ -26,6 +26,8 @@ pub const EXIT_NO_THREADS: u8 = 75;
 
 /// How long a call may wait in its worker before its deadline starts.
 pub const MAX_START_DELAY: Duration = Duration::from_millis(500);
+/// The time limit of a last call, unless `limits.deadline` is shorter.
+pub const MAX_LAST_CALL_TIME: Duration = Duration::from_secs(10);
 
 /// The first frame. The worker confines itself and answers with `Event::Ready`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -130,12 +132,21 @@ pub struct CallData {
 /// What a call does with its instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// Passes it a message, and drops it.
+    /// Passes it a message. Keeps it only for its last call.
     HandleOnce,
     /// Passes it a message, and keeps it for the next one if it is healthy.
     HandleAndKeep,
     /// Only starts it. The answer `ack` means that it has started.
     CheckStart,
+    /// Lets it finish its background work, and drops it. The answer `ack` means that it has finished.
+    LastCall,
+}
+
+impl Purpose {
+    /// How long the call may take, for a handler with this `limits.deadline`.
+    pub fn time_limit(self, deadline: Duration) -> Duration {
+        if self == Self::LastCall { deadline.min(MAX_LAST_CALL_TIME) } else { deadline }
+    }
 }
 
 /// An [`Invocation`] whose effects stay in the host.

@@ -45,6 +45,8 @@ pub struct Summary {
     pub profile: Profile,
     /// Whether its instances are reused, unless `reuse_instances` says otherwise.
     pub reuses_instances: bool,
+    /// Whether its instances take a last call.
+    pub has_last_call: bool,
     /// The size of its largest memory when an instance starts, in pages.
     pub memory_pages: u64,
     /// The size of its code, with which the file starts. Bundled files may follow.

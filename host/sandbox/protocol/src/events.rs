@@ -237,6 +237,11 @@ pub struct Answer {
     pub is_late: bool,
     /// Whether the worker has kept the instance for another call.
     pub keeps_instance: bool,
+    /// Whether the instance must get no more messages, only its last call.
+    pub is_spent: bool,
+    /// The time until the instance's next background work is due. It only decides whether a loss is
+    /// reported, and which of the tenant's own instances gives up its connections.
+    pub next_due: Option<Duration>,
 }
 
 /// Why a call has no outcome. The supervisor escapes and shortens the texts.
@@ -311,6 +316,9 @@ pub enum LogEntry {
         /// What the worker claims to have seen.
         failure: ServerFailure,
     },
+    /// Work that doesn't belong to the call's message has failed, with this error. The handler's
+    /// status shows the latest ones. The tenant's rate limit applies to the operator's log.
+    BackgroundFailure(String),
 }
 
 /// The levels of `wasi:logging`.

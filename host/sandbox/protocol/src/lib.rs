@@ -20,8 +20,8 @@ mod spec;
 
 pub use bounded::Bounded;
 pub use commands::{
-    CallData, Command, EXIT_NO_THREADS, IdentityData, InvocationData, MAX_START_DELAY, Object,
-    Purpose, Reply, Setup, TENANT_ARGUMENT, VersionData,
+    CallData, Command, EXIT_NO_THREADS, IdentityData, InvocationData, MAX_LAST_CALL_TIME,
+    MAX_START_DELAY, Object, Purpose, Reply, Setup, TENANT_ARGUMENT, VersionData,
 };
 pub use events::{
     Answer, Event, FaultData, Lines, LoadError, LogEntry, LogLevel, MAX_EVENT_BYTES,
@@ -31,6 +31,7 @@ pub use events::{
 pub use frame::{Id, encode, read_frame};
 pub use linked::LinkedWorker;
 pub use profile::{
-    LOAD_EXPORT, MAX_LIMITS, PAGE_BYTES, PoolSizes, Profile, ProfileLimits, check_initial_memory,
+    LAST_CALL_EXPORT, LOAD_EXPORT, MAX_LIMITS, PAGE_BYTES, PoolSizes, Profile, ProfileLimits,
+    check_initial_memory,
 };
 pub use spec::{MIN_SECRET_BYTES, VersionGrants, VersionSpec, can_be_variable};

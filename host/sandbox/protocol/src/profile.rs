@@ -7,6 +7,8 @@ use crate::common::format_size;
 /// The name of an optional export, without its version. With it, the runtimes for Python and
 /// JavaScript import the handler's modules, which they otherwise do for the first message.
 pub const LOAD_EXPORT: &str = "pumphouse:load/loader";
+/// The name of the optional export with which an instance finishes its background work.
+pub const LAST_CALL_EXPORT: &str = "pumphouse:background/last-call";
 
 const MIB: usize = 1024 * 1024;
 /// The size of a page of linear memory.

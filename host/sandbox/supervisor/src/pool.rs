@@ -4,6 +4,9 @@
 //! outcome or an error. Any other fault, or a cancellation, drops it. An idle instance keeps its
 //! slot in the pool until another call needs the slot. Starting an interpreter is expensive, so a
 //! slot only moves to another handler if that is fairer. See docs/adr/0014.
+//!
+//! Dropping a slot gives its instance a last call, which keeps the slot until it ends. Only a lack of
+//! memory and a shutdown `discard` an instance without one.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -24,6 +27,8 @@ use crate::workers::RemoteInstance;
 
 /// How long an idle instance stays while other work needs its memory.
 pub(crate) const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
+/// If a call needs the slot of another tenant's idle instance, that gets only this long for its last call.
+const MAX_WAIT_FOR_OTHER_TENANT: Duration = Duration::from_millis(250);
 
 /// The instances of one kind of guest (a `Profile`), for all handlers and in all workers.
 pub(crate) struct Pool {
@@ -85,15 +90,21 @@ impl Pool {
     }
 
     /// Waits until the tenant may create an instance, or another of its calls hands over a slot.
-    /// Drops idle instances if that helps.
+    /// Ends idle instances if that helps.
     async fn acquire(&self, group: &Arc<InstanceGroup>) -> InstanceSlot {
         let mut permit = Permit::new(self.semaphore.clone(), group.tenant());
-        let mut handed_over = None;
+        let (mut handed_over, mut eviction) = (None, None::<oneshot::Receiver<()>>);
         let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances. While this call waits, no instance becomes idle whose slot it
-            // could use.
-            while acquired.is_pending() && self.evict_for(group.tenant()).is_some() {
+            // Evict idle instances, each after the last call of the one before. While this call
+            // waits, no instance becomes idle whose slot it could use.
+            while acquired.is_pending()
+                && eviction.as_mut().is_none_or(|done| Pin::new(done).poll(cx).is_ready())
+            {
+                eviction = self.evict_for(group.tenant());
+                if eviction.is_none() {
+                    break;
+                }
                 acquired = permit.poll_acquire(cx);
             }
             if acquired.is_pending() && handed_over.is_none() {
@@ -118,8 +129,11 @@ impl Pool {
     }
 
     /// Keeps an instance, hands its slot to a waiting call, or drops it to free the slot.
-    pub(crate) fn release(&self, mut slot: InstanceSlot) {
+    pub(crate) fn release(&self, slot: InstanceSlot) {
         if !slot.memory.as_ref().is_none_or(InstanceReservation::try_keep) {
+            return slot.discard();
+        }
+        if !slot.is_reusable() {
             return;
         }
 
@@ -134,11 +148,14 @@ impl Pool {
 
         drop(idle);
         let Some(call) = self.next_call(&slot.group) else { return };
-        if !slot.belongs_to(&call.group) {
-            slot.move_to(call.group);
+        // If the call has just stopped waiting, `send` frees the slot.
+        if slot.belongs_to(&call.group) {
+            return drop(call.slot.send(slot));
         }
-        // If the call has just stopped waiting, this frees the slot.
-        drop(call.slot.send(slot));
+        slot.end_instance(move |mut slot| {
+            slot.move_to(call.group);
+            drop(call.slot.send(slot));
+        });
     }
 
     /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
@@ -155,27 +172,45 @@ impl Pool {
         Some(waiting.remove(index))
     }
 
-    /// Removes the instance that was idle longest. If the tenant has reached its own limit, only
-    /// its instances help.
-    fn evict_for(&self, tenant: usize) -> Option<IdleInstance> {
+    /// Ends the instance that was idle longest. If the tenant has reached its own limit, only its
+    /// instances help. Returns a channel that closes when the slot is free.
+    fn evict_for(&self, tenant: usize) -> Option<oneshot::Receiver<()>> {
         let any_tenant = self.semaphore.limited_by(tenant) == LimitedBy::Host;
         let mut idle = self.idle.lock();
         let index =
             idle.iter().position(|entry| any_tenant || entry.slot.group.tenant() == tenant)?;
-        Some(idle.remove(index))
+        let mut slot = idle.remove(index).slot;
+        drop(idle);
+
+        if slot.group.tenant() != tenant
+            && let Some(instance) = &mut slot.instance
+        {
+            instance.max_last_call_time = MAX_WAIT_FOR_OTHER_TENANT;
+        }
+        let (done, eviction) = oneshot::channel();
+        slot.end_instance(move |slot| drop((slot, done)));
+        Some(eviction)
     }
 
-    pub(crate) fn drop_expired(&self, idle_timeout: Duration) {
-        self.drop_idle_if(|entry| entry.since.elapsed() >= idle_timeout);
+    /// Ends the instances that have been idle for this long, or that should get no more messages.
+    pub(crate) fn end_expired(&self, idle_timeout: Duration) {
+        drop(self.take_idle_if(|IdleInstance { slot, since }| {
+            since.elapsed() >= idle_timeout
+                || !slot.is_reusable()
+                || slot.instance.as_ref().is_some_and(RemoteInstance::has_surplus_connections)
+        }));
     }
 
-    pub(crate) fn drop_all_idle(&self) {
-        self.drop_idle_if(|_| true);
+    pub(crate) fn end_idle_of(&self, tenant: usize) {
+        drop(self.take_idle_if(|entry| entry.slot.group.tenant() == tenant));
     }
 
-    fn drop_idle_if(&self, matches: impl Fn(&IdleInstance) -> bool) {
-        let removed: Vec<_> = self.idle.lock().extract_if(.., |entry| matches(entry)).collect();
-        drop(removed);
+    pub(crate) fn discard_all_idle(&self) {
+        self.take_idle_if(|_| true).into_iter().for_each(|entry| entry.slot.discard());
+    }
+
+    fn take_idle_if(&self, matches: impl Fn(&IdleInstance) -> bool) -> Vec<IdleInstance> {
+        self.idle.lock().extract_if(.., |entry| matches(entry)).collect()
     }
 }
 
@@ -187,7 +222,7 @@ impl IdleInstances for Pool {
         });
         let removed = index.map(|index| idle.remove(index));
         drop(idle);
-        removed.is_some()
+        removed.map(|entry| entry.slot.discard()).is_some()
     }
 }
 
@@ -199,14 +234,15 @@ pub(crate) struct InstanceSlot {
     is_counted: bool,
     /// `None` only while the call waits for it.
     pub(crate) memory: Option<InstanceReservation>,
-    _permit: Permit,
+    /// Shared with the instance's last call, which may outlive the slot.
+    permit: Arc<Permit>,
     group: Arc<InstanceGroup>,
 }
 
 impl InstanceSlot {
     fn new(permit: Permit, group: Arc<InstanceGroup>) -> Self {
         group.slots.fetch_add(1, Relaxed);
-        Self { instance: None, is_counted: false, memory: None, _permit: permit, group }
+        Self { instance: None, is_counted: false, memory: None, permit: Arc::new(permit), group }
     }
 
     /// Begins a call. Returns the instance if there is one.
@@ -225,7 +261,25 @@ impl InstanceSlot {
         Arc::ptr_eq(&self.group, group)
     }
 
-    /// Drops the instance, and gives the slot to another group of the same tenant.
+    fn is_reusable(&self) -> bool {
+        self.instance.as_ref().is_some_and(RemoteInstance::is_reusable)
+    }
+
+    /// Frees the slot without a last call.
+    fn discard(mut self) {
+        self.instance = None;
+    }
+
+    /// Passes the empty slot to `then`, after its instance's last call.
+    fn end_instance(mut self, then: impl FnOnce(Self) + Send + 'static) {
+        let (instance, memory) = (self.instance.take(), self.memory.take());
+        match instance {
+            Some(instance) => instance.end(memory, move || then(self)),
+            None => then(self),
+        }
+    }
+
+    /// Gives an empty slot to another group of the same tenant.
     fn move_to(&mut self, group: Arc<InstanceGroup>) {
         self.leave_group();
         group.slots.fetch_add(1, Relaxed);
@@ -233,7 +287,6 @@ impl InstanceSlot {
     }
 
     fn leave_group(&mut self) {
-        self.instance = None;
         self.memory = None;
         self.group.slots.fetch_sub(1, Relaxed);
         if std::mem::take(&mut self.is_counted) {
@@ -245,11 +298,15 @@ impl InstanceSlot {
 impl Drop for InstanceSlot {
     fn drop(&mut self) {
         // The instance must be gone before its slot counts as free.
+        if let Some(instance) = self.instance.take() {
+            let permit = self.permit.clone();
+            instance.end(self.memory.take(), move || drop(permit));
+        }
         self.leave_group();
     }
 }
 
-/// Keeps the idle instances of one version. Dropping this drops them.
+/// Keeps the idle instances of one version. Dropping this ends them.
 pub(crate) struct WarmPool {
     pool: Arc<Pool>,
     group: Arc<InstanceGroup>,
@@ -286,7 +343,9 @@ impl WarmPool {
     pub(crate) async fn acquire_new(&self, min_size: u64) -> (InstanceSlot, Duration) {
         let mut slot = self.pool.acquire(&self.group).await;
         if slot.instance.is_none() || !slot.has_room_for(min_size) {
-            (slot.instance, slot.memory) = (None, None);
+            if let (Some(too_small), memory) = (slot.instance.take(), slot.memory.take()) {
+                too_small.end(memory, || ());
+            }
             slot.memory = self.budget.try_reserve(min_size);
         }
         if slot.memory.is_some() {
@@ -348,16 +407,22 @@ impl WarmPool {
         if self.policy == InstancePolicy::Fresh {
             return None;
         }
-        let mut idle = self.pool.idle.lock();
         let fits =
             |slot: &InstanceSlot| slot.belongs_to(&self.group) && slot.has_room_for(min_size);
-        let index = idle.iter().rposition(|entry| fits(&entry.slot))?;
-        Some(idle.remove(index).slot)
+        loop {
+            let mut idle = self.pool.idle.lock();
+            let index = idle.iter().rposition(|entry| fits(&entry.slot))?;
+            let slot = idle.remove(index).slot;
+            drop(idle);
+            if slot.is_reusable() {
+                return Some(slot);
+            }
+        }
     }
 }
 
 impl Drop for WarmPool {
     fn drop(&mut self) {
-        self.pool.drop_idle_if(|entry| entry.slot.belongs_to(&self.group));
+        drop(self.pool.take_idle_if(|entry| entry.slot.belongs_to(&self.group)));
     }
 }

@@ -153,7 +153,7 @@ impl Resources {
     pub(crate) fn stop(&self) {
         self.compiler.stop();
         self.runtime.stop();
-        self.pools().for_each(|pool| pool.drop_all_idle());
+        self.pools().for_each(|pool| pool.discard_all_idle());
     }
 }
 
@@ -165,7 +165,7 @@ impl fmt::Debug for Resources {
 
 /// A component in memory. Running calls keep it alive after it is evicted.
 pub(crate) struct LoadedComponent {
-    pub(crate) code: RemoteCode,
+    pub(crate) code: Arc<RemoteCode>,
     /// Whether the disk cache has its artifact. Otherwise it must stay in memory.
     pub(crate) is_cached: bool,
 }

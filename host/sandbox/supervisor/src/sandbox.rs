@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::{IsolationStatus, Shortage};
@@ -150,6 +151,14 @@ impl Sandbox {
         self.shared.resources.memory_cache.len()
     }
 
+    /// Ends all idle instances, and waits until no last call is running. Each takes at most ten
+    /// seconds. Later messages get new instances.
+    pub async fn finish_background_work(&self) {
+        let resources = &self.shared.resources;
+        resources.pools().for_each(|pool| pool.end_expired(Duration::ZERO));
+        resources.workers.wait_for_last_calls().await;
+    }
+
     /// Ends the workers of [unloaded](LoadedHandler::unload) handlers that have no more calls, and waits
     /// until they are gone. Until then, their files keep the cache's disk busy.
     pub async fn end_unused_workers(&self) {
@@ -194,7 +203,7 @@ impl Shared {
         } else {
             settings.idle_timeout
         };
-        self.resources.pools().for_each(|pool| pool.drop_expired(idle_timeout));
+        self.resources.pools().for_each(|pool| pool.end_expired(idle_timeout));
 
         // Each loaded component keeps a file open.
         if tenants.budget.is_short_of(Shortage::OpenFiles) {

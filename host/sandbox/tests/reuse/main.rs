@@ -29,4 +29,5 @@ mod borrowed;
 mod common;
 mod instances;
 mod languages;
+mod last_call;
 mod libraries;

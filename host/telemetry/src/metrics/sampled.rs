@@ -218,6 +218,12 @@ impl Sampler {
         );
 
         scrape.counter(
+            "pumphouse_handler_background_failures_total",
+            "Background work of handlers that failed or was cut off",
+            handlers.map(|usage| usage.background_failures),
+        );
+
+        scrape.counter(
             "pumphouse_handler_log_dropped_total",
             "Log lines dropped because a tenant exceeded its log_rate",
             handlers.map(|usage| usage.log_dropped),

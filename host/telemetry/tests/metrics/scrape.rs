@@ -105,7 +105,8 @@ pub(crate) fn handler(problem: Option<&str>) -> HandlerStatus {
 
 /// A tenant whose handler has used a bit of everything.
 pub(crate) fn tenant() -> TenantStatus {
-    let mut usage = Usage { calls: 1, acks: 1, log_dropped: 1, ..Usage::default() };
+    let mut usage =
+        Usage { calls: 1, acks: 1, log_dropped: 1, background_failures: 1, ..Usage::default() };
     let fault = Fault::new(FaultKind::Memory, "");
     usage.add(&CallReport::fault(fault));
     TenantStatus {

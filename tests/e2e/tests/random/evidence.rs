@@ -28,7 +28,21 @@ pub(crate) struct Evidence {
     failed_calls: Vec<Line>,
     /// The log lines about calls that the host has aborted, and then repeats within their delivery.
     aborted_calls: Vec<Line>,
+    /// One for each process of a host that has stopped in good order, and none of whose workers failed.
+    pub(crate) clean_stops: Vec<BackgroundWork>,
     pub(crate) journal: Journal,
+}
+
+/// What one process did with the background work that each successful call leaves.
+#[derive(Default)]
+pub(crate) struct BackgroundWork {
+    pub(crate) done: usize,
+    /// The calls whose work never ran.
+    pub(crate) lost: Vec<Call>,
+    /// How many losses the host has reported.
+    pub(crate) reported: usize,
+    /// How many calls it has aborted, perhaps after their last log line.
+    pub(crate) aborted: usize,
 }
 
 /// What one handler did with a message and its duplicates. Calls and rows are in order of time.
@@ -100,6 +114,7 @@ impl Run<'_> {
             worker_failures: Vec::new(),
             failed_calls: Vec::new(),
             aborted_calls: Vec::new(),
+            clean_stops: Vec::new(),
             journal: std::mem::take(&mut self.journal.lock()),
         };
 
@@ -188,6 +203,7 @@ impl Evidence {
                 repeats.filter(|line| line.field("reason").starts_with("the host aborted")),
             );
 
+            let mut background = BackgroundWork::default();
             for line in log.text().lines() {
                 let Ok(LogLine { context, text }) = serde_json::from_str(line) else { continue };
                 let Ok(call) = serde_json::from_str::<Call>(&text) else { continue };
@@ -197,8 +213,28 @@ impl Evidence {
                     "committed" => history.own_commits.push(call),
                     "reused-socket" => history.reused_sockets += 1,
                     "foreign-reply" => history.foreign_replies.push(call),
+                    "buffered" => background.lost.push(call),
+                    "flushed" => {
+                        background.done += 1;
+                        background.lost.retain(|it| *it != call);
+                    }
                     _ => history.successes.push(call),
                 }
+            }
+
+            let count = |message| log.with_message(message).len();
+            let stops = log.with_message("pumphouse stopped");
+            let is_clean = stops.iter().any(|line| line.flag("clean"));
+            if is_clean && count("worker failed") == 0 {
+                // A call can fail between its last log line and its answer.
+                let failures = log.with_message("handler failed");
+                background.lost.retain(|call| {
+                    let start = format!(r#""began_at":{}"#, call.began_at);
+                    !failures.iter().any(|line| line.field("last_logs").contains(&start))
+                });
+                background.aborted = count("call will be repeated");
+                background.reported = count("background work failed");
+                self.clean_stops.push(background);
             }
         }
     }

@@ -5,6 +5,7 @@ pub(crate) mod credentials;
 mod deploy;
 mod effects;
 mod isolation;
+mod last_call;
 mod network;
 mod resources;
 mod tcp;
@@ -20,6 +21,7 @@ pub(crate) fn all() -> Vec<Row> {
     [
         resources::rows(),
         answers::rows(),
+        last_call::rows(),
         isolation::rows(),
         network::rows(),
         tcp::rows(),

@@ -65,7 +65,7 @@ async fn call_each(
 
     let effects = open_effects(arguments, handler, connections, spec.limits.deadline).await?;
     let host = config.map(|config| &config.host);
-    let (_sandbox, loaded) = load_component(&arguments.component, spec, host).await?;
+    let (sandbox, loaded) = load_component(&arguments.component, spec, host).await?;
     let version = loaded.version();
     let sinks = if connections.is_some() { effects.destinations.as_deref() } else { None };
 
@@ -89,6 +89,7 @@ async fn call_each(
             exit = Exit::Failed;
         }
     }
+    sandbox.finish_background_work().await;
     Ok(exit)
 }
 

@@ -87,6 +87,8 @@ impl Runner {
         self.responses.start_case(case.exchanges.clone());
         let invocation = invoke::invocation(case.message.clone(), true);
         let call = self.effects.call(handler.version().as_ref(), invocation).await?;
+        // The case also expects the requests that follow the answer.
+        self.sandbox.finish_background_work().await;
 
         // A wrong request often causes a wrong outcome, so it comes first.
         let mut problems = self.responses.finish_case();

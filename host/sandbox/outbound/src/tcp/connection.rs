@@ -188,7 +188,7 @@ impl TcpConnection {
         }
     }
 
-    /// Forgets the last call's writes, because the time between calls is no wait for the server.
+    /// Forgets the previous call's writes, because the time between calls is no wait for the server.
     pub(super) fn begin_call(&self) {
         self.0.lock().unanswered_since = None;
     }

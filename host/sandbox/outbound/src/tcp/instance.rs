@@ -130,7 +130,7 @@ impl TcpConnections {
         self.open.lock().iter().for_each(TcpConnection::report_if_silent);
     }
 
-    /// Forgets the traffic and the refusals of the last call.
+    /// Forgets the traffic and the refusals of the previous call.
     pub fn begin_call(&self) {
         self.open.lock().iter().for_each(TcpConnection::begin_call);
         self.shared.traffic.reset();

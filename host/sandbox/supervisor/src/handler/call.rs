@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{self, BoxFuture, Effects, Invocation};
-use pumphouse_contract::{CallReport, Count, Fault, FaultKind, Outcome};
+use pumphouse_contract::ports::{self, BoxFuture, Invocation};
+use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
 use pumphouse_protocol::Purpose;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
@@ -19,7 +19,7 @@ use crate::pool::{InstanceSlot, WarmPool};
 use crate::resources::LoadedComponent;
 use crate::settings::{HandlerSpec, InstancePolicy};
 use crate::tcp::AdmittedCall;
-use crate::tenant::{CallLog, VersionLog};
+use crate::tenant::{CallLog, VersionLog, no_message};
 use crate::workers::{FinishedCall, GuestCall, RemoteCode, RemoteVersion};
 
 /// Everything that the calls of one version share.
@@ -28,7 +28,7 @@ pub(super) struct VersionContext {
     pub(super) component: Arc<LazyComponent>,
     pub(super) spec: Arc<HandlerSpec>,
     pub(super) log: Arc<VersionLog>,
-    pub(super) remote: RemoteVersion,
+    pub(super) remote: Arc<RemoteVersion>,
     pub(super) starts: StartMonitor,
 }
 
@@ -36,7 +36,7 @@ impl VersionContext {
     /// Runs a guest in its tenant's worker. `waited` is how long the call has waited so far.
     async fn run(
         &self,
-        code: &RemoteCode,
+        code: &Arc<RemoteCode>,
         call: GuestCall<'_>,
         mut slot: InstanceSlot,
         waited: Duration,
@@ -71,18 +71,18 @@ impl VersionContext {
             memory.record_abort(outbox);
             finished.report.usage.memory_peak = memory.allowance;
         }
+        slot.instance = kept;
         if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
             // Such a call says nothing about the needs of the next one. And its instance may have
-            // cached an outage's error.
-            drop(kept);
-        } else {
-            if has_message && finished.report.result.is_err() {
-                self.starts.record_failed_call(is_new_instance);
-            }
-            if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
-                memory.record_call(finished.report.usage.memory_peak, &outbox);
-            }
-            slot.instance = kept;
+            // cached an outage's error, so the instance gets no more messages.
+            return finished;
+        }
+
+        if has_message && finished.report.result.is_err() {
+            self.starts.record_failed_call(is_new_instance);
+        }
+        if let Some((memory, outbox)) = slot.memory.as_mut().zip(outbox) {
+            memory.record_call(finished.report.usage.memory_peak, &outbox);
         }
         if slot.instance.is_some() {
             self.component.pool.release(slot);
@@ -127,20 +127,6 @@ pub(super) async fn check_start(version: Arc<VersionContext>) -> Result<(), Comp
         Ok(Err(fault)) => Err(ComponentError::NotStarted(Box::new(fault))),
         Err(error) if error.is_cancelled() => Err(ComponentError::ShutDown),
         Err(error) => Err(ComponentError::Host(error.to_string())),
-    }
-}
-
-/// The context of the lines that a guest logs while it starts.
-fn no_message() -> Invocation {
-    Invocation {
-        message: Arc::default(),
-        source: "".into(),
-        subscription: "".into(),
-        count: Count(0),
-        event_source: None,
-        lambda_metadata: None,
-        may_start_late: true,
-        effects: Effects::default(),
     }
 }
 

@@ -11,6 +11,7 @@ use pumphouse_contract::{Fault, FaultKind, TextError};
 use pumphouse_protocol::LoadError;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 
 use crate::budget::UnnamedFile;
 use crate::cache::{ArtifactPin, CacheEntry, artifact_key};
@@ -48,6 +49,8 @@ pub(super) struct HandlerContext {
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
     /// Whether its next compilation goes ahead of others.
     pub(super) has_priority: Arc<AtomicBool>,
+    /// Each new version gets this. It is cancelled and replaced when the handler loses a grant.
+    pub(super) cancel_last_calls: parking_lot::Mutex<CancellationToken>,
     /// Set when the handler is unloaded, so that a late upload can't reach a later tenant's cache.
     pub(super) final_namespace: OnceLock<Namespace>,
 }
@@ -101,6 +104,7 @@ pub(super) struct ComponentFile {
     pub(super) bundle: Option<Arc<UnnamedFile>>,
     /// Applies without `reuse_instances`.
     pub(super) default_policy: InstancePolicy,
+    pub(super) has_last_call: bool,
     /// The size of an instance when it starts, in bytes.
     pub(super) initial_memory: u64,
 }
@@ -358,7 +362,7 @@ impl LazyComponent {
 
     /// Keeps the component in memory.
     fn keep(&self, code: RemoteCode, is_cached: bool) -> Arc<LoadedComponent> {
-        let loaded = Arc::new(LoadedComponent { code, is_cached });
+        let loaded = Arc::new(LoadedComponent { code: Arc::new(code), is_cached });
         self.handler.resources.memory_cache.insert(&self.entry, loaded.clone(), is_cached);
         loaded
     }

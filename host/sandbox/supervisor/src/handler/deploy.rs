@@ -193,6 +193,7 @@ fn inspect(
         } else {
             InstancePolicy::Fresh
         },
+        has_last_call: summary.has_last_call,
         initial_memory: summary.memory_pages * PAGE_BYTES,
     };
     let component = LazyComponent::new(handler, file, pool);

@@ -87,6 +87,7 @@ impl LoadedHandler {
                 call_limit,
                 compiling: Mutex::default(),
                 has_priority: Arc::default(),
+                cancel_last_calls: Mutex::default(),
                 final_namespace: OnceLock::new(),
             }),
             current: ArcSwapOption::empty(),
@@ -235,6 +236,12 @@ impl LoadedHandler {
         let (has_new_code, has_new_values) = (new_component.is_some(), state.spec.grants != grants);
         if !has_new_code && !has_new_values {
             return Ok(false);
+        }
+
+        let mut old_secrets = state.spec.grants.secrets.keys();
+        if grants.blocked_by.is_some() || old_secrets.any(|name| !grants.secrets.contains_key(name))
+        {
+            self.cancel_last_calls();
         }
 
         // New values also need new versions, because a reused instance may remember the old ones.
@@ -391,13 +398,23 @@ impl LoadedHandler {
         problem.or_else(|| self.context.identity.as_ref()?.problem())
     }
 
+    /// Aborts the last calls of its versions so far, and starts no more. Call this if it loses a grant.
+    pub fn cancel_last_calls(&self) {
+        std::mem::take(&mut *self.context.cancel_last_calls.lock()).cancel();
+        self.context.owner.cancel_earlier_last_calls();
+    }
+
     /// Stops listing the handler. It can still be called. A compilation continues
     /// silently, because the handler's replacement may need the result.
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
         let _ = self.context.final_namespace.set(self.context.namespace());
-        // A compromised worker could keep the connections of a grant that is gone.
-        self.context.resources.workers.tenant(&self.context.owner.tenant).retire_main_worker();
+        // A compromised worker could keep the connections of a grant that is gone. The tenant's idle
+        // instances end with that worker, so they get their last calls now.
+        let HandlerContext { resources, owner, cancel_last_calls, .. } = &*self.context;
+        owner.add_unloaded_handler(cancel_last_calls.lock().clone());
+        resources.pools().for_each(|pool| pool.end_idle_of(owner.tenant.id));
+        resources.workers.tenant(&owner.tenant).retire_main_worker();
     }
 
     /// Whether [`Self::unload`] was called.

@@ -56,7 +56,8 @@ impl LoadedVersion {
         component: Arc<LazyComponent>,
         spec: &Arc<HandlerSpec>,
     ) -> Result<Arc<Self>, ComponentError> {
-        let HandlerContext { resources, owner, identity, .. } = &*component.handler;
+        let HandlerContext { resources, owner, identity, cancel_last_calls, .. } =
+            &*component.handler;
         let digest = component.file.digest.clone();
         let worker_spec = spec.for_worker();
         warn_about_values(&worker_spec);
@@ -69,7 +70,7 @@ impl LoadedVersion {
         } else {
             network.roots_for_tcp().map_err(ComponentError::host)?
         };
-        let remote = RemoteVersion {
+        let remote = Arc::new(RemoteVersion {
             handle: ObjectHandle::new(&resources.workers.tenant(&owner.tenant)),
             connector: Arc::new(network.connector(&spec.name, &worker_spec.grants.http)),
             tcp: resources.workers.tcp_limits.add_version(&spec.name, &spec.grants.tcp),
@@ -79,7 +80,9 @@ impl LoadedVersion {
             roots,
             identity: identity.clone(),
             computing: Arc::default(),
-        };
+            has_last_call: component.file.has_last_call,
+            cancel_last_calls: cancel_last_calls.lock().clone(),
+        });
 
         let budget = VersionBudget::new(
             owner.tenant.budget.clone(),

@@ -8,7 +8,7 @@ use pumphouse_contract::names::tenant_of;
 use pumphouse_protocol::network::TcpRule;
 use tokio::sync::{Notify, watch};
 
-use super::table::ConnectionTable;
+use super::table::{CallEnd, ConnectionTable};
 use crate::abort::AbortSignal;
 
 /// The limits of all handlers that have `grants.tcp`.
@@ -75,14 +75,11 @@ impl TcpLimits {
         Some(VersionConnections { limit, id })
     }
 
-    /// Closes the connections of surplus idle instances, and of all idle instances of the tenants
-    /// that match. They get no more calls.
-    pub(crate) fn close_idle(&self, must_close_all: impl Fn(&str) -> bool) {
+    /// Closes the connections of all idle instances of the tenants that match. They get no more calls.
+    pub(crate) fn close_idle(&self, must_close: impl Fn(&str) -> bool) {
         for limit in self.0.lock().iter().filter_map(Weak::upgrade) {
-            if must_close_all(tenant_of(&limit.handler)) {
+            if must_close(tenant_of(&limit.handler)) {
                 limit.table.lock().retire_idle();
-            } else {
-                limit.table.lock().retire_surplus();
             }
         }
     }
@@ -116,6 +113,12 @@ impl VersionConnections {
             }
             changed.await;
         }
+    }
+
+    /// Counts a last call without waiting, because its instance has its connections already.
+    pub(crate) fn admit_last_call(&self) -> AdmittedCall {
+        self.limit.table.lock().add_call(self.id);
+        AdmittedCall { limit: self.limit.clone(), version: self.id }
     }
 
     /// Also begins the instance's first call.
@@ -160,10 +163,19 @@ pub(crate) struct InstanceConnections {
 }
 
 impl InstanceConnections {
-    /// Begins another call. Returns false if the instance must be dropped, because its connections
-    /// are closed or may be broken.
-    pub(crate) fn try_reuse(&self, is_retry: bool, call: &AbortSignal) -> bool {
-        self.limit.table.lock().try_reuse(self.id, is_retry, call.clone())
+    /// Whether the instance may get another message: its connections are neither closed nor suspect.
+    pub(crate) fn is_reusable(&self) -> bool {
+        self.limit.table.lock().is_reusable(self.id)
+    }
+
+    /// Whether it has been idle for a while, and another instance has had a call since.
+    pub(crate) fn is_surplus(&self) -> bool {
+        self.limit.table.lock().is_surplus(self.id)
+    }
+
+    /// Begins another call. Returns false if the instance's connections are closed.
+    pub(crate) fn begin_call(&self, call: &AbortSignal) -> bool {
+        self.limit.table.lock().begin_call(self.id, call.clone())
     }
 
     /// Whether the instance has ever asked for a granted server.
@@ -172,8 +184,8 @@ impl InstanceConnections {
     }
 
     /// Other calls may take the connections from now on.
-    pub(crate) fn end_call(&self, is_ack: bool) {
-        self.limit.table.lock().end_call(self.id, is_ack);
+    pub(crate) fn end_call(&self, end: CallEnd) {
+        self.limit.table.lock().end_call(self.id, end);
     }
 
     /// Asks for a connection. Returns `None` if no rule matches the server.

@@ -12,3 +12,4 @@ mod tests;
 pub(crate) use limit::{
     AdmittedCall, ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections,
 };
+pub(crate) use table::CallEnd;

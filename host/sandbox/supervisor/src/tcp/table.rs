@@ -11,8 +11,19 @@ use crate::abort::AbortSignal;
 
 /// What a new instance counts as until a call of its version has ended. MongoDB's clients open three.
 const FIRST_COUNT: usize = 3;
-/// After this time, an idle instance loses its connections, unless it is the last that was used.
+/// After this time, an idle instance with connections ends, unless it is the last that was used.
 pub(super) const MAX_SURPLUS_TIME: Duration = Duration::from_secs(10);
+
+/// How a call has left its instance.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CallEnd {
+    /// It has acknowledged or rejected its message.
+    Done,
+    /// The same, but taking the instance's connections would cut off its background work.
+    WithDueWork,
+    /// It has deferred its message, or failed. A broken connection may be the cause.
+    Failed,
+}
 
 /// Identifies a rule by its index. Ids increase, so they also serve as timestamps.
 pub(super) struct ConnectionTable {
@@ -21,7 +32,7 @@ pub(super) struct ConnectionTable {
     versions: BTreeMap<u64, Version>,
     instances: BTreeMap<u64, Instance>,
     last_id: u64,
-    /// When a connected instance last ended a call without an ack.
+    /// When a connected instance's call last ended with [`CallEnd::Failed`].
     last_failure: u64,
     /// Lets most calls skip the search for waiting requests.
     may_have_waiting: bool,
@@ -45,6 +56,9 @@ struct Instance {
     peaks: BTreeMap<usize, usize>,
     is_in_first_call: bool,
     has_connected: bool,
+    has_due_work: bool,
+    /// Whether calls wait while it has far more connections than other instances.
+    is_in_the_way: bool,
 }
 
 enum State {
@@ -135,9 +149,13 @@ impl ConnectionTable {
             self.full_rule = limits.position(|(rule, max)| self.with_call_of(version, rule) > *max);
         }
         if self.full_rule.is_none() {
-            self.versions.entry(version).and_modify(|it| it.calls += 1);
+            self.add_call(version);
         }
         self.full_rule.is_none()
+    }
+
+    pub(super) fn add_call(&mut self, version: u64) {
+        self.versions.entry(version).and_modify(|it| it.calls += 1);
     }
 
     pub(super) fn remove_call(&mut self, version: u64) {
@@ -150,14 +168,15 @@ impl ConnectionTable {
     }
 
     /// The connections that a rule needs if this version starts one more call. Leaves out the idle
-    /// instances of other versions, because those can be retired.
+    /// instances of other versions that can be retired without a loss.
     fn with_call_of(&self, asker: u64, rule: usize) -> usize {
         let of_version = |(&id, version): (&u64, &Version)| {
             let new_instance = version.new_instance.get(rule).copied().unwrap_or(1);
             let (mut calls, mut connections) = (version.calls + usize::from(id == asker), 0);
 
-            let instances = self.usable_instances(id);
-            for instance in instances.filter(|it| id == asker || it.running_call().is_some()) {
+            let stays =
+                |it: &&Instance| id == asker || it.running_call().is_some() || it.has_due_work;
+            for instance in self.usable_instances(id).filter(stays) {
                 let count = instance.count(rule);
                 let may_need_more = instance.is_in_first_call || count == 0;
                 connections += if may_need_more { count.max(new_instance) } else { count };
@@ -180,6 +199,8 @@ impl ConnectionTable {
             peaks: BTreeMap::new(),
             is_in_first_call: true,
             has_connected: false,
+            has_due_work: false,
+            is_in_the_way: false,
         };
         self.instances.insert(id, instance);
         id
@@ -190,15 +211,29 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    pub(super) fn try_reuse(&mut self, instance: u64, is_retry: bool, call: AbortSignal) -> bool {
-        let Some(instance) = self.instances.get_mut(&instance) else { return false };
-        let Some(idle_id) = instance.idle_id() else { return false };
+    /// Whether the instance is idle, and its connections are neither closed nor suspect. A server's
+    /// failover breaks those of all idle instances, and each would fail one message.
+    pub(super) fn is_reusable(&self, instance: u64) -> bool {
+        let Some(instance) = self.instances.get(&instance) else { return false };
+        !instance.is_in_the_way
+            && instance
+                .idle_id()
+                .is_some_and(|id| !instance.has_connected || id > self.last_failure)
+    }
 
-        // A server's restart breaks the connections of all idle instances. One message must not
-        // spend its deliveries on them.
-        if is_retry && instance.has_connected && idle_id < self.last_failure {
-            return false;
-        }
+    /// Whether the instance only keeps connections from the server's other clients, after a burst.
+    pub(super) fn is_surplus(&self, instance: u64) -> bool {
+        let Some(instance) = self.instances.get(&instance) else { return false };
+        let State::Idle { id, since } = instance.state else { return false };
+        !instance.connections.is_empty()
+            && since.elapsed() >= MAX_SURPLUS_TIME
+            && self.instances.values().any(|other| other.idle_id() > Some(id))
+    }
+
+    /// Returns false if the instance is retired.
+    pub(super) fn begin_call(&mut self, instance: u64, call: AbortSignal) -> bool {
+        let instance = self.instances.get_mut(&instance);
+        let Some(instance) = instance.filter(|it| it.idle_id().is_some()) else { return false };
 
         instance.state = State::Running(call);
         self.may_have_waiting |= instance.connections.iter().any(|it| !it.is_allowed);
@@ -210,7 +245,7 @@ impl ConnectionTable {
         self.instances.get(&instance).is_some_and(|it| it.has_connected)
     }
 
-    pub(super) fn end_call(&mut self, id: u64, is_ack: bool) {
+    pub(super) fn end_call(&mut self, id: u64, end: CallEnd) {
         let now = self.next_id();
         let is_in_the_way = self.full_rule.is_some_and(|rule| self.has_far_more(id, rule));
         let Some(instance) = self.instances.get_mut(&id) else { return };
@@ -222,12 +257,15 @@ impl ConnectionTable {
             }
         }
 
-        if !is_ack && instance.has_connected {
+        if end == CallEnd::Failed && instance.has_connected {
             self.last_failure = now;
         }
+        instance.has_due_work = end == CallEnd::WithDueWork;
         instance.is_in_first_call = false;
         instance.state = State::Idle { id: now, since: Instant::now() };
-        if is_in_the_way {
+        instance.is_in_the_way = is_in_the_way;
+        // With due work, it keeps its connections for its last call.
+        if is_in_the_way && !instance.has_due_work {
             instance.retire();
         }
         self.allow_waiting();
@@ -244,19 +282,6 @@ impl ConnectionTable {
 
     pub(super) fn retire_idle(&mut self) {
         self.instances.values_mut().filter(|it| it.idle_id().is_some()).for_each(Instance::retire);
-    }
-
-    /// Leaves the server's connections to its other clients, once a burst is over.
-    pub(super) fn retire_surplus(&mut self) {
-        let last_used = self.instances.values().filter_map(Instance::idle_id).max();
-        for instance in self.instances.values_mut() {
-            if let State::Idle { id, since } = instance.state
-                && Some(id) != last_used
-                && since.elapsed() >= MAX_SURPLUS_TIME
-            {
-                instance.retire();
-            }
-        }
     }
 }
 
@@ -332,8 +357,8 @@ impl ConnectionTable {
         }
     }
 
-    /// At the limit, retires the idle instance that has the most connections. Returns whether the
-    /// rule has room for one more.
+    /// At the limit, retires the idle instance that has the most connections, if possible one without
+    /// due work. Returns whether the rule has room for one more.
     fn make_room(&mut self, rule: usize) -> bool {
         let total: usize = self.instances.values().map(|it| it.count_allowed(rule)).sum();
         if self.max_connections.get(rule).is_some_and(|max| total < *max) {
@@ -342,7 +367,8 @@ impl ConnectionTable {
 
         let idle = self.instances.values_mut().filter(|it| it.idle_id().is_some());
         let connected = idle.filter(|it| it.count_allowed(rule) > 0);
-        let largest = connected.min_by_key(|it| (Reverse(it.count_allowed(rule)), it.idle_id()));
+        let largest = connected
+            .min_by_key(|it| (it.has_due_work, Reverse(it.count_allowed(rule)), it.idle_id()));
         largest.map(Instance::retire).is_some()
     }
 }

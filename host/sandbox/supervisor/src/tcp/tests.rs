@@ -10,7 +10,7 @@ use tokio::time::{advance, timeout};
 use super::limit::{
     AdmittedCall, ConnectionPermit, InstanceConnections, TcpLimits, VersionConnections,
 };
-use super::table::MAX_SURPLUS_TIME;
+use super::table::{CallEnd, MAX_SURPLUS_TIME};
 use crate::abort::AbortSignal;
 
 fn add_version(limits: &TcpLimits, max_connections: usize) -> VersionConnections {
@@ -35,7 +35,7 @@ impl Call {
     /// An idle instance.
     fn finished(version: &VersionConnections, connections: usize) -> Self {
         let call = Self::begin(version, connections);
-        call.instance.end_call(true);
+        call.instance.end_call(CallEnd::Done);
         call
     }
 
@@ -47,8 +47,8 @@ impl Call {
         self.permits.iter().filter(|it| it.signal.has_changed().unwrap_or(false)).count()
     }
 
-    fn try_reuse(&self, is_retry: bool) -> bool {
-        self.instance.try_reuse(is_retry, &self.abort)
+    fn try_reuse(&self) -> bool {
+        self.instance.is_reusable() && self.instance.begin_call(&self.abort)
     }
 }
 
@@ -77,13 +77,13 @@ async fn one_unusual_call_costs_only_its_own_connections_and_only_until_others_w
     let running = admit_all(&version).await;
     assert_eq!(running.len(), 39);
 
-    assert!(unusual.try_reuse(false));
+    assert!(unusual.try_reuse());
     let mut next = pin!(version.admit());
     assert!(timeout(Duration::from_secs(1), &mut next).await.is_err());
     let cause = limits.explain_wait("acme").unwrap();
     assert!(cause.starts_with("acme/orders needs more than 48 connections to db:1;"), "{cause}");
 
-    unusual.instance.end_call(true);
+    unusual.instance.end_call(CallEnd::Done);
     drop(running);
     drop(next.await);
     assert_eq!((unusual.open(), admit_all(&version).await.len()), (0, 48));
@@ -119,11 +119,20 @@ async fn only_the_last_idle_instance_keeps_its_connections_after_a_burst() {
     let limits = TcpLimits::default();
     let version = add_version(&limits, 48);
     let idle = [1, 1, 1].map(|connections| Call::finished(&version, connections));
-    for (time, expected) in [(Duration::ZERO, [1, 1, 1]), (MAX_SURPLUS_TIME, [0, 0, 1])] {
+    for (time, expected) in [(Duration::ZERO, [false; 3]), (MAX_SURPLUS_TIME, [true, true, false])]
+    {
         advance(time).await;
-        limits.close_idle(|_| false);
-        assert_eq!(idle.each_ref().map(Call::open), expected);
+        assert_eq!(idle.each_ref().map(|call| call.instance.is_surplus()), expected);
     }
+}
+
+#[test]
+fn an_instance_with_due_work_is_the_last_to_lose_its_connections() {
+    let version = add_version(&TcpLimits::default(), 3);
+    let (with_work, without) = (Call::begin(&version, 2), Call::finished(&version, 1));
+    with_work.instance.end_call(CallEnd::WithDueWork);
+    let new = Call::begin(&version, 1);
+    assert_eq!([&with_work, &without, &new].map(Call::open), [2, 0, 1]);
 }
 
 #[test]
@@ -133,24 +142,24 @@ fn a_new_version_takes_connections_from_idle_instances_only() {
     let [old, new] = versions.each_ref().map(|version| Call::begin(version, 1));
     assert_eq!((old.open(), new.open()), (1, 0));
 
-    old.instance.end_call(true);
+    old.instance.end_call(CallEnd::Done);
     assert_eq!((old.open(), new.open()), (0, 1));
-    assert!(!old.try_reuse(false));
+    assert!(!old.try_reuse());
 }
 
 #[test]
 fn a_busy_version_does_not_starve_a_new_one() {
     let limits = TcpLimits::default();
     let old = add_version(&limits, 64);
-    Call::begin(&old, 1).instance.end_call(true);
+    Call::begin(&old, 1).instance.end_call(CallEnd::Done);
     let running: Vec<_> = (0..64).map(|_| Call::begin(&old, 1)).collect();
     let new = Call::begin(&add_version(&limits, 64), 1);
     assert_eq!(new.open(), 0);
 
-    running[0].instance.end_call(true);
+    running[0].instance.end_call(CallEnd::Done);
     assert_eq!(new.open(), 1);
-    running[1].instance.end_call(true);
-    assert!(running[1].try_reuse(false));
+    running[1].instance.end_call(CallEnd::Done);
+    assert!(running[1].try_reuse());
 }
 
 #[test]
@@ -158,7 +167,7 @@ fn a_full_tenant_loses_only_its_idle_connections() {
     let limits = TcpLimits::default();
     let version = add_version(&limits, 64);
     let (idle, running) = (Call::begin(&version, 1), Call::begin(&version, 1));
-    idle.instance.end_call(true);
+    idle.instance.end_call(CallEnd::Done);
 
     limits.close_idle(|tenant| tenant == "globex");
     assert_eq!(idle.open(), 1);
@@ -167,17 +176,18 @@ fn a_full_tenant_loses_only_its_idle_connections() {
 }
 
 #[test]
-fn a_retry_skips_connected_instances_that_were_idle_at_the_last_failure() {
+fn a_failure_ends_the_connected_instances_that_were_idle_then() {
     let version = add_version(&TcpLimits::default(), 64);
-    let calls = [(1, true), (0, true), (1, false), (1, true)].map(|(connections, is_ack)| {
+    let ends = [(1, CallEnd::Done), (0, CallEnd::Done), (1, CallEnd::Failed), (1, CallEnd::Done)];
+    let calls = ends.map(|(connections, end)| {
         let call = Call::begin(&version, connections);
-        call.instance.end_call(is_ack);
+        call.instance.end_call(end);
         call
     });
 
-    let [earlier, unconnected, _failed, later] = &calls;
-    assert!(!earlier.try_reuse(true));
-    assert!(earlier.try_reuse(false));
-    assert!(unconnected.try_reuse(true));
-    assert!(later.try_reuse(true));
+    assert_eq!(
+        calls.each_ref().map(|call| call.instance.is_reusable()),
+        [false, true, false, true]
+    );
+    assert!(calls[0].instance.begin_call(&calls[0].abort), "it still gets its last call");
 }

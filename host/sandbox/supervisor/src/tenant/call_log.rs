@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use parking_lot::Mutex;
-use pumphouse_contract::activity::FailedRequest;
+use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::Invocation;
-use pumphouse_contract::{Count, Fault, FaultKind, Message, Timestamp, TraceContext};
+use pumphouse_contract::ports::{Effects, Invocation};
+use pumphouse_contract::{CallUsage, Count, Fault, FaultKind, Message, Timestamp, TraceContext};
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::LoggedRequest;
 use pumphouse_protocol::{LogEntry, LogLevel, MAX_LINE_BYTES};
@@ -30,6 +30,7 @@ const MAX_KEPT_ID_BYTES: usize = 256;
 const MAX_WARNINGS: usize = 16;
 const MAX_WARNING_BYTES: usize = 600;
 
+const BACKGROUND_FAILED: &str = "background work failed";
 const COMMIT_UNDONE: &str = "handler's commit rolled back, because its call didn't acknowledge; to \
     keep such commits, set grants.database.transactions = \"manual\"";
 
@@ -56,7 +57,66 @@ impl VersionLog {
     }
 
     pub(crate) fn failed_requests(&self) -> Vec<FailedRequest> {
-        self.failed_requests.list(now())
+        let mut all = self.failed_requests.list(now());
+        all.extend(self.owner.background_failures.list(now()));
+        // Denials are at most half of the list, and must stay in it.
+        while all.len() > MAX_FAILED_REQUESTS {
+            let others = all.iter().enumerate().filter(|(_, it)| !it.is_denied);
+            let Some((oldest, _)) = others.min_by_key(|(_, it)| it.at) else { break };
+            all.remove(oldest);
+        }
+        all
+    }
+
+    /// Shows an error or a loss of background work in the status, the usage and both logs.
+    pub(crate) fn report_background_failure(&self, problem: &str) {
+        self.report_as(Author::Host, problem);
+    }
+
+    /// A guest can report without limit, so its reports have the grant and the rate of its own lines.
+    fn report_as(&self, author: Author, problem: &str) {
+        let (handler, owner) = (&*self.spec.name, &self.owner);
+        let text = format!("{BACKGROUND_FAILED}: {}", escape(problem, MAX_LINE_BYTES));
+        owner.record(|usage| usage.record_background_failure());
+        owner.background_failures.record(false, escape(&text, MAX_WARNING_BYTES), now());
+
+        if matches!(author, Author::Handler) && !self.spec.grants.logging {
+            return;
+        }
+        if !owner.tenant.may_log(author, text.len()) {
+            return owner.record(|usage| usage.record_dropped_line());
+        }
+        let (version, problem) = (short_digest(&self.digest), escape(problem, MAX_LINE_BYTES));
+        tracing::warn!(parent: None, handler, version, problem, "{BACKGROUND_FAILED}");
+        owner.tenant.log_buffer.push(handler, self.to_line(LogLevel::Warn, text));
+    }
+
+    /// A line without a message.
+    fn to_line(&self, level: LogLevel, text: String) -> LogLine {
+        LogLine {
+            at: SystemTime::now(),
+            level: label(level),
+            version: self.digest.clone(),
+            message_id: String::new(),
+            context: String::new(),
+            text,
+            fault: None,
+            backtrace: Vec::new(),
+        }
+    }
+}
+
+/// The context of the lines that a guest logs while it starts, and in its last call.
+pub(crate) fn no_message() -> Invocation {
+    Invocation {
+        message: Arc::default(),
+        source: "".into(),
+        subscription: "".into(),
+        count: Count(0),
+        event_source: None,
+        lambda_metadata: None,
+        may_start_late: true,
+        effects: Effects::default(),
     }
 }
 
@@ -104,6 +164,7 @@ impl CallLog {
                     *self.last_server_failure.lock() = Some(detail);
                 }
             }
+            LogEntry::BackgroundFailure(error) => self.version.report_as(Author::Handler, &error),
             LogEntry::Request(request) => self.write_request(request),
             LogEntry::Commit => self.has_commit.store(true, Ordering::Relaxed),
         }
@@ -126,6 +187,16 @@ impl CallLog {
             has_commit: false.into(),
             last_server_failure: Mutex::default(),
         }
+    }
+
+    pub(crate) fn version(&self) -> &Arc<VersionLog> {
+        &self.version
+    }
+
+    /// Adds a last call to its tenant's usage, together with its lines.
+    pub(crate) fn record_last_call(&self, used: &CallUsage) {
+        let lines = self.usage();
+        self.version.owner.record(|usage| usage.record_last_call(used, lines));
     }
 
     pub(crate) fn usage(&self) -> LogUsage {
@@ -231,16 +302,8 @@ impl CallLog {
     }
 
     fn to_line(&self, level: LogLevel, text: String) -> LogLine {
-        LogLine {
-            at: SystemTime::now(),
-            level: label(level),
-            version: self.version.digest.clone(),
-            message_id: escape(&self.message.id, MAX_KEPT_ID_BYTES),
-            context: String::new(),
-            text,
-            fault: None,
-            backtrace: Vec::new(),
-        }
+        let message_id = escape(&self.message.id, MAX_KEPT_ID_BYTES);
+        LogLine { message_id, ..self.version.to_line(level, text) }
     }
 
     fn keep(&self, line: LogLine) {

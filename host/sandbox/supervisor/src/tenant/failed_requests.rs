@@ -18,7 +18,7 @@ const RATE_ADVICE: &str =
     "; set the subscription's `messages_rate`, or let the handler call `hold`";
 
 /// The most recent failure comes first.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct FailedRequests(Mutex<VecDeque<FailedRequest>>);
 
 impl FailedRequests {

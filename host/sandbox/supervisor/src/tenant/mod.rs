@@ -7,7 +7,7 @@ mod log_limiter;
 mod rollback_budget;
 mod usage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
@@ -17,22 +17,26 @@ use pumphouse_contract::isolation::WorkerStatus;
 use pumphouse_contract::names::tenant_of;
 use pumphouse_contract::{HandlerUsage, TenantStatus};
 use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 
 use crate::budget::{Budget, TenantBudget};
 use crate::schedule::{ConcurrencyLimiter, FairSemaphore};
 use crate::settings::TenantLimits;
+use failed_requests::FailedRequests;
 use log_buffer::LogBuffer;
 use log_limiter::LogLimiter;
 use rollback_budget::RollbackBudget;
 use usage::UsageRecorder;
 
-pub(crate) use call_log::{CallLog, VersionLog};
+pub(crate) use call_log::{CallLog, VersionLog, no_message};
 pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
 
 /// Maximum number of deployments that read their files concurrently, for one tenant and for all.
 pub(crate) const MAX_CONCURRENT_DEPLOYS: usize = 2;
+
+const MAX_UNLOADED_HANDLERS: usize = 64;
 
 /// One tenant, shared by its handlers.
 #[derive(Debug)]
@@ -79,12 +83,26 @@ impl Tenant {
         WaitingGuard(self)
     }
 
+    /// Counts a last call among the tenant's unfinished calls, until the guard is dropped.
+    pub(crate) fn count_last_call(self: &Arc<Self>) -> LastCallGuard {
+        self.concurrency.start_call();
+        LastCallGuard(self.clone())
+    }
+
     fn handler_usage(&self) -> Vec<HandlerUsage> {
         let handlers = self.handlers.lock().clone().into_iter();
         let usage = handlers.filter_map(|(name, owner)| {
             Some(HandlerUsage { name, usage: owner.upgrade()?.handler_usage.snapshot() })
         });
         usage.collect()
+    }
+}
+
+pub(crate) struct LastCallGuard(Arc<Tenant>);
+
+impl Drop for LastCallGuard {
+    fn drop(&mut self) {
+        self.0.concurrency.end_call(false);
     }
 }
 
@@ -110,9 +128,26 @@ impl Drop for BlockedGuard<'_> {
 pub(crate) struct Owner {
     pub(crate) tenant: Arc<Tenant>,
     handler_usage: UsageRecorder,
+    /// Kept here, because a version's last calls run after it was replaced.
+    background_failures: FailedRequests,
+    /// These cancel the last calls of the handler's earlier configurations, whose calls may still run.
+    unloaded_handlers: Mutex<VecDeque<CancellationToken>>,
 }
 
 impl Owner {
+    /// Cancels the oldest one if there are many, so that none is forgotten.
+    pub(crate) fn add_unloaded_handler(&self, cancel_last_calls: CancellationToken) {
+        let mut unloaded = self.unloaded_handlers.lock();
+        unloaded.push_back(cancel_last_calls);
+        if unloaded.len() > MAX_UNLOADED_HANDLERS {
+            unloaded.pop_front().inspect(CancellationToken::cancel);
+        }
+    }
+
+    pub(crate) fn cancel_earlier_last_calls(&self) {
+        self.unloaded_handlers.lock().drain(..).for_each(|token| token.cancel());
+    }
+
     /// Records usage for the handler and for the tenant.
     pub(crate) fn record(&self, record: impl Fn(&UsageRecorder)) {
         record(&self.handler_usage);
@@ -162,7 +197,12 @@ impl TenantRegistry {
             handlers.retain(|_, owner| owner.strong_count() > 0);
         }
 
-        let owner = Arc::new(Owner { tenant: tenant.clone(), handler_usage: UsageRecorder::new() });
+        let owner = Arc::new(Owner {
+            tenant: tenant.clone(),
+            handler_usage: UsageRecorder::new(),
+            background_failures: FailedRequests::default(),
+            unloaded_handlers: Mutex::default(),
+        });
         handlers.insert(handler.to_owned(), Arc::downgrade(&owner));
         owner
     }

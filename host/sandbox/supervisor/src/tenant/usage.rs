@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::{CallReport, Usage};
+use pumphouse_contract::{CallReport, CallUsage, Usage};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -15,6 +15,14 @@ pub(crate) struct LogUsage {
     pub(crate) bytes: u64,
     /// Lines dropped by the tenant's rate limit.
     pub(crate) dropped: u64,
+}
+
+impl LogUsage {
+    fn add_to(self, usage: &mut Usage) {
+        usage.log_lines += self.lines;
+        usage.log_bytes += self.bytes;
+        usage.log_dropped += self.dropped;
+    }
 }
 
 /// The usage of one tenant or handler.
@@ -63,9 +71,18 @@ impl UsageRecorder {
         usage.duration += duration;
         usage.duration_peak = usage.duration_peak.max(duration);
         usage.waited += report.waited;
-        usage.log_lines += log.lines;
-        usage.log_bytes += log.bytes;
-        usage.log_dropped += log.dropped;
+        log.add_to(usage);
+    }
+
+    /// Records what a last call has used. It has no message, so it doesn't count as a call.
+    pub(crate) fn record_last_call(&self, used: &CallUsage, log: LogUsage) {
+        let usage = &mut self.state.lock().usage;
+        usage.add_resources(used);
+        log.add_to(usage);
+    }
+
+    pub(crate) fn record_background_failure(&self) {
+        self.state.lock().usage.background_failures += 1;
     }
 
     /// Counts a log line about a fault that exceeded the tenant's rate limit.
@@ -116,7 +133,7 @@ impl RecordedUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pumphouse_contract::{CallUsage, Outcome};
+    use pumphouse_contract::Outcome;
 
     fn report(memory_peak: u64) -> CallReport {
         CallReport {

@@ -16,6 +16,7 @@ use tokio::net::UnixStream;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
 
 use super::connection::read_event_frame;
 use super::process::Process;
@@ -38,6 +39,8 @@ pub(super) struct Launcher {
     pub(super) cores: usize,
     pub(super) idle_timeout: Duration,
     pub(super) runtime: Handle,
+    /// The last calls that run on `runtime`.
+    pub(super) last_calls: TaskTracker,
     pub(super) network: Network,
     /// Keeps a thousand tenants from starting their workers at the same moment.
     starts: Semaphore,
@@ -73,6 +76,7 @@ impl Launcher {
             admin_addresses,
             cores: settings.guest_threads.unwrap_or(machine_cores),
             idle_timeout: settings.idle_timeout,
+            last_calls: TaskTracker::new(),
             runtime,
             network: network(settings),
             starts: Semaphore::new(machine_cores),

@@ -1,14 +1,17 @@
 //! The host's side of its workers. See docs/adr/0062.
 //!
 //! A call starts in `remote`. It gets a `worker` from its `tenant`, which starts a `process` if there
-//! is none. `connection` carries the frames, and `checks` checks what the worker sends. One thread
-//! measures all workers: `watchdog` and `reclaim` decide which to kill, and `sharing` which to
-//! pause.
+//! is none. The worker keeps the call's `objects`, and its `instance` until the `last_call`.
+//! `connection` carries the frames, and `checks` checks what the worker sends. One thread measures all
+//! workers: `watchdog` and `reclaim` decide which to kill, and `sharing` which to pause.
 
 mod checks;
 mod connection;
 mod dial;
+mod instance;
+mod last_call;
 mod launcher;
+mod objects;
 mod process;
 mod reclaim;
 mod remote;
@@ -44,9 +47,9 @@ use sharing::Sharing;
 use tenant::TenantWorkers;
 
 pub use checks::{check_answer, check_publication};
-pub(crate) use remote::{
-    FinishedCall, GuestCall, ObjectHandle, RemoteCode, RemoteInstance, RemoteVersion, WAS_RESET,
-};
+pub(crate) use instance::RemoteInstance;
+pub(crate) use objects::{ObjectHandle, RemoteCode, RemoteVersion, WAS_RESET};
+pub(crate) use remote::{FinishedCall, GuestCall};
 
 /// How often workers are measured.
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -109,6 +112,13 @@ impl Workers {
             Ok(())
         });
         task.await.map_err(|error| SandboxError::Worker(TextError::new(error)))?
+    }
+
+    /// Waits until no last call is running.
+    pub(crate) async fn wait_for_last_calls(&self) {
+        // A closed tracker still takes new tasks.
+        self.launcher.last_calls.close();
+        self.launcher.last_calls.wait().await;
     }
 
     pub(crate) async fn end_unused_workers(&self) {

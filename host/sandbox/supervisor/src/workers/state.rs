@@ -24,6 +24,8 @@ use crate::tenant::CallLog;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The same if it has only checked deployments, is retired, or has no components left.
 const SHORT_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same if it is retired, but has instances. Their last calls start within a second.
+const RETIRED_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a worker's sockets are measured. Each costs a system call.
 const SOCKET_INTERVAL: Duration = Duration::from_millis(400);
 
@@ -73,7 +75,7 @@ pub(super) struct OpenCall {
 pub(super) struct TcpAccess {
     pub(super) instance: Arc<InstanceConnections>,
     pub(super) connector: Arc<Connector>,
-    /// The call's `limits.deadline`.
+    /// The call's time limit.
     pub(super) deadline: Duration,
 }
 
@@ -151,6 +153,10 @@ impl ObjectEntry {
         if let Some(computing) = &self.computing {
             computing.set(calls);
         }
+    }
+
+    pub(super) fn is_instance(&self) -> bool {
+        self.creation.is_none()
     }
 
     pub(super) fn is_component(&self) -> bool {
@@ -245,8 +251,11 @@ impl WorkerState {
             return false;
         }
 
+        let has_instances = || self.objects.values().any(ObjectEntry::is_instance);
+        if self.is_retired && has_instances() {
+            return idle >= RETIRED_IDLE_TIMEOUT;
+        }
         let expects_messages = self.was_called && !self.is_retired && !self.objects.is_empty();
-        let has_instances = || self.objects.values().any(|object| object.creation.is_none());
         !expects_messages || (idle >= idle_timeout.min(IDLE_TIMEOUT) && !has_instances())
     }
 }

@@ -196,7 +196,25 @@ impl Worker {
     }
 
     pub(super) fn retire(&self) {
-        self.state.lock().is_retired = true;
+        let mut state = self.state.lock();
+        state.is_retired = true;
+        // Leaves time for the last calls of its idle instances.
+        if state.objects.values().any(ObjectEntry::is_instance) {
+            state.last_used = Instant::now();
+        }
+    }
+
+    pub(super) fn takes_work(&self) -> bool {
+        let state = self.state.lock();
+        state.end.is_none() && !state.is_retired
+    }
+
+    /// Keeps it from ending as idle in the next moment, even if it is retired. Returns false if it
+    /// has ended.
+    pub(super) fn keep_running(&self) -> bool {
+        let mut state = self.state.lock();
+        state.last_used = Instant::now();
+        state.end.is_none()
     }
 
     /// Returns whether the worker takes new work. If so, it won't end as idle in the next moment.

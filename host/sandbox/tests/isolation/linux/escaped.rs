@@ -1,5 +1,6 @@
 //! A real worker that a signal hands over to an attacker, as a bug in the engine would.
 
+use std::cell::RefCell;
 use std::fs::File;
 use std::hint::{black_box, spin_loop};
 use std::io::{self, IoSliceMut, Read, Write as _};
@@ -13,8 +14,8 @@ use pumphouse_contract::ports::GoogleTokenKind;
 use pumphouse_contract::{CallUsage, FaultKind, Outcome, Reason, Rejection};
 use pumphouse_sandbox::protocol::network::{HttpScheme, SocketRequest};
 use pumphouse_sandbox::protocol::{
-    Answer, Bounded, Command, Event, FaultData, Id, LogEntry, LogLevel, Publication, Reply,
-    Request, encode, read_frame,
+    Answer, Bounded, Command, Event, FaultData, Id, LogEntry, LogLevel, Publication, Purpose,
+    Reply, Request, encode, read_frame,
 };
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use rustix::process::{PTracer, set_ptracer};
@@ -54,15 +55,25 @@ extern "C" fn take_over(_signal: i32) {
     rustix::thread::set_name(&std::ffi::CString::new(NAME).unwrap()).unwrap();
     // SAFETY: the socket is never closed.
     let socket = unsafe { File::from_raw_fd(libc::STDIN_FILENO) };
-    let mut attacker =
-        Attacker { socket, passed_file: None, call: 0, previous_call: 0, version: 0 };
+    let mut attacker = Attacker {
+        socket,
+        passed_file: None,
+        call: 0,
+        previous_call: 0,
+        version: 0,
+        last_call_attack: String::new(),
+        previous_report: RefCell::default(),
+    };
 
     loop {
         let Command::Call(id, data) = read_frame(&mut attacker).unwrap() else { continue };
         attacker.previous_call = std::mem::replace(&mut attacker.call, id);
         attacker.version = data.version;
-        let words: Vec<_> = str::from_utf8(&data.invocation.body).unwrap().split(' ').collect();
-        attacker.run(&words);
+        let attack = match data.purpose {
+            Purpose::LastCall => attacker.last_call_attack.clone(),
+            _ => str::from_utf8(&data.invocation.body).unwrap().to_owned(),
+        };
+        attacker.run(&Vec::from_iter(attack.split(' ')));
     }
 }
 
@@ -72,6 +83,9 @@ struct Attacker {
     call: Id,
     previous_call: Id,
     version: Id,
+    last_call_attack: String,
+    /// The test doesn't see the answer of a last call, so it asks for that later.
+    previous_report: RefCell<String>,
 }
 
 impl Attacker {
@@ -122,6 +136,13 @@ impl Attacker {
                 self.finish(previous_call, answer(Outcome::Ack));
                 self.report(format!("{reply:?}"));
             }
+
+            // The last call.
+            ["in-last-call", ref attack @ ..] => {
+                self.last_call_attack = attack.join(" ");
+                self.finish(call, Answer { keeps_instance: true, ..answer(Outcome::Ack) });
+            }
+            ["repeat-report"] => self.report(self.previous_report.take()),
 
             // Invalid data.
             ["garbage"] => self.write(b"\x07\0\0\0garbage"),
@@ -236,6 +257,7 @@ impl Attacker {
 
     /// Ends the call with a text for the test.
     fn report(&self, description: String) {
+        self.previous_report.replace(description.clone());
         let rejection = Rejection { reason: Reason::Unacceptable, description };
         self.finish(self.call, answer(Outcome::Reject(rejection)));
     }
@@ -311,6 +333,8 @@ fn answer(outcome: Outcome) -> Answer {
         waited: Duration::ZERO,
         is_late: false,
         keeps_instance: false,
+        is_spent: false,
+        next_due: None,
     }
 }
 
@@ -340,5 +364,7 @@ fn absurd_answer() -> Answer {
         waited: Duration::MAX,
         is_late: true,
         keeps_instance: true,
+        is_spent: false,
+        next_due: Some(Duration::MAX),
     }
 }

@@ -52,11 +52,11 @@ pub(super) fn trials() -> Vec<Trial> {
     trials
 }
 
-fn any_destination() -> Arc<CallOutbox> {
+pub(super) fn any_destination() -> Arc<CallOutbox> {
     Arc::new(CallOutbox::for_any_destination(Arc::default()))
 }
 
-fn with_outbox(body: &str, outbox: &Arc<CallOutbox>) -> Invocation {
+pub(super) fn with_outbox(body: &str, outbox: &Arc<CallOutbox>) -> Invocation {
     let mut invocation = invocation(body, body);
     invocation.effects.outbox = Some(outbox.clone());
     invocation

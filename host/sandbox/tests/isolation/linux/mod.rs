@@ -1,5 +1,5 @@
-//! The tests are in `confinement`, `connections`, `events`, `limits` and `tcp`. The code in
-//! `escaped`, `system_calls` and `compiler` runs in workers.
+//! The tests are in `confinement`, `connections`, `events`, `last_call`, `limits` and `tcp`. The code
+//! in `escaped`, `system_calls` and `compiler` runs in workers.
 
 /// Lists async functions as tests.
 macro_rules! trials {
@@ -15,6 +15,7 @@ mod connections;
 mod escaped;
 mod events;
 mod host;
+mod last_call;
 mod limits;
 mod system_calls;
 mod tcp;
@@ -40,6 +41,7 @@ pub(crate) fn main() -> ExitCode {
         confinement::trials(),
         connections::trials(),
         events::trials(),
+        last_call::trials(),
         tcp::trials(),
     ];
     libtest_mimic::run(&arguments, trials.into_iter().flatten().collect()).exit_code()

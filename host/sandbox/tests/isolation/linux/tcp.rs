@@ -21,7 +21,7 @@ pub(super) fn trials() -> Vec<Trial> {
     ]
 }
 
-fn rule(server: &str, max_connections: usize) -> TcpRule {
+pub(super) fn rule(server: &str, max_connections: usize) -> TcpRule {
     TcpRule { private: true, max_connections, ..TcpRule::parse(server).unwrap() }
 }
 
@@ -87,7 +87,7 @@ async fn the_host_ends_tcp_connections_that_the_worker_keeps() {
     expect_closed_connection(&listener).await;
 }
 
-async fn expect_closed_connection(listener: &TcpListener) {
+pub(super) async fn expect_closed_connection(listener: &TcpListener) {
     let (mut connection, _) = listener.accept().await.unwrap();
     assert!(timeout(MAX_DELAY, connection.read_u8()).await.unwrap().is_err());
 }

@@ -3,8 +3,8 @@
 use wasmtime::component::Linker;
 
 use super::{
-    Capability, cloud_event, config, filesystem, http, lambda, logging, native, publisher, secrets,
-    sql, subscription, tcp, wasi,
+    Capability, background, cloud_event, config, filesystem, http, lambda, logging, native,
+    publisher, secrets, sql, subscription, tcp, wasi,
 };
 use crate::guest::Guest;
 
@@ -22,6 +22,7 @@ const ALL: &[Capability] = &[
     publisher::CAPABILITY,
     sql::CAPABILITY,
     subscription::CAPABILITY,
+    background::CAPABILITY,
     lambda::CAPABILITY,
     cloud_event::CAPABILITY,
     native::CAPABILITY,

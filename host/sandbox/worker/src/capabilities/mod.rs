@@ -4,6 +4,7 @@
 //! Each call checks its grant.
 
 mod all;
+mod background;
 mod cloud_event;
 mod config;
 mod event_fields;

@@ -19,8 +19,6 @@ pub(super) const CAPABILITY: Capability = Capability {
 
 const NOT_GRANTED: &str =
     "the handler may not publish; add `grants.publish.NAME` to its configuration";
-const NO_MESSAGE: &str = "nothing can be published while the host checks a new version; \
-                          move it from the setup into the handler";
 
 impl publisher::Host for Guest {
     fn publish(
@@ -28,8 +26,8 @@ impl publisher::Host for Guest {
         destination: String,
         message: OutgoingMessage,
     ) -> wasmtime::Result<Result<(), String>> {
-        if self.is_start_check {
-            return Ok(Err(NO_MESSAGE.to_owned()));
+        if let Some(when) = self.without_message {
+            return Ok(Err(format!("nothing can be published {when}")));
         }
         let Some(outbox) = &self.invocation.effects.outbox else {
             self.log.warn_missing_grant(NOT_GRANTED);

@@ -18,8 +18,6 @@ pub(super) const CAPABILITY: Capability = Capability {
 };
 
 const NOT_GRANTED: &str = "the handler has no database; add `grants.database` to its configuration";
-const NO_MESSAGE: &str = "SQL can't run while the host checks a new version; \
-                          move it from the setup into the handler";
 /// The SQLSTATE `connection_does_not_exist`.
 const NO_CONNECTION: &str = "08003";
 
@@ -29,8 +27,9 @@ impl sql::Host for Guest {
         text: String,
         parameters: Vec<sql::Parameter>,
     ) -> wasmtime::Result<Result<sql::QueryResult, sql::QueryError>> {
-        if self.is_start_check {
-            return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NO_MESSAGE))));
+        if let Some(when) = self.without_message {
+            let problem = format!("SQL can't run {when}");
+            return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, problem))));
         }
         let Some(transaction) = self.invocation.effects.transaction.clone() else {
             self.log.warn_missing_grant(NOT_GRANTED);

@@ -56,6 +56,7 @@ pub fn inspect(component: &[u8]) -> Result<(Summary, Vec<u8>), CompileError> {
     let summary = Summary {
         profile: requirements.profile(),
         reuses_instances: requirements.reuses_instances(),
+        has_last_call: requirements.has_last_call,
         memory_pages: requirements.memory_pages,
         code_bytes: code.len() as u64,
         code_digest: if code.len() < component.len() { sha256(code) } else { None },

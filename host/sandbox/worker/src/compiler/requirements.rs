@@ -1,7 +1,7 @@
 //! Finds out what a component needs, from the outline of its sections.
 
 use pumphouse_protocol::compile::CompileError;
-use pumphouse_protocol::{LOAD_EXPORT, Profile};
+use pumphouse_protocol::{LAST_CALL_EXPORT, LOAD_EXPORT, Profile};
 use wasmparser::{ComponentInstance, Encoding, Instance, Parser, Payload};
 
 const MIB: usize = 1024 * 1024;
@@ -34,6 +34,8 @@ pub(crate) struct Requirements {
     /// Whether a nested component has a module. The counts may then be too low, because a part
     /// that is defined once can be instantiated many times.
     is_composed: bool,
+    /// Whether the outermost component exports `last-call`.
+    pub(super) has_last_call: bool,
 }
 
 impl Requirements {
@@ -55,6 +57,11 @@ impl Requirements {
                     depth -= 1;
                     let bytes = requirements.bytes - bytes_before_module;
                     requirements.max_module_bytes = requirements.max_module_bytes.max(bytes);
+                }
+                Payload::ComponentExportSection(exports) if depth == 1 => {
+                    let mut exports = exports.into_iter().map_while(Result::ok);
+                    requirements.has_last_call |=
+                        exports.any(|export| export.name.name.starts_with(LAST_CALL_EXPORT));
                 }
                 section => requirements.add(section),
             }

@@ -1,7 +1,7 @@
 //! Runs a guest within its limits, and reports its answer or its fault.
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome};
 use pumphouse_protocol::{Answer, Bounded, FaultData, Purpose};
@@ -14,7 +14,7 @@ use crate::guest::{Guest, Services, run_with_requests};
 use crate::schedule::{Meter, Overrun, TimeSlicer};
 
 impl Code {
-    /// Runs a call whose slicer has started. Returns its instance if that can be reused.
+    /// Runs a call whose slicer has started. Returns its instance if that gets another call.
     pub(crate) async fn run<R: Future<Output = u64>>(
         &self,
         call: GuestCall<'_>,
@@ -22,7 +22,8 @@ impl Code {
         mut slicer: TimeSlicer<'_>,
         request_memory: impl Fn(u64) -> R,
     ) -> (Answer, Option<Instance>) {
-        let deadline = slicer.started + call.services.spec.limits.deadline;
+        let time_limit = call.purpose.time_limit(call.services.spec.limits.deadline);
+        let deadline = slicer.started + time_limit;
         let mut instance = Instance::prepare(reused, self, &call, deadline);
         let tcp = instance.guest().tcp.clone();
         let mut instantiation_time = None;
@@ -32,11 +33,19 @@ impl Code {
             memory.set_allowance(call.memory_allowance);
             // Pinned here because the future is large: passing it on by value would copy it.
             let guest = pin!(async {
-                if call.purpose == Purpose::CheckStart {
-                    return instance.start(&self.linked).await.map(|()| Outcome::Ack);
-                }
-                let result =
-                    instance.call(&self.linked, call.invocation, &mut instantiation_time).await;
+                let result = match call.purpose {
+                    Purpose::CheckStart => {
+                        return instance.start(&self.linked).await.map(|()| Outcome::Ack);
+                    }
+                    Purpose::LastCall => {
+                        instantiation_time = Some(Duration::ZERO);
+                        // Boxed, so that this rare path doesn't enlarge every call's future.
+                        Box::pin(instance.run_last_call(time_limit)).await.map(|()| Outcome::Ack)
+                    }
+                    Purpose::HandleOnce | Purpose::HandleAndKeep => {
+                        instance.call(&self.linked, call.invocation, &mut instantiation_time).await
+                    }
+                };
                 if matches!(result, Ok(Outcome::Ack)) {
                     tcp.flush().await;
                 }
@@ -54,17 +63,22 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
-        let is_kept = call.purpose == Purpose::HandleAndKeep
+        let is_sound = call.purpose != Purpose::LastCall
             && has_returned
-            && tcp.allows_reuse(report.result.as_ref().ok())
-            && !instance.should_be_replaced();
+            && tcp.allows_reuse(report.result.as_ref().ok());
+        let is_spent = call.purpose != Purpose::HandleAndKeep
+            || instance.guest().has_retired
+            || instance.should_be_replaced();
+        let keeps_instance = is_sound && (!is_spent || instance.has_last_call());
+        let next_due = instance.guest().next_due;
+        let next_due = next_due.map(|due| due.saturating_duration_since(Instant::now()));
         // Dropped before the slicer finishes, so that the tenant pays for that.
         drop(tcp);
-        let instance = is_kept.then_some(instance);
+        let instance = keeps_instance.then_some(instance);
 
         slicer.finish();
         report.usage.cpu = slicer.meter.cpu;
-        (to_answer(report, &slicer, is_kept), instance)
+        (Answer { keeps_instance, is_spent, next_due, ..to_answer(report, &slicer) }, instance)
     }
 }
 
@@ -119,7 +133,8 @@ fn report(
     }
 }
 
-fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) -> Answer {
+/// Leaves the fields about the instance empty.
+fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>) -> Answer {
     let CallReport { result, usage, waited, output, hold, .. } = report;
     let result = result.map_err(|fault| FaultData {
         kind: fault.kind,
@@ -132,5 +147,15 @@ fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>, keeps_instance: bool) 
 
     let output = Bounded::truncated(output);
     let is_late = slicer.is_late;
-    Answer { result, usage, output, hold, waited, is_late, keeps_instance }
+    Answer {
+        result,
+        usage,
+        output,
+        hold,
+        waited,
+        is_late,
+        keeps_instance: false,
+        is_spent: false,
+        next_due: None,
+    }
 }

@@ -8,14 +8,17 @@ use pumphouse_contract::ports::Invocation;
 use pumphouse_outbound::tcp::TcpDialer;
 use pumphouse_protocol::Purpose;
 use wasmtime::Store;
-use wasmtime::component::Func;
 
 use super::Code;
 use crate::guest::{Guest, LogSink, Services};
-use crate::worlds::LinkedComponent;
+use crate::worlds::{Functions, LinkedComponent};
 
 /// An instance's memory may grow during this many messages without counting as a leak.
 const WARM_UP_MESSAGES: u32 = 10;
+
+const DURING_START_CHECK: &str =
+    "while the host checks a new version; move it from the setup into the handler";
+const DURING_LAST_CALL: &str = "in the last call, which has no message; do that in the handler";
 
 /// The input of one call.
 pub(crate) struct GuestCall<'a> {
@@ -30,8 +33,8 @@ pub(crate) struct GuestCall<'a> {
 
 pub(crate) struct Instance {
     store: Store<Guest>,
-    /// The function that takes messages. `None` before the first call.
-    function: Option<Func>,
+    /// `None` before the first call.
+    functions: Option<Functions>,
     /// Number of messages that it has handled.
     messages: u32,
 }
@@ -54,7 +57,7 @@ impl Instance {
 
         let guest =
             Guest::new(call.services.clone(), code.profile, invocation, log, dialer, deadline);
-        Self { store: guest.into_store(code.component.engine()), function: None, messages: 0 }
+        Self { store: guest.into_store(code.component.engine()), functions: None, messages: 0 }
     }
 
     pub(super) fn end_call(&mut self) {
@@ -73,19 +76,30 @@ impl Instance {
         instantiation_time: &mut Option<Duration>,
     ) -> wasmtime::Result<Outcome> {
         let start = Instant::now();
-        let function = match self.function {
-            Some(function) => function,
-            None => *self.function.insert(component.instantiate(&mut self.store).await?),
+        let functions = match self.functions {
+            Some(functions) => functions,
+            None => *self.functions.insert(component.instantiate(&mut self.store).await?),
         };
         *instantiation_time = Some(start.elapsed());
         self.messages = self.messages.saturating_add(1);
-        component.call(function, &mut self.store, invocation).await
+        component.call(functions.handle, &mut self.store, invocation).await
     }
 
     /// Starts the component without a message. The instance can't be called afterwards.
     pub(super) async fn start(&mut self, component: &LinkedComponent) -> wasmtime::Result<()> {
-        self.store.data_mut().is_start_check = true;
+        self.store.data_mut().without_message = Some(DURING_START_CHECK);
         component.start(&mut self.store).await
+    }
+
+    pub(super) fn has_last_call(&self) -> bool {
+        self.functions.is_some_and(|functions| functions.last_call.is_some())
+    }
+
+    /// Lets the guest finish its background work. The instance can't be called afterwards.
+    pub(super) async fn run_last_call(&mut self, time_limit: Duration) -> wasmtime::Result<()> {
+        let Some(functions) = self.functions else { return Ok(()) };
+        self.store.data_mut().without_message = Some(DURING_LAST_CALL);
+        functions.run_last_call(&mut self.store, time_limit).await
     }
 
     pub(super) fn guest(&self) -> &Guest {

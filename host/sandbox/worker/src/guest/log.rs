@@ -103,6 +103,13 @@ impl GuestLog {
         self.state.lock().last_critical.clone()
     }
 
+    /// Reports an error of the guest's background work. The log gets only its first line.
+    pub(crate) fn report_background_failure(&self, error: &str) {
+        let error = self.services.redactor.redact(error);
+        let text = escape(error.lines().next().unwrap_or_default(), MAX_LINE_BYTES);
+        self.state.lock().sink.write(LogEntry::BackgroundFailure(text));
+    }
+
     /// Notes that the guest takes some of its changes for committed.
     pub(crate) fn report_commit(&self) {
         let mut state = self.state.lock();

@@ -68,10 +68,15 @@ pub(crate) struct Guest {
     pub(crate) bytes_read: usize,
     /// The size of the messages and statements that the guest sent in this call.
     pub(crate) bytes_written: usize,
-    /// The current or the last call. Its effects are empty between calls.
+    /// The current or the previous call. Its effects are empty between calls.
     pub(crate) invocation: Invocation,
-    /// Whether the host only checks that the instance starts. It then has no message and no effects.
-    pub(crate) is_start_check: bool,
+    /// Set if the call has no message, and therefore no effects. The text completes the error for
+    /// publishing and SQL.
+    pub(crate) without_message: Option<&'static str>,
+    /// When its next background work is due, as it has last said in any call.
+    pub(crate) next_due: Option<Instant>,
+    /// Whether it has asked for no more messages.
+    pub(crate) has_retired: bool,
     /// The longest hold that the guest asked for in this call.
     pub(crate) hold: Option<Duration>,
     /// The last value that the guest didn't find in this call.
@@ -109,7 +114,9 @@ impl Guest {
             bytes_read: 0,
             bytes_written: 0,
             invocation: invocation.clone(),
-            is_start_check: false,
+            without_message: None,
+            next_due: None,
+            has_retired: false,
             hold: None,
             missing_value: None,
             event_format: None,

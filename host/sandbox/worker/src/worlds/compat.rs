@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use pumphouse_protocol::common::escape;
-use pumphouse_protocol::{LOAD_EXPORT, MAX_LIMITS, check_initial_memory};
+use pumphouse_protocol::{LAST_CALL_EXPORT, LOAD_EXPORT, MAX_LIMITS, check_initial_memory};
 use wasmtime::Engine;
 use wasmtime::component::types::ComponentItem;
 use wasmtime::component::{
@@ -21,6 +21,8 @@ const MESSAGING_TYPES: Interface<'_> =
 
 /// The optional export with which a component checks that it can start.
 const LOADER: Interface<'_> = Interface { name: LOAD_EXPORT, version: "1.0.0" };
+/// The optional export with which an instance finishes its background work.
+const LAST_CALL: Interface<'_> = Interface { name: LAST_CALL_EXPORT, version: "1.0.0" };
 
 /// Ends every error about imports and exports.
 const SEE_GUIDE: &str = "see docs/guides/components.md";
@@ -211,9 +213,24 @@ pub(super) fn find_export<P: Lower, R: Lift>(
 pub(super) fn find_load(
     pre: &InstancePre<Guest>,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
-    let Some(loader) = LOADER.find_in(pre.component()) else { return Ok(None) };
-    let function = find_function::<(), Result<(), String>>(pre, Some(&loader), "load");
-    function.map(Some).with_context(|| LOADER.to_string())
+    find_optional::<()>(pre, LOADER, "load")
+}
+
+/// The same for the function of the last call.
+pub(super) fn find_last_call(
+    pre: &InstancePre<Guest>,
+) -> wasmtime::Result<Option<ComponentExportIndex>> {
+    find_optional::<(u32,)>(pre, LAST_CALL, "run")
+}
+
+fn find_optional<P: ComponentNamedList + Lower>(
+    pre: &InstancePre<Guest>,
+    export: Interface<'_>,
+    name: &str,
+) -> wasmtime::Result<Option<ComponentExportIndex>> {
+    let Some(interface) = export.find_in(pre.component()) else { return Ok(None) };
+    let function = find_function::<P, Result<(), String>>(pre, Some(&interface), name);
+    function.map(Some).with_context(|| export.to_string())
 }
 
 fn find_function<P: ComponentNamedList + Lower, R: Lift>(
@@ -255,8 +272,8 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
 /// calls, so ignoring it would be a silent failure. Exports for other hosts do no harm.
 fn check_export(name: &str) -> Result<(), Incompatibility> {
     let export = Interface::parse(name);
-    if export.name == LOADER.name {
-        return export.check_version(LOADER.version);
+    if let Some(optional) = [LOADER, LAST_CALL].iter().find(|it| it.name == export.name) {
+        return export.check_version(optional.version);
     }
     // `detect_world` checks the handler's version. `types` has no function to call.
     let is_known = [World::Handler.export().name, "pumphouse:handler/types"].contains(&export.name);

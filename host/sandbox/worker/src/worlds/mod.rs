@@ -9,6 +9,7 @@ mod spin_sqs;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Outcome;
@@ -17,6 +18,7 @@ use pumphouse_protocol::{LoadError, Profile};
 use wasmtime::component::{Component, ComponentExportIndex, Func, HasSelf, InstancePre, Linker};
 use wasmtime::error::Context as _;
 use wasmtime::{Engine, Store};
+use wasmtime_wasi::I32Exit;
 
 use crate::capabilities;
 use crate::guest::{Guest, check_result_size};
@@ -77,6 +79,34 @@ pub(crate) struct LinkedComponent {
     export: ComponentExportIndex,
     /// The optional function that checks a new version.
     load: Option<ComponentExportIndex>,
+    /// The optional function that finishes background work.
+    last_call: Option<ComponentExportIndex>,
+}
+
+/// The functions of one instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Functions {
+    pub(crate) handle: Func,
+    pub(crate) last_call: Option<Func>,
+}
+
+impl Functions {
+    /// Lets the guest finish its background work.
+    pub(crate) async fn run_last_call(
+        self,
+        store: &mut Store<Guest>,
+        time_limit: Duration,
+    ) -> wasmtime::Result<()> {
+        let Some(function) = self.last_call else { return Ok(()) };
+        store.set_hostcall_fuel(store.data().max_passed_bytes());
+        let function = function.typed::<(u32,), (Result<(), String>,)>(&*store)?;
+        match function.call_async(store, (time_limit.as_millis().try_into()?,)).await {
+            Ok((result,)) => Ok(result.map_err(HandlerError)?),
+            // Programs often end their hook for SIGTERM like this.
+            Err(error) if matches!(error.downcast_ref(), Some(I32Exit(0))) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
 }
 
 impl LinkedComponent {
@@ -87,14 +117,20 @@ impl LinkedComponent {
             World::Messaging => find_export::<messaging::Handle, messaging::Output>(&pre, world)?,
             World::SpinSqs => find_export::<spin_sqs::Input, spin_sqs::Output>(&pre, world)?,
         };
-        let load = compat::find_load(&pre)?;
-        Ok(Self { pre, world, export, load })
+        let (load, last_call) = (compat::find_load(&pre)?, compat::find_last_call(&pre)?);
+        Ok(Self { pre, world, export, load, last_call })
     }
 
-    /// Creates an instance, and returns the function that takes its messages.
-    pub(crate) async fn instantiate(&self, store: &mut Store<Guest>) -> wasmtime::Result<Func> {
+    /// Creates an instance.
+    pub(crate) async fn instantiate(
+        &self,
+        store: &mut Store<Guest>,
+    ) -> wasmtime::Result<Functions> {
         let instance = self.pre.instantiate_async(&mut *store).await?;
-        instance.get_func(store, self.export).context("the export is missing")
+        let handle =
+            instance.get_func(&mut *store, self.export).context("the export is missing")?;
+        let last_call = self.last_call.and_then(|export| instance.get_func(store, export));
+        Ok(Functions { handle, last_call })
     }
 
     /// Runs all code that an instance runs before it looks at its first message.

@@ -23,6 +23,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
     new_work_has_new_identities(checker);
     keys_stay_in_order(checker);
+    background_work_is_done_or_reported(checker);
 
     let accounts = &checker.evidence.wrong_accounts;
     if !accounts.is_empty() {
@@ -56,6 +57,18 @@ fn replies_stay_with_their_calls(checker: &mut Checker<'_>, history: &History) {
     }
     for call in &history.foreign_replies {
         checker.fail_call("a call has read another call's reply from its socket", call);
+    }
+}
+
+/// An instance holds the work of at most one call, so each loss needs its own report.
+fn background_work_is_done_or_reported(checker: &mut Checker<'_>) {
+    for work in &checker.evidence.clean_stops {
+        checker.figures.add("background work done before a stop", work.done);
+        if work.lost.len() > work.reported + work.aborted {
+            for call in &work.lost {
+                checker.fail_call("background work was lost without a report", call);
+            }
+        }
     }
 }
 

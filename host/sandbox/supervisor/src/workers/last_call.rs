@@ -1,0 +1,88 @@
+//! Lets an instance finish its background work before a planned end. See docs/adr/0118.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use pumphouse_contract::FaultKind;
+use pumphouse_protocol::Purpose;
+use tokio::time::timeout;
+
+use super::checks::check_answer;
+use super::instance::RemoteInstance;
+use super::objects::RemoteCode;
+use super::remote::{GuestCall, exchange};
+use crate::abort::AbortSignal;
+use crate::budget::InstanceReservation;
+use crate::tcp::VersionConnections;
+use crate::tenant::{CallLog, no_message};
+
+impl RemoteInstance {
+    /// Gives the instance its last call in the background, if it can have one. Calls `then` when the
+    /// instance and its memory are gone.
+    pub(crate) fn end(
+        mut self,
+        mut memory: Option<InstanceReservation>,
+        then: impl FnOnce() + Send + 'static,
+    ) {
+        let abort = AbortSignal::for_call();
+        let Some(code) = self.begin_last_call(&abort) else {
+            drop((self, memory));
+            return then();
+        };
+
+        let launcher = code.handle.workers.launcher.clone();
+        let connections = self.version.tcp.as_ref().map(VersionConnections::admit_last_call);
+        let task = async move {
+            let (cancel, max_time) =
+                (self.version.cancel_last_calls.clone(), self.max_last_call_time);
+            let call = timeout(max_time, self.run_last_call(&code, memory.as_mut(), abort));
+            cancel.run_until_cancelled(call).await;
+            drop((self, memory, connections));
+            then();
+        };
+        launcher.last_calls.spawn_on(task, &launcher.runtime);
+    }
+
+    /// Keeps its worker and its connections from being taken away before the call starts.
+    fn begin_last_call(&mut self, abort: &AbortSignal) -> Option<Arc<RemoteCode>> {
+        let code = self.code.take()?;
+        let is_possible = !self.version.cancel_last_calls.is_cancelled()
+            && self.worker.keep_running()
+            && self.begin_call(abort);
+        is_possible.then_some(code)
+    }
+
+    async fn run_last_call(
+        &mut self,
+        code: &RemoteCode,
+        mut memory: Option<&mut InstanceReservation>,
+        abort: AbortSignal,
+    ) {
+        let _outbox = memory.as_mut().map(|memory| memory.begin_call(&abort));
+        let (invocation, started) = (&no_message(), Instant::now());
+        let log = Arc::new(CallLog::new(self.log.clone(), invocation));
+        let version = &self.version.clone();
+        let call = GuestCall { purpose: Purpose::LastCall, version, invocation, log, abort };
+
+        let _running = self.worker.tenant.count_last_call();
+        let data = code.describe_call(&call, Some(self), memory.as_deref(), started);
+        // Without an answer, dropping the instance reports the work that was due.
+        let Ok(Some(answer)) = exchange(&self.worker, &call, data, self.tcp.clone(), memory).await
+        else {
+            return;
+        };
+
+        self.next_due = None;
+        let report = check_answer(*answer, started.elapsed());
+        call.log.record_last_call(&report.usage);
+        if let Err(fault) = report.result {
+            self.log.report_background_failure(&match fault.kind {
+                // The usual advice, to raise `limits.deadline`, wouldn't help.
+                FaultKind::Deadline => {
+                    format!("the last call didn't finish within {:?}", call.time_limit())
+                }
+                _ => fault.detail,
+            });
+        }
+    }
+}
