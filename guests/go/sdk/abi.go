@@ -217,15 +217,40 @@ type abiResult struct {
 // answer is the memory that the host reads the answer from after the call.
 var answer abiResult
 
-// The package net sets this when it first connects.
-//
+// `pumphouse build` adds a package that sets these three. It runs the other goroutines before and after the handler.
+
 //go:linkname onCallStart internal/host.OnCallStart
 var onCallStart func()
+
+//go:linkname onCallEnd internal/host.OnCallEnd
+var onCallEnd func(isAck bool) error
+
+//go:linkname isOwnWork internal/host.IsOwnWork
+var isOwnWork func() bool
+
+var hasHadMessage bool
+
+func finishGoroutines(isAck bool) error {
+	if onCallEnd == nil {
+		return nil
+	}
+	return onCallEnd(isAck)
+}
+
+// checkOwner refuses publishing and SQL in background work. Otherwise the outcome of an unrelated message would commit
+// or drop their effects. The host explains that for a program that is still being initialized.
+func checkOwner(action string) error {
+	if !hasHadMessage || isOwnWork == nil || isOwnWork() {
+		return nil
+	}
+	return Errorf("can't %s in background work; do that in the handler, or in a goroutine that it starts", action)
+}
 
 //go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
 func handle(from unsafe.Pointer) unsafe.Pointer {
 	message := (*abiMessage)(from).message()
 	release()
+	hasHadMessage = true
 	if onCallStart != nil {
 		onCallStart()
 	}

@@ -34,6 +34,9 @@ func abiPublish(destination, destinationLen uint32, body unsafe.Pointer, bodyLen
 	hasKey bool, key, keyLen uint32, hasDelay bool, delay uint64, to unsafe.Pointer)
 
 func publish(destination string, message OutgoingMessage) error {
+	if err := checkOwner("publish"); err != nil {
+		return err
+	}
 	release()
 	arguments := new(arguments)
 	defer runtime.KeepAlive(arguments)
@@ -89,6 +92,9 @@ type abiQueried struct {
 func abiQuery(statement, statementLen uint32, parameters unsafe.Pointer, parameterCount uint32, to unsafe.Pointer)
 
 func query(statement string, parameters []RawParameter) (*RawResult, error) {
+	if err := checkOwner("run SQL"); err != nil {
+		return nil, err
+	}
 	release()
 	arguments := new(arguments)
 	defer runtime.KeepAlive(arguments)

@@ -10,6 +10,8 @@ import (
 
 func valueAdvice(name string) string { return "; in tests, set the environment variable " + name }
 
+func finishGoroutines(bool) error { return nil }
+
 // Log writes a line to standard error during tests.
 func Log(level Level, text string) { fmt.Fprintf(os.Stderr, "%d: %s\n", level, text) }
 

@@ -195,6 +195,9 @@ func call(message *Message) (err error) {
 		if value := recover(); value != nil {
 			err = Errorf("panic: %v", value)
 		}
+		if failure := finishGoroutines(err == nil); err == nil {
+			err = failure
+		}
 		if failure := afterCall(); err == nil {
 			err = failure
 		}

@@ -24,10 +24,11 @@ import { umdImports } from "./umd.js";
 const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
 
 /** The module that componentize-qjs runs before it takes the snapshot. It has the exports of wit/javascript.wit. */
-const MAIN = `import { checkLoad, createHandler } from "./runtime.js";
+const MAIN = `import { checkLoad, createHandler, runLastCall } from "./runtime.js";
 import libraries from "./libraries.js";
 export const incomingHandler = createHandler(libraries);
 export const loader = { load: checkLoad };
+export const lastCall = { run: runLastCall };
 // The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.
 __cqjs.runGc();`;
 

@@ -12,7 +12,7 @@
 //
 //   engine/     this file, and:
 //                 the snapshot  libraries.js, snapshot.js, files.js
-//                 waiting       promise.js, event-loop.js, publishes.js
+//                 waiting       life-cycle.js, event-loop.js, timers.js, promise.js, owners.js, publishes.js
 //                 errors        stack.js, advice.js
 //                 extensions    hooks.js
 //   sdk/        what a handler imports from "pumphouse"
@@ -36,35 +36,27 @@
 //   with `let` before the class, and define them in its `static` block.
 import "../platform/globals.js";
 
-import { startProcess } from "../platform/node/process.js";
+import { allowExit, process, startProcess } from "../platform/node/process.js";
 import { describeError, flushOutput } from "../platform/web/console.js";
-import { countUnanswered } from "../platform/web/http/exchange.js";
 import { decode } from "../platform/web/text.js";
 import { DeliveryError, Unacceptable } from "../sdk/pumphouse.js";
 import { registered } from "../triggers/cloud-run/framework.js";
 import { callFunction, findFunction, setVariables } from "../triggers/cloud-run/function.js";
 import { callHandle } from "../triggers/handle.js";
 import { callLambda } from "../triggers/lambda.js";
-import {
-  endMessage,
-  hasTimers,
-  isIdle,
-  openResources,
-  runShortTimers,
-  runUntil,
-  sockets,
-  startLoading,
-  startMessage,
-} from "./event-loop.js";
+import { Exit, openResources, runUntil } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
-import { Promise, hasMicrotasks } from "./promise.js";
+import { endCall, finishTimers, finishWork, runDueWork, runExitHook, startLoading } from "./life-cycle.js";
+import { enterMessage } from "./owners.js";
+import { Promise } from "./promise.js";
 import { finishPublishes, publishes } from "./publishes.js";
 import { snapshot } from "./snapshot.js";
 
+const MAX_LATER_ERRORS = 100;
+
 /** Takes a message's fields, and returns the outcome. While it is undefined, the next message loads the handler. */
 let callHandler;
-let hasWarnedAboutUnfinishedWork = false;
 /** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
 let runModules;
 /** The `name` and `signature` from ../build/entry.js. */
@@ -92,51 +84,66 @@ export function checkLoad() {
 
 /** The host calls this for each message. It is synchronous: the event loop runs inside it. */
 function handle(fields) {
-  let isAcked = false;
   try {
-    if (sockets && callHandler) checkSockets();
     callHandler ??= load();
-    startMessage();
+    catchUp();
+    enterMessage();
     const outcome = callHandler(fields);
-    runShortTimers();
+    finishWork(outcome.tag === "ack");
     if (publishes.size > 0) finishPublishes();
-    sockets?.finish(outcome.tag === "ack");
     if (openResources.size > 0 && outcome.tag === "ack") {
       // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
       for (const resource of openResources) resource.checkAck?.();
     }
-    if (!hasWarnedAboutUnfinishedWork && ((!sockets && hasTimers()) || countUnanswered() > 0)) {
-      hasWarnedAboutUnfinishedWork = true;
-      console.warn(
-        "the handler answered before its timers or requests had finished; is an `await` or a clearTimeout() missing?",
-      );
-    }
-    isAcked = outcome.tag === "ack";
-    if (isAcked) sockets?.endWithAck();
     return outcome;
   } catch (error) {
+    if (callHandler) finishAfterError();
     if (error instanceof Unacceptable) return rejection("unacceptable", error);
     if (error instanceof DeliveryError) return rejection("delivery-error", error);
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
-    if (sockets && callHandler && !isAcked) {
-      sockets.endWithoutAck();
-      // Such a command would leave with the next message, so that one gets new clients.
-      if (sockets.mayHaveQueuedCommands()) callHandler = undefined;
-    }
-    // A publisher that loses its timer or its request never sends again.
-    if (publishes.size > 0) callHandler = undefined;
-    endMessage();
+    endCall();
     flushOutput();
   }
 }
 
-/** An uncaught error would end Node's process. Here it fails the call, and the host replaces the instance. */
-function checkSockets() {
+/** An uncaught error in a socket's callbacks fails the call, but must not reject its message. */
+function catchUp() {
   try {
-    sockets.startMessage();
+    runDueWork();
   } catch (error) {
     throw toFailure(error);
+  }
+}
+
+/** The message's other work goes on, as in Node. The first error has decided the answer, so we only log later ones. */
+function finishAfterError() {
+  for (let count = 0; count < MAX_LATER_ERRORS; count++) {
+    try {
+      return finishWork(false);
+    } catch (error) {
+      console.error(error);
+    }
+  }
+}
+
+/** The host calls this before a planned end of the instance. `timeLimit` is in milliseconds. */
+export function runLastCall(timeLimit) {
+  if (!callHandler) return;
+
+  allowExit();
+  try {
+    runDueWork();
+    // Timers come first, because a hook may close the client that they need.
+    finishTimers(timeLimit / 2);
+    runExitHook(() => process.emit("SIGTERM", "SIGTERM"));
+    runExitHook(() => process.emit("beforeExit", 0));
+    process.exit();
+  } catch (error) {
+    if (!(error instanceof Exit)) throw describeError(error);
+  } finally {
+    endCall();
+    flushOutput();
   }
 }
 
@@ -171,29 +178,12 @@ function load() {
   }
 
   const cloudRunFunction = findFunction(entry, handler);
-  if (cloudRunFunction) return () => callOrUnload(callFunction, cloudRunFunction);
+  if (cloudRunFunction) return () => callFunction(cloudRunFunction, wait);
 
   // An export named `handle` uses our API. An export with any other name is a Lambda function.
   if (entry.name === "handle") return (fields) => callHandle(handler, fields, wait);
   // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
-  return () => callOrUnload(callLambda, handler);
-}
-
-/**
- * Calls a Lambda or Cloud Run function. If it fails with unfinished work, the next message loads the modules again.
- *
- * Otherwise messages could be lost. Suppose that a module keeps `token = fetch(…)`, and the failure ends that request.
- * The promise then stays pending forever. The next call runs `token.then(work)` without returning that promise. A
- * Lambda function that returns no promise succeeds when the event loop is idle. So we would acknowledge the message,
- * although `work` never ran.
- */
-function callOrUnload(call, handler) {
-  try {
-    return call(handler, wait);
-  } catch (error) {
-    if (!isIdle() || hasMicrotasks()) callHandler = undefined;
-    throw error;
-  }
+  return () => callLambda(handler, wait);
 }
 
 /** Like `await`, but blocks. It needs no callback for errors, because `runUntil` throws every unhandled rejection. */
@@ -201,10 +191,6 @@ function wait(result) {
   let finished;
   Promise.resolve(result).then((value) => void (finished = { value }));
   if (runUntil(() => finished)) return finished.value;
-
-  // A module may have kept this promise from an earlier message, whose request or timer has ended. All further messages
-  // would fail in the same way, unless the modules load again.
-  callHandler = undefined;
   throw new Error("the handler waits for a promise that nothing will resolve");
 }
 

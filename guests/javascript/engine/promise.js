@@ -21,12 +21,13 @@ const FULFILLED = 1;
 const REJECTED = 2;
 
 /**
- * `current` maps each AsyncLocalStorage to its value: see ../platform/node/async_hooks.js. A task saves it when its
- * callback is registered, and `runMicrotasks` restores it. Otherwise the values would be lost at each `await`.
+ * `current` maps each AsyncLocalStorage to its value (see ../platform/node/async_hooks.js), and names the work's owner
+ * (see owners.js). A task saves it when its callback is registered, and `runMicrotasks` restores it. Otherwise the
+ * values would be lost at each `await`.
  */
 export const scope = { current: undefined };
 
-/** Rejected promises that nothing waits for, with their errors. */
+/** Maps each rejected promise that nothing waits for to `{ error, scope }`. The scope says whose work has failed. */
 export const unhandled = new Map();
 
 /**
@@ -103,7 +104,6 @@ export function runMicrotasks(onError) {
 export function dropMicrotasks() {
   microtasks.length = ticks.length = microtaskCount = nextMicrotask = 0;
   unhandled.clear();
-  if (shouldTrack) unsettled.clear();
 }
 
 /** Tells the constructor not to create the functions `resolve` and `reject`. */
@@ -188,7 +188,7 @@ export class Promise {
       // The promise is now settled, so `subscribe` queues each waiting task instead of storing it.
       if (waiting?.run) subscribe(promise, waiting);
       else if (waiting) for (let at = 0; at < waiting.length; at++) subscribe(promise, waiting[at]);
-      else if (state === REJECTED) unhandled.set(promise, value);
+      else if (state === REJECTED) unhandled.set(promise, { error: value, scope: scope.current });
     };
 
     wait = (value, task) => {
@@ -208,6 +208,14 @@ export class Promise {
 const ownThen = Promise.prototype.then;
 
 export const fail = (promise, error) => settle(promise, REJECTED, error);
+
+/** Blames the scope that has created the promise. A shared client rejects the commands of all messages from its own. */
+function failFor(creator, promise, error) {
+  const outer = scope.current;
+  scope.current = creator;
+  fail(promise, error);
+  scope.current = outer;
+}
 
 /** Like an executor's `resolve`: if the value has a method `then`, the promise gets its result instead. */
 export function fulfill(promise, value) {
@@ -234,7 +242,8 @@ Object.setPrototypeOf(Promise.prototype, globalThis.Promise.prototype);
 /** Calls `executor(resolve, reject)` for a promise. The method `then` of a foreign promise has the same form. */
 function runExecutor(promise, executor) {
   let calls = 0; // only the first counts
-  const reject = (error) => void (calls++ === 0 && fail(promise, error));
+  const creator = scope.current;
+  const reject = (error) => void (calls++ === 0 && failFor(creator, promise, error));
   try {
     executor((value) => void (calls++ === 0 && fulfill(promise, value)), reject);
   } catch (error) {
@@ -245,13 +254,14 @@ function runExecutor(promise, executor) {
 /** Like `runExecutor`, but keeps the promise in `unsettled` until the executor answers. */
 function runTrackedExecutor(promise, executor) {
   let calls = 0;
+  const creator = scope.current;
   const resolve = (value) => {
     unsettled.delete(promise);
     if (calls++ === 0) fulfill(promise, value);
   };
   const reject = (error) => {
     unsettled.delete(promise);
-    if (calls++ === 0) fail(promise, error);
+    if (calls++ === 0) failFor(creator, promise, error);
   };
 
   const outer = currentExecutor;
@@ -293,6 +303,7 @@ class Adoption {
   constructor(promise, value) {
     this.promise = promise;
     this.value = value;
+    this.scope = scope.current;
   }
 
   run() {

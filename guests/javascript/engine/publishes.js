@@ -1,6 +1,7 @@
-// Some clients collect their messages until a timer fires. Timers end with the handler's message, so a publish that the
-// handler didn't await would be lost. A library's patch lists such publishes here.
-import { finishRequests, runUntil } from "./event-loop.js";
+// Some clients collect their messages until a timer fires. An ack doesn't wait for timers, so it would come before a
+// publish that the handler didn't await. A library's patch lists such publishes here.
+import { runUntil } from "./event-loop.js";
+import { finishWork } from "./life-cycle.js";
 
 /** `{ service, sendBatch }` for each publish that has no result yet. `service` is a name for errors. */
 export const publishes = new Set();
@@ -9,7 +10,7 @@ export const publishes = new Set();
 export function finishPublishes() {
   while (publishes.size > 0) {
     if (!runUntil(sendBatches)) throw new Error(`a publish to ${[...publishes][0].service} can't finish`);
-    finishRequests();
+    finishWork(true);
   }
 }
 

@@ -1,10 +1,10 @@
 // Adds the globals that Node has and QuickJS lacks.
 import "./web/locale.js";
 
-import { clearTimeout, setImmediate, setInterval, setTimeout } from "../engine/event-loop.js";
 import { Promise, queueMicrotask, runAsync } from "../engine/promise.js";
 import { trackProxies } from "../engine/proxies.js";
 import { translateStackProperty } from "../engine/stack.js";
+import { clearTimeout, setImmediate, setInterval, setTimeout } from "../engine/timers.js";
 import { Buffer } from "./node/buffer.js";
 import { performance, process } from "./node/process.js";
 import { structuredClone } from "./web/clone.js";

@@ -1,7 +1,7 @@
 // Implements `publish`. The host buffers the message, and sends it when the handler answers `ack`.
 import host from "pumphouse:handler/publisher@1.0.0";
 
-import { throwIfLoading } from "../engine/event-loop.js";
+import { throwIfNoMessage } from "../engine/owners.js";
 import { encode, toBytes } from "../platform/web/text.js";
 import { toWholeMilliseconds } from "./pumphouse.js";
 
@@ -9,7 +9,7 @@ const toText = (value) => (value == null ? null : String(value).toWellFormed());
 
 /** @type {typeof import("pumphouse").publish} */
 export function publish(destination, body, { headers, contentType, orderingKey, delay, ...others } = {}) {
-  throwIfLoading("publish()");
+  throwIfNoMessage("publish()");
   const [unknown] = Object.keys(others);
   if (unknown)
     throw new TypeError(`publish() has no option "${unknown}"; expected headers, contentType, orderingKey or delay`);

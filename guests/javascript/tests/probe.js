@@ -1,9 +1,10 @@
 // For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
 // compile only one component. A case reports its result as a rejection.
 import { handle as orders } from "../examples/orders/handler.ts";
-import { ack, defer, hold, reject, setting } from "pumphouse";
+import { ack, defer, hold, publish, reject, setting } from "pumphouse";
 import { handle as s3 } from "../examples/s3/handler.js";
 import { handle as webhook } from "../examples/webhook/handler.js";
+import { startBackgroundWork } from "./probe/background.js";
 import { occupyHandles, useHandles } from "./probe/handles.js";
 import { assignUndeclared, libraries } from "./probe/libraries.js";
 import { price } from "./probe/pricing.js";
@@ -21,16 +22,24 @@ const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mil
 
 let calls = await Promise.resolve(0);
 let isCached = false;
+let published;
+const { promise: resumed, resolve: resume } = Promise.withResolvers();
 
 const cases = {
   s3,
   webhook,
+  background: startBackgroundWork,
   ...socketCases,
   unsupported: async () => reject(await useUnsupported()),
   libraries: () => reject(JSON.stringify(libraries)),
   strict: () => assignUndeclared(),
   sharing: () => (checkSharing(), ack()),
   count: () => reject(++calls),
+  "publish-later"() {
+    published = resumed.then(() => publish("orders", "late")).catch(String);
+    return ack();
+  },
+  resume: async () => (resume(), reject(await published)),
   cache() {
     const before = isCached;
     isCached = true;
@@ -38,7 +47,8 @@ const cases = {
     return reject(before);
   },
   abandon() {
-    for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`);
+    const signal = AbortSignal.timeout(10);
+    for (let count = 0; count < 100; count++) fetch(`${process.env.SERVER_URL}/never`, { signal }).catch(() => {});
     return ack();
   },
   send: (message) => sendOnly(message.json()).then(() => ack()),
@@ -79,11 +89,6 @@ const cases = {
   },
   nothing() {},
   stuck: () => new Promise(() => {}),
-  async timer() {
-    await sleep(30);
-    setTimeout(() => Promise.reject(new Error("a timer outlived its message")), 20);
-    return ack();
-  },
   format() {
     const order = { id: "A", items: [1, new Set([2])] };
     console.log("order %d:", 7, Object.assign(order, { order }));

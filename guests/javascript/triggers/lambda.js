@@ -4,8 +4,10 @@
 // ignore a sign of failure, we don't, because an ack removes the message.
 import host from "pumphouse:aws/lambda@1.0.0";
 
-import { finishRequests, hasModuleTimers, isIdle, runUntil, sockets } from "../engine/event-loop.js";
+import { isIdle, runUntil, sockets } from "../engine/event-loop.js";
+import { finishWork } from "../engine/life-cycle.js";
 import { finishPublishes } from "../engine/publishes.js";
+import { timers } from "../engine/timers.js";
 import { randomUUID } from "../platform/web/random.js";
 import { Unacceptable, ack, defer } from "../sdk/pumphouse.js";
 import { failOnRead } from "./other-cloud.js";
@@ -60,20 +62,20 @@ export function callLambda(handler, wait) {
 
   if (failure != null) throw failure;
 
-  // Many functions don't await their requests, and get by because Lambda continues them during the next call. We end
-  // requests with their message, so they must finish now. Their callbacks may still report a failure.
-  finishRequests();
+  // The callbacks of unawaited work may still report a failure.
+  finishWork(true);
   finishPublishes();
   if (failure != null) throw failure;
   return toOutcome(answer.value);
 }
 
 /**
- * The function may be waiting for a timer that a module started while it loaded. `isIdle` ignores those timers, so
- * without the second check we would acknowledge the message before its work has run. And only an answer tells us that
- * an open socket has no more work.
+ * The function may be waiting for a timer that it hasn't started, such as one for a client to reconnect. `isIdle` ignores
+ * those timers, so without the second check we would acknowledge the message before its work has run. And only an answer
+ * tells us that an open socket has no more work.
  */
-export const hasRunOutOfWork = () => isIdle() && !hasModuleTimers() && !sockets?.hasOpen();
+export const hasRunOutOfWork = () =>
+  isIdle() && !timers.some((timer) => timer.isReferenced && !timer.repeats) && !sockets?.hasOpen();
 
 /** Whether it is the result of our own defer() or reject(). */
 export const isOwnOutcome = (value) => (value?.tag === "defer" || value?.tag === "reject") && "val" in value;

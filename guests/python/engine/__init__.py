@@ -13,7 +13,8 @@ In a component, this folder and the three others of the map are in the package `
     engine/     app.py                     calls the handler's function
                 host.py                    implements what the package `pumphouse` offers
                 errors.py                  describes an exception
-                event_loop.py              makes asyncio work
+                life_cycle.py              decides how long tasks and timers run in each call
+                event_loop.py, owners.py   make asyncio work, and say whose task is running
                 snapshot.py                the snapshot's steps, with bytecode.py
                 recorder.py, clock.py      record what each library uses while the build imports it
                 imports.py                 decides from that whether an instance may use the snapshot's copy

@@ -12,9 +12,9 @@ from wit_world.imports import pumphouse_handler_types as types
 
 import pumphouse
 
-from ..platform import exchange
+from ..platform import exchange, threads
 from ..triggers import aws_lambda, cloud_run
-from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, errors, event_loop, hooks, host, snapshot
+from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, errors, event_loop, hooks, host, life_cycle, owners, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
@@ -22,7 +22,7 @@ MAX_DELAY_MILLISECONDS = 2**64 - 1
 
 
 class IncomingHandler(wit_world.exports.IncomingHandler):
-    """The host calls `handle` for each message. componentize-py finds this class and the next by their names."""
+    """The host calls `handle` for each message. componentize-py finds this class and the next two by their names."""
 
     #: The content of `ENTRY_FILE`, and the handler's function. Both are loaded for the first message.
     entry = None
@@ -35,7 +35,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
             # If the import fails, the next message tries it again.
             if self.function is None:
                 self.function = load(self.entry["module"], self.entry["function"], self.entry["signature_type"])
-            event_loop.read_transports()
+            life_cycle.run_due_work()
             outcome = pumphouse._host.call(self.function, from_wit(message))
             # A request whose response the handler never read may not have been sent yet, and would be lost.
             exchange.send_unread()
@@ -44,7 +44,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
         except BaseException as error:
             description = errors.describe(error)
         finally:
-            exchange.close_all()
+            life_cycle.end_call()
         # `Err` returns the description to the host as the call's error. Any other exception would crash the instance.
         raise Err(description)
 
@@ -60,6 +60,22 @@ class Loader(wit_world.exports.Loader):
             description = errors.describe(error)
         finally:
             exchange.close_all()
+        raise Err(description)
+
+
+class LastCall(wit_world.exports.LastCall):
+    def run(self, time_limit: int):
+        """The host calls this before a planned end of the instance. The limit is in milliseconds."""
+        try:
+            life_cycle.run_last_call(time_limit / 1000)
+            exchange.send_unread()
+            event_loop.flush_transports()
+            threads.raise_deadlock()
+            return
+        except BaseException as error:
+            description = errors.describe(error)
+        finally:
+            life_cycle.end_call()
         raise Err(description)
 
 
@@ -90,6 +106,7 @@ def load(module: str, name: str, signature_type: str | None):
     `handle(message)` uses our API. A function with another name, or with two required arguments, is a Lambda function.
     A Cloud Run function has a `signature_type` from the build, or a decorator.
     """
+    owners.enter_modules()
     if signature_type:
         cloud_run.set_variables(name, signature_type)
     elif name != "handle":

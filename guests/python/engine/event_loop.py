@@ -1,22 +1,25 @@
 """An event loop for tasks, timers, HTTP requests and sockets.
 
 The standard one needs a pair of sockets for threads, and does its own TLS. We keep its transports.
+
+An instance has one loop for its whole life, which `asyncio.run` gets too. So a client, a lock or a task that one message
+has created still works in the next. life_cycle.py decides how long the loop runs in each call.
 """
 
 import asyncio
+import heapq
+import math
 import selectors
 import time
 import weakref
 from asyncio.constants import SSL_HANDSHAKE_TIMEOUT
 from asyncio.selector_events import BaseSelectorEventLoop
 
-from ..platform import exchange, sockets, tcp, tls
+from ..platform import exchange, sockets, tcp, threads, tls
+from . import owners
 
 #: The transports of all loops, by the number of their socket.
 _transports = weakref.WeakValueDictionary()
-
-#: The loops that `close` has kept for `new_event_loop`.
-_kept_loops = []
 
 
 class Selector(selectors.SelectSelector):
@@ -26,8 +29,14 @@ class Selector(selectors.SelectSelector):
         super().__init__()
         #: For each exchange, the future that a task awaits.
         self.waiting = {}
+        #: For each of them, the owner of that task.
+        self.owners = {}
 
     def select(self, timeout=None):
+        if threads.deferred and threads.may_run_tasks() and timeout != 0:
+            # A task may be waiting for one of them.
+            asyncio.get_running_loop().run_deferred()
+            return []
         if self._readers or self._writers:
             return super().select(timeout)
 
@@ -52,7 +61,6 @@ class Selector(selectors.SelectSelector):
 
 class EventLoop(BaseSelectorEventLoop):
     _transports = _transports
-    _has_connected = False
 
     def __init__(self):
         # Skips the direct base class, which would create the pair of sockets.
@@ -60,27 +68,31 @@ class EventLoop(BaseSelectorEventLoop):
         self._selector = Selector()
 
     def close(self):
-        """Keeps a loop that has made a connection.
-
-        Each message has its own `asyncio.run`, but a client's connections work only in the loop that made them.
-        """
-        if not self._has_connected or self.is_running():
-            asyncio.BaseEventLoop.close(self)
-            # Breaks a cycle, which would wait for the garbage collector.
-            self._selector.close()
-        elif self not in _kept_loops:
-            for timer in self._scheduled:
-                timer.cancel()
-            self._asyncgens_shutdown_called = False
-            _kept_loops.append(self)
+        asyncio.BaseEventLoop.close(self)
+        # Breaks a cycle, which would wait for the garbage collector.
+        self._selector.close()
 
     async def wait_for(self, pending: exchange.Exchange | tcp.Interest):
         """Waits until it can continue."""
         future = self._selector.waiting[pending] = self.create_future()
+        self._selector.owners[pending] = owners.owner.get()
         try:
             await future
         finally:
-            del self._selector.waiting[pending]
+            del self._selector.waiting[pending], self._selector.owners[pending]
+
+    def next_due(self) -> float | None:
+        """When the next timer is due, on the monotonic clock."""
+        while self._scheduled and self._scheduled[0].cancelled():
+            self._timer_cancelled_count -= 1
+            heapq.heappop(self._scheduled)._scheduled = False
+        return self._scheduled[0].when() if self._scheduled else None
+
+    def run_deferred(self):
+        """Runs the tasks of thread pools, and tells them when one of the loop's own tasks could continue."""
+        if threads.deferred and threads.may_run_tasks():
+            is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
+            threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
 
     def _write_to_self(self):
         """Other threads wake the loop with this, but there are none."""
@@ -97,7 +109,6 @@ class EventLoop(BaseSelectorEventLoop):
 
     async def _create_connection_transport(self, sock, factory, ssl, server_hostname, ssl_handshake_timeout=None, **_):
         """The last step of `create_connection`. The host encrypts, so the transport is always a plain one."""
-        self._has_connected = True
         context = tls.create_default_context() if ssl is True else ssl
         if context:
             try:
@@ -141,8 +152,103 @@ class EventLoop(BaseSelectorEventLoop):
     create_server = create_datagram_endpoint = create_unix_connection = create_unix_server = sockets.refuse
 
 
+class InstanceLoop(EventLoop):
+    """Adds ways to run for a part of a call."""
+
+    def close(self):
+        """Stays open for the next `asyncio.run`."""
+        self._asyncgens_shutdown_called = False
+
+    def is_ready(self) -> bool:
+        return bool(self._ready)
+
+    def has_own_ready_work(self) -> bool:
+        return owners.current is not None and any(
+            it.get_context().get(owners.owner) == owners.current for it in self._ready
+        )
+
+    def has_requests(self) -> bool:
+        """Whether a task waits for a request, or for a new connection."""
+        return bool(self._selector.waiting)
+
+    def has_own_requests(self) -> bool:
+        return owners.current is not None and owners.current in self._selector.owners.values()
+
+    def list_background_servers(self) -> list[str]:
+        """The servers of the open requests that the current message hasn't started."""
+        if not self._selector.owners:
+            return []
+        waiting = self._selector.owners.items()
+        others = [pending for pending, owner in waiting if owners.current is None or owner != owners.current]
+        return [it.server for it in others if isinstance(it, exchange.Exchange)]
+
+    def wake_waiting(self):
+        """Lets tasks notice that their requests have ended with the previous call."""
+        if self._selector.waiting:
+            self._selector._wake(list(self._selector.waiting))
+
+    def run_until(self, is_done, end: float | None = None) -> bool:
+        """Returns false if the monotonic clock reaches `end` first."""
+        limit = None if end is None else self.call_at(end, lambda: None)
+        self._run_forever_setup()
+        try:
+            while not (result := is_done()) and (end is None or time.monotonic() < end):
+                self._run_once()
+            return result
+        finally:
+            self._run_forever_cleanup()
+            if limit:
+                limit.cancel()
+
+    def run_ready(self, max_rounds: int):
+        """Fires no timer, so that a busy one can't prolong this."""
+        self._run_forever_setup()
+        try:
+            for _ in range(max_rounds):
+                if not self._ready:
+                    break
+                for _ in range(len(self._ready)):
+                    if not (handle := self._ready.popleft()).cancelled():
+                        handle._run()
+        finally:
+            self._run_forever_cleanup()
+
+    def run_due_timers(self):
+        self.call_soon(self.stop)
+        self.run_forever()
+
+
+instance_loop = InstanceLoop()
+
+
 def new_event_loop() -> EventLoop:
-    return _kept_loops.pop() if _kept_loops else EventLoop()
+    """Only a pool's task can run a second loop, while the first one waits for it."""
+    return EventLoop() if instance_loop.is_running() else instance_loop
+
+
+def resolve(result):
+    """Runs a coroutine. Unlike `asyncio.run`, it doesn't cancel the tasks that are left. Returns other values."""
+    if not asyncio.iscoroutine(result):
+        return result
+    return instance_loop.run_until_complete(result)
+
+
+def cancel_own_tasks(loop):
+    """`asyncio.run` ends with this. The original would also cancel the tasks that earlier messages have left."""
+    tasks = [it for it in asyncio.all_tasks(loop) if it.get_context().get(owners.owner) == owners.owner.get()]
+    for task in tasks:
+        task.cancel()
+    if tasks:
+        loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
+
+
+def list_waiting_streams() -> list[tcp.Stream]:
+    """The connections that have got no input since their last write, while a task may be waiting for that."""
+    if not _transports.data:
+        return []
+    streams = [it._sock.stream for it in _transports.values() if it._loop is instance_loop and it.is_reading()]
+    waiting = [stream for stream in streams if stream and stream.expects_input]
+    return waiting if waiting and asyncio.all_tasks(instance_loop) else []
 
 
 def read_transports():
@@ -172,5 +278,6 @@ def install():
     asyncio._set_running_loop(None)
     asyncio.new_event_loop = asyncio.events.new_event_loop = new_event_loop
     asyncio.events._get_event_loop_policy()._loop_factory = new_event_loop
+    asyncio.runners._cancel_all_tasks = cancel_own_tasks
     # Code for Python before 3.14 expects `get_event_loop()` to create a loop. It now raises unless one is set.
-    asyncio.set_event_loop(EventLoop())
+    asyncio.set_event_loop(instance_loop)

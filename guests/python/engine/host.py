@@ -8,21 +8,30 @@ from wit_world.imports import publisher, secrets, sql, store, subscription
 
 import pumphouse
 
-from ..platform import exchange
+from ..platform import exchange, threads
 from ..platform.fetch import fetch
-from . import hooks
+from . import event_loop, hooks, life_cycle, owners
 from .errors import to_text
 
-answer = hooks.wrap(pumphouse.answer, hooks.wrap_call)
+
+def answer_and_finish(function, message: pumphouse.Message) -> pumphouse.Outcome:
+    """The work that is under way goes on after any answer, as in a plain worker."""
+    outcome = None
+    try:
+        outcome = pumphouse.answer(lambda message: event_loop.resolve(function(message)), message)
+    finally:
+        life_cycle.finish_work(is_ack=isinstance(outcome, pumphouse.Ack))
+    threads.raise_deadlock()
+    return outcome
+
+
+answer = hooks.wrap(answer_and_finish, hooks.wrap_call)
 
 
 class Host:
     """Becomes `pumphouse._host` in an instance. In a project's tests, that is a `_TestHost`."""
 
     is_test = False
-    #: False while the handler is imported. Publishing and SQL are refused then: the import runs during an instance's
-    #: first message, so the outcome of that unrelated message would commit or drop its effects.
-    is_in_call = False
     #: Counts the calls, so that a driver's connection notices when it has outlived one.
     call_number = 0
     #: The call's state in `pumphouse.sql`, if it has run a statement.
@@ -32,6 +41,13 @@ class Host:
     hold = staticmethod(subscription.hold)
     fetch = staticmethod(fetch)
     report_commit = staticmethod(sql.report_commit)
+
+    @property
+    def is_in_call(self) -> bool:
+        """False while the handler is imported, and in background work. Publishing and SQL are refused then, because the
+        outcome of an unrelated message would commit or drop their effects.
+        """
+        return owners.is_own_work()
 
     def advice(self, name):
         # The host adds the advice for a missing value.
@@ -45,7 +61,9 @@ class Host:
 
     def publish(self, message: pumphouse.Published):
         if not self.is_in_call:
-            raise pumphouse.PublishError("can't publish while the handler is imported; publish in its function")
+            raise pumphouse.PublishError(
+                "can't publish while the handler is imported, or in background work; publish in its function"
+            )
 
         fields = message.body, message.headers, message.content_type, message.ordering_key, message.delay
         try:
@@ -65,7 +83,7 @@ class Host:
 
     def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
         self.call_number += 1
-        self.is_in_call = True
+        owners.enter_message(self.call_number)
         try:
             outcome = answer(function, message)
             # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
@@ -74,7 +92,7 @@ class Host:
                 raise self.savepoints.error
             return outcome
         finally:
-            self.is_in_call, self.savepoints = False, None
+            self.savepoints = None
 
 
 class LogHandler(logging.Handler):

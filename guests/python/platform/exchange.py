@@ -94,7 +94,7 @@ class Exchange:
         if not URL_DELIMITERS.isdisjoint(authority):
             raise OSError(errno.EINVAL, INVALID_REQUEST)
         self._method, self._scheme, self._authority, self._path = method, scheme, authority, path
-        self._server = f"{scheme}://{authority}"
+        self.server = f"{scheme}://{authority}"
 
         for name, value in headers:
             if name in FORBIDDEN_HEADERS:
@@ -111,7 +111,7 @@ class Exchange:
         _open.add(self)
 
     def _header_error(self) -> OSError:
-        return OSError(errno.EINVAL, f"a header for {self._server} has an invalid character")
+        return OSError(errno.EINVAL, f"a header for {self.server} has an invalid character")
 
     def send(self, data: bytes, is_last: bool):
         """Adds a part of the body. Drops it if the request has ended early."""
@@ -157,7 +157,7 @@ class Exchange:
         if self._has_response:
             return TimeoutError("timed out")
         problem = "timed out, and may not have been sent completely"
-        return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self._server} {problem}")
+        return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self.server} {problem}")
 
     def send_and_close(self):
         """Closes the exchange. As a socket would, it first sends an unread request. Only this method blocks."""
@@ -194,7 +194,7 @@ class Exchange:
     def _start_whole(self, body: bytes):
         self._pending = client.start(
             self._method,
-            self._server + self._path,
+            self.server + self._path,
             "".join([f"{name}:{value}\n" for name, value in self._headers]),
             client.Body_Bytes(body) if body else client.Body_Empty(),
             to_milliseconds(self._connect_timeout),
@@ -345,7 +345,7 @@ class Exchange:
 
     def _fail(self, code) -> OSError:
         self.close()
-        return to_error(code, self._method, self._server)
+        return to_error(code, self._method, self.server)
 
 
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:

@@ -42,6 +42,10 @@ class Stream:
     _handle = None
     #: Whether the client has asked for TLS without verification.
     _is_unverified = False
+    #: Whether the client has connected or written, and the server has sent nothing since.
+    expects_input = True
+    #: When calls stop waiting for such input, on the monotonic clock. The first call that waits sets it.
+    silence_end = None
 
     def __init__(self, host: str, port: int):
         """Starts to connect."""
@@ -91,6 +95,7 @@ class Stream:
         deadline = to_deadline(timeout)
         while (data := self._call(self.handle.read, min(max_bytes, MAX_BYTES))) == b"":
             self._wait(READ, deadline)
+        self.expects_input, self.silence_end = False, None
         return data or b""
 
     def write(self, data, timeout: float | None) -> int:
@@ -103,6 +108,7 @@ class Stream:
             rest = rest[self._write(rest, deadline) :]
 
     def _write(self, data: memoryview, deadline: float | None) -> int:
+        self.expects_input = True
         piece = bytes(data[:MAX_BYTES])
         while (size := self._call(self.handle.write, piece)) == 0 and piece:
             self._wait(WRITE, deadline)

@@ -1,47 +1,112 @@
 """Stands in for threads, because Python for WebAssembly can't start any.
 
-Code that uses a `ThreadPoolExecutor`, as boto3 does for transfers, still works: each task runs when it is submitted.
-Pub/Sub's publisher gets a `DeferredThread`, which runs when the handler waits.
-Other uses of threads raise an error that says what to do, instead of waiting forever.
+Code that uses a `ThreadPoolExecutor`, as boto3 does for transfers, still works. Its tasks are *deferred*: they run one
+after another, when the caller waits or returns. Pub/Sub's publisher gets a `DeferredThread`, which runs then too.
+
+A deferred task runs on top of the code that waits, so that code can't continue until the task has ended. If the task
+needs it to continue, the call fails. Other uses of threads raise an error that says what to do.
 """
 
 import asyncio
 import contextlib
 import contextvars
+import math
+import queue
 import threading
 import time
 from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor
 
-#: The functions of the deferred threads that have been started, but haven't run.
+from ..engine import owners
+
+DEADLOCK = "deadlock: this waits for another thread, but a handler has only one"
+
+#: The functions of the tasks and threads that have been started, but haven't run.
 deferred = deque()
+#: False while the running code may hold a lock which a deferred function needs.
 may_yield = True
 
+#: For each wait below the running task, a function that returns when that wait could end, on the monotonic clock.
+#: That is 0 if it could end now.
+_suspended = []
+#: The executor of each task that has started, but hasn't ended.
+_running = []
+#: A task's deadlock. Its future may never be read, so `raise_deadlock` fails the call with it.
+_deadlock = None
+
 original_sleep = time.sleep
+original_shutdown = ThreadPoolExecutor.shutdown
+
+
+class DeferredFuture(Future):
+    def done(self):
+        # The caller may ask in a loop.
+        if not super().done():
+            yield_to_deferred()
+        return super().done()
+
+
+class Task:
+    """A function that was submitted to an executor."""
+
+    def __init__(self, executor, function, args, kwargs):
+        self.executor, self.future = executor, DeferredFuture()
+        self._call = function, args, kwargs
+        self._owner = owners.owner.get()
+
+    def __call__(self):
+        if not self.future.set_running_or_notify_cancel():
+            return
+
+        # Like a thread, the task sees neither the caller's event loop nor its context variables. Otherwise,
+        # `asyncio.run` in the task would fail because a loop is already running.
+        loop = asyncio._get_running_loop()
+        task = loop and asyncio.tasks._swap_current_task(loop, None)
+        asyncio._set_running_loop(None)
+
+        function, args, kwargs = self._call
+        _running.append(self.executor)
+        try:
+            context = context_for_task(self.executor)
+            context.run(owners.owner.set, self._owner)
+            with yielding(True):
+                result = context.run(function, *args, **kwargs)
+            self.future.set_result(result)
+        except BaseException as error:
+            self.future.set_exception(error)
+        finally:
+            _running.pop()
+            asyncio._set_running_loop(loop)
+            if loop:
+                asyncio.tasks._swap_current_task(loop, task)
 
 
 def submit(self, function, /, *args, **kwargs):
-    """Replaces `ThreadPoolExecutor.submit`. Returns a future that is already done."""
+    """Replaces `ThreadPoolExecutor.submit`."""
     if self._shutdown:
         raise RuntimeError("cannot schedule new futures after shutdown")
 
-    # Like a thread, the task sees neither the caller's event loop nor its context variables. Otherwise, `asyncio.run`
-    # in the task would fail because a loop is already running.
-    loop = asyncio._get_running_loop()
-    task = loop and asyncio.tasks._swap_current_task(loop, None)
-    asyncio._set_running_loop(None)
+    task = Task(self, function, args, kwargs)
+    if _suspended:
+        # One task submits another. In a download, each has a part of the file, and those must not pile up.
+        with suspended(lambda: 0):
+            task()
+    else:
+        defer(task)
+    return task.future
 
-    future = Future()
-    future.set_running_or_notify_cancel()
-    try:
-        future.set_result(context_for_task(self).run(function, *args, **kwargs))
-    except BaseException as error:
-        future.set_exception(error)
-    finally:
-        asyncio._set_running_loop(loop)
-        if loop:
-            asyncio.tasks._swap_current_task(loop, task)
-    return future
+
+def shutdown(self, wait=True, *, cancel_futures=False):
+    """Replaces `ThreadPoolExecutor.shutdown`."""
+    futures = [task.future for task in deferred if getattr(task, "executor", None) is self]
+    if cancel_futures:
+        # With threads, the first ones would have started.
+        for future in futures[self._max_workers :]:
+            future.cancel()
+    for future in futures:
+        if wait and not future.cancelled():
+            future.exception()
+    original_shutdown(self, wait)
 
 
 def context_for_task(executor) -> contextvars.Context:
@@ -63,27 +128,55 @@ class DeferredThread(threading.Thread):
     """Only for a function that ends without waiting for other threads."""
 
     def start(self):
-        deferred.append(self.run)
-        if loop := asyncio._get_running_loop():
-            loop.call_soon(yield_to_deferred)
+        defer(self.run)
 
 
-def run_deferred():
-    with not_yielding():
-        while deferred:
-            deferred.popleft()()
-
-
-def yield_to_deferred():
-    if may_yield:
-        run_deferred()
+def defer(function):
+    # A task that waits for its own thread must not have to run all other tasks first.
+    (deferred.appendleft if _suspended else deferred.append)(function)
+    if loop := asyncio._get_running_loop():
+        loop.call_soon(loop.run_deferred)
 
 
 @contextlib.contextmanager
-def not_yielding():
-    """For code that may hold a lock which a deferred thread needs."""
+def suspended(find_end):
+    _suspended.append(find_end)
+    try:
+        with yielding(False):
+            yield
+    finally:
+        _suspended.pop()
+
+
+def run_deferred(end: float = math.inf):
+    """Runs all deferred functions. `end` is the time at which the caller would continue if they had threads."""
+    if deferred:
+        with suspended(lambda: end):
+            while deferred:
+                deferred.popleft()()
+
+
+def may_run_tasks() -> bool:
+    """A task that merely pauses runs no other task. They would pile up on the stack, and ignore `max_workers`."""
+    return may_yield and not _running
+
+
+def yield_to_deferred(seconds: float = 0):
+    if not deferred or not may_yield:
+        return
+    if may_run_tasks():
+        run_deferred(time.monotonic() + seconds)
+        return
+    with suspended(lambda: math.inf):
+        while thread := next((it for it in deferred if not isinstance(it, Task)), None):
+            deferred.remove(thread)
+            thread()
+
+
+@contextlib.contextmanager
+def yielding(is_allowed: bool):
     global may_yield
-    previous, may_yield = may_yield, False
+    previous, may_yield = may_yield, is_allowed
     try:
         yield
     finally:
@@ -91,20 +184,25 @@ def not_yielding():
 
 
 def sleep(seconds):
-    """Replaces `time.sleep` if there can be deferred threads. Code may sleep in a loop until they have finished."""
-    yield_to_deferred()
+    """Replaces `time.sleep`. Code may sleep in a loop until its tasks have finished."""
+    yield_to_deferred(seconds)
     original_sleep(seconds)
 
 
-def wait_for_deferred(condition) -> bool:
-    """Runs the deferred threads, and returns whether they have notified the condition."""
+def wait_for_deferred(condition, end: float) -> bool:
+    """Runs deferred functions until one notifies the condition, and returns whether one did."""
     # `notify` releases this lock, and removes it from the list.
     waiter = threading.Lock()
     waiter.acquire()
     condition._waiters.append(waiter)
     state = condition._release_save()
     try:
-        run_deferred()
+        # Workers often end with a timeout on an empty queue. Each would then be a deadlock for the next.
+        end = math.inf if _running else end
+        with suspended(lambda: end if waiter.locked() else 0):
+            while waiter.locked() and (function := next(filter(has_free_worker, deferred), None)):
+                deferred.remove(function)
+                function()
     finally:
         condition._acquire_restore(state)
         if waiter.locked():
@@ -112,17 +210,44 @@ def wait_for_deferred(condition) -> bool:
     return not waiter.locked()
 
 
+def has_free_worker(function) -> bool:
+    """A task may wait while it runs, but the others must still respect their executor's `max_workers`."""
+    return not isinstance(function, Task) or _running.count(function.executor) < function.executor._max_workers
+
+
 def wait(condition, timeout=None):
     """Replaces `Condition.wait`, in which events, queues, semaphores and futures wait."""
-    if deferred and wait_for_deferred(condition):
+    global _deadlock
+    end = math.inf if timeout is None else time.monotonic() + timeout
+    if deferred and wait_for_deferred(condition, end):
         return True
-    if timeout is None:
-        raise RuntimeError("deadlock: this waits for another thread, but a handler has only one")
-    time.sleep(max(timeout, 0))
+
+    # With threads, the code below this task would continue before the timeout, and might end the wait.
+    if timeout is None or (timeout > 0 and any(find_end() < end for find_end in _suspended)):
+        error = RuntimeError(DEADLOCK)
+        if _suspended:
+            _deadlock = error
+        raise error
+    original_sleep(max(timeout, 0))
     return False
+
+
+def raise_deadlock():
+    if _deadlock:
+        raise _deadlock
+
+
+def forget_deadlock():
+    global _deadlock
+    _deadlock = None
 
 
 def install():
     ThreadPoolExecutor.submit = submit
+    ThreadPoolExecutor.shutdown = shutdown
     threading.Thread.start = start
     threading.Condition.wait = wait
+    # Like the original, it must not become a method if a class keeps it.
+    time.sleep = staticmethod(sleep)
+    # The native class doesn't wait in a `Condition`.
+    queue.SimpleQueue = queue._PySimpleQueue

@@ -1,6 +1,5 @@
 """Calls a function that was written for AWS Lambda's SQS or SNS trigger."""
 
-import asyncio
 import decimal
 import json
 import os
@@ -12,7 +11,7 @@ from wit_world.imports import lambda_
 
 from pumphouse import Ack, Defer, Outcome, Reject
 
-from ..engine import hooks
+from ..engine import event_loop, hooks
 
 
 class LambdaContext:
@@ -63,7 +62,7 @@ def to_outcome(result) -> Outcome:
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
-        return to_outcome(asyncio.run(result))
+        return to_outcome(event_loop.resolve(result))
     if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
         raise TypeError("the function contains `yield`, so its code didn't run")
     # A report of failures may already be JSON. If we didn't look into it, we would acknowledge a failed message.

@@ -1,6 +1,5 @@
 """Calls a function that was written for the Pub/Sub trigger of Cloud Run functions, as the Functions Framework does."""
 
-import asyncio
 import contextlib
 import inspect
 import json
@@ -11,6 +10,8 @@ import types
 from wit_world.imports import events, lambda_
 
 from pumphouse import Ack, Defer, Outcome, Reject
+
+from ..engine import event_loop
 
 #: The signature type of each decorated function, by its name.
 signature_types: dict[str, str] = {}
@@ -108,7 +109,7 @@ def to_outcome(result) -> Outcome:
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
-        return to_outcome(asyncio.run(result))
+        return to_outcome(event_loop.resolve(result))
     if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
         raise TypeError("the function contains `yield`, so its code didn't run")
     if isinstance(result, dict) and "batchItemFailures" in result:

@@ -11,6 +11,8 @@ import (
 
 var prices map[string]int
 
+var resumed, published = make(chan struct{}), make(chan error)
+
 var tokenAtStart = os.Getenv("pricing")
 
 // probe exercises the library for tests. The message's ID says how.
@@ -54,6 +56,14 @@ func probe(message *pumphouse.Message) error {
 		pumphouse.Hold(2 * time.Second)
 	case "publish":
 		return publish(message)
+	case "publish-later":
+		go func() {
+			<-resumed
+			published <- pumphouse.Publish("orders", pumphouse.OutgoingMessage{})
+		}()
+	case "resume":
+		close(resumed)
+		return pumphouse.Reject("%v", <-published)
 	case "json":
 		return message.JSON(new(any))
 	case "memory":

@@ -17,7 +17,7 @@ func registerConnection(fd *fakeNetFD) {
 	openConnections.Lock()
 	defer openConnections.Unlock()
 	openConnections.all = append(openConnections.all, fd)
-	host.OnCallStart = startCall
+	host.ReadInput = readInput
 }
 
 func unregisterConnection(fd *fakeNetFD) {
@@ -26,7 +26,7 @@ func unregisterConnection(fd *fakeNetFD) {
 	openConnections.all = slices.DeleteFunc(openConnections.all, func(other *fakeNetFD) bool { return other == fd })
 }
 
-func startCall() {
+func readInput() {
 	openConnections.Lock()
 	all := slices.Clone(openConnections.all)
 	openConnections.Unlock()
@@ -34,7 +34,6 @@ func startCall() {
 	for _, fd := range all {
 		fd.readAhead()
 	}
-	host.RunUntilIdle()
 }
 
 // readAhead looks for the end of the input, which may follow a last error or a TLS alert.

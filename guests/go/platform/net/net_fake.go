@@ -30,6 +30,10 @@ type fakeNetFD struct {
 	// buffered is returned before readErr.
 	buffered          []byte
 	readErr, writeErr error
+	// expectsInput says that the client has connected or written, and the server has sent nothing since.
+	expectsInput bool
+	// silenceEnd is when calls stop waiting for such input. The first call that waits sets it.
+	silenceEnd time.Time
 }
 
 type direction struct {
@@ -90,9 +94,10 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 
 	connection := host.Connect(name, uint16(server.Port))
 	fd := &fakeNetFD{
-		input:      direction{deadline: makePipeDeadline(), pollable: connection.Readable},
-		output:     direction{deadline: makePipeDeadline(), pollable: connection.Writable},
-		connection: connection,
+		input:        direction{deadline: makePipeDeadline(), pollable: connection.Readable},
+		output:       direction{deadline: makePipeDeadline(), pollable: connection.Writable},
+		connection:   connection,
+		expectsInput: true,
 	}
 	err := fd.retry(connection.Writable, ctx.Done(), connection.IsEstablished)
 	if err == nil {
@@ -128,7 +133,12 @@ func (fd *fakeNetFD) retry(pollable host.Handle, expired <-chan struct{}, attemp
 			return os.ErrDeadlineExceeded
 		}
 
-		ready := host.Watch(pollable)
+		var ready <-chan struct{}
+		if fd.expectsInput {
+			ready = host.WatchCommand(pollable, &fd.silenceEnd)
+		} else {
+			ready = host.Watch(pollable)
+		}
 		fd.mutex.Unlock()
 		select {
 		case <-ready:
@@ -159,6 +169,7 @@ func (fd *fakeNetFD) Read(buffer []byte) (count int, err error) {
 			return false, fd.readErr
 		}
 
+		fd.expectsInput, fd.silenceEnd = false, time.Time{}
 		count = copy(buffer, fd.buffered)
 		fd.buffered = fd.buffered[count:]
 		return true, nil
@@ -179,6 +190,11 @@ func (fd *fakeNetFD) Write(bytes []byte) (count int, err error) {
 			return true, fd.writeErr
 		}
 
+		if !fd.expectsInput {
+			fd.expectsInput = true
+			// A goroutine that is reading already must notice that.
+			host.Wake(fd.input.pollable)
+		}
 		accepted, err := fd.connection.Write(bytes[count:])
 		count += accepted
 		return count == len(bytes), err

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"internal/host"
 	"io"
 	"net/http"
 	"path"
@@ -42,6 +43,7 @@ func (api *runtimeAPI) RoundTrip(request *http.Request) (*http.Response, error) 
 	case "next":
 		api.idle <- struct{}{}
 		event := <-api.events
+		host.JoinMessage()
 		return newResponse(http.StatusOK, eventHeaders(), event), nil
 	case "response":
 		api.result = readResponse(body)

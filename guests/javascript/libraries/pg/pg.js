@@ -2,7 +2,7 @@
 //
 // The host has the connection, so all pools and clients use the handler's database, whatever address they have. A
 // statement goes through session.js to statement.js. parameters.js and types.js convert the values.
-import { isLoading, throwIfLoading } from "../../engine/event-loop.js";
+import { isLoading, throwIfNoMessage } from "../../engine/owners.js";
 import EventEmitter from "../../platform/node/events.js";
 import { defineMissing, warnMissing } from "./missing.js";
 import { toParameter } from "./parameters.js";
@@ -129,7 +129,7 @@ export class Client extends EventEmitter {
   }
 
   async #query(query, values) {
-    throwIfLoading("query()");
+    throwIfNoMessage("query()");
     if (this._ending) throw new Error("Client was closed and is not queryable");
     const text = query.name ? this.#findNamed(query) : query.text;
     values ??= query.values ?? [];

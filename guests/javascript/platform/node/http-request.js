@@ -1,8 +1,9 @@
 // A request of node:http and its response, as streams around an Exchange.
 import EventEmitter from "events";
 
-import { startTimeout } from "../../engine/event-loop.js";
-import { runMicrotasks, scope } from "../../engine/promise.js";
+import { runTasks } from "../../engine/event-loop.js";
+import { scope } from "../../engine/promise.js";
+import { setTimeout } from "../../engine/timers.js";
 import { Exchange } from "../web/http/exchange.js";
 import { checkHost, checkName, checkValue, parseHeaders } from "../web/http/headers.js";
 import { STATUS_CODES } from "../web/http/status.js";
@@ -141,6 +142,8 @@ export class ClientRequest extends Stream {
   /** Null if the request has no body. */
   #upload = null;
   #timeout;
+  /** Whether the response had a listener. */
+  #hasListener = false;
   #onClose;
   #isSent = false;
   #onSent = [];
@@ -245,7 +248,7 @@ export class ClientRequest extends Stream {
     if (callback) this.once("timeout", callback);
     this.#timeout?.close();
     const report = () => [this.socket, this, this.res].forEach((emitter) => emitter?.emit("timeout"));
-    this.#timeout = milliseconds > 0 && !this.destroyed ? startTimeout(report, milliseconds) : undefined;
+    this.#timeout = milliseconds > 0 && !this.destroyed ? setTimeout(report, milliseconds).unref() : undefined;
     return this;
   }
 
@@ -327,6 +330,7 @@ export class ClientRequest extends Stream {
           this.res.push(null);
         },
         onError: (error) => this.destroy(error),
+        isReading: () => this.#hasListener && (this.res.readableFlowing || this.res.listenerCount("readable") > 0),
       },
     );
     // Most clients write their body before the next tick. The request can then be sent whole, which is cheaper.
@@ -338,7 +342,7 @@ export class ClientRequest extends Stream {
     for (const callback of this.#onSent) callback();
     // Code that has awaited "finish" may now add its listener for "response".
     const requestScope = scope.current;
-    runMicrotasks();
+    runTasks();
     scope.current = requestScope;
     if (this.destroyed) return;
 
@@ -348,7 +352,8 @@ export class ClientRequest extends Stream {
     this.res = response;
     this.#timeout?.refresh();
     // Without a listener, we discard the body, or the request would never end.
-    if (!this.emit("response", response)) response.resume();
+    this.#hasListener = this.emit("response", response);
+    if (!this.#hasListener) response.resume();
   }
 
   abort() {

@@ -3,9 +3,10 @@ import environment from "wasi:cli/environment@0.2.12";
 
 import EventEmitter from "events";
 
-import { now } from "../../engine/event-loop.js";
+import { Exit } from "../../engine/event-loop.js";
 import { nextTick } from "../../engine/promise.js";
 import { snapshot, throwIfBuilding } from "../../engine/snapshot.js";
+import { now } from "../../engine/timers.js";
 import { printOutput } from "../web/console.js";
 import { refuse } from "./unsupported.js";
 
@@ -113,3 +114,17 @@ export const process = Object.assign(new EventEmitter(), {
   },
   [Symbol.toStringTag]: "process",
 });
+
+/** In the last call, `process.exit()` emits "exit", and then throws an `Exit`. */
+export function allowExit() {
+  let hasExited = false;
+  process.exit = (code = 0) => {
+    if (!hasExited) {
+      hasExited = true;
+      process.emit("exit", code);
+    }
+    throw new Exit("process.exit() was called");
+  };
+  // After its work, a listener may send the signal to its own process again.
+  process.kill = () => process.exit();
+}

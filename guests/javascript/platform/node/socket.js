@@ -1,5 +1,5 @@
 // The class `Socket` of node:net: a stream around a connection of tcp/. tls.js extends it.
-import { setTimeout } from "../../engine/event-loop.js";
+import { setTimeout } from "../../engine/timers.js";
 import { encode } from "../web/text.js";
 import { Buffer, asBuffer } from "./buffer.js";
 import Stream from "./stream.js";

@@ -1,6 +1,7 @@
 // The globals Event, EventTarget, AbortSignal and AbortController. As in Node, events don't bubble to other targets.
-import { startTimeout } from "../../engine/event-loop.js";
 import { nextTick } from "../../engine/promise.js";
+import { throwIfBuilding } from "../../engine/snapshot.js";
+import { now, setTimeout } from "../../engine/timers.js";
 
 const STOPPED = Symbol("stopped");
 
@@ -23,8 +24,14 @@ export class Event {
   }
 }
 
+let hasListeners;
+
 export class EventTarget {
   #listeners = [];
+
+  static {
+    hasListeners = (target) => target.#listeners.length > 0;
+  }
 
   addEventListener(type, callback, options) {
     if (!callback || options?.signal?.aborted || this.#indexOf(type, callback) >= 0) return;
@@ -63,22 +70,82 @@ export class EventTarget {
   }
 }
 
+let abort;
+
 export class AbortSignal extends EventTarget {
-  aborted = false;
-  reason = undefined;
-  onabort = null;
+  #isAborted = false;
+  #reason;
+  #onAbort = null;
+  /** When a signal from `timeout` aborts. */
+  #due;
+  /** Runs only while the signal has listeners. Otherwise each finished request would leave a timer behind. */
+  #timer;
+
+  static {
+    abort = (signal, reason = new DOMException("This operation was aborted", "AbortError")) => {
+      if (signal.#isAborted) return signal;
+      signal.#isAborted = true;
+      signal.#reason = reason;
+      signal.#due = undefined;
+
+      const event = new Event("abort");
+      signal.dispatchEvent(event);
+      signal.#onAbort?.(event);
+      return signal;
+    };
+  }
 
   static abort(reason) {
     return abort(new AbortSignal(), reason);
   }
 
   static timeout(milliseconds) {
+    throwIfBuilding();
     const signal = new AbortSignal();
-    startTimeout(
-      () => abort(signal, new DOMException("The operation was aborted due to timeout", "TimeoutError")),
-      milliseconds,
-    );
+    signal.#due = now() + milliseconds;
     return signal;
+  }
+
+  get aborted() {
+    if (this.#due !== undefined && !this.#timer && this.#due <= now()) this.#timeOut();
+    return this.#isAborted;
+  }
+
+  get reason() {
+    return this.aborted ? this.#reason : undefined;
+  }
+
+  get onabort() {
+    return this.#onAbort;
+  }
+
+  set onabort(callback) {
+    this.#onAbort = callback;
+    this.#updateTimer();
+  }
+
+  addEventListener(type, callback, options) {
+    super.addEventListener(type, callback, options);
+    this.#updateTimer();
+  }
+
+  removeEventListener(type, callback) {
+    super.removeEventListener(type, callback);
+    this.#updateTimer();
+  }
+
+  #updateTimer() {
+    if (this.#due === undefined) return;
+    if (this.#onAbort || hasListeners(this)) {
+      this.#timer ??= setTimeout(() => this.#timeOut(), Math.ceil(this.#due - now())).unref();
+    } else {
+      this.#timer?.close();
+      this.#timer = undefined;
+    }
+  }
+
+  #timeOut() {
+    abort(this, new DOMException("The operation was aborted due to timeout", "TimeoutError"));
   }
 
   static any(signals) {
@@ -97,16 +164,6 @@ export class AbortSignal extends EventTarget {
   get [Symbol.toStringTag]() {
     return "AbortSignal";
   }
-}
-
-function abort(signal, reason = new DOMException("This operation was aborted", "AbortError")) {
-  if (signal.aborted) return signal;
-  Object.assign(signal, { aborted: true, reason });
-
-  const event = new Event("abort");
-  signal.dispatchEvent(event);
-  signal.onabort?.(event);
-  return signal;
 }
 
 export class AbortController {

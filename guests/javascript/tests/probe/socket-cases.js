@@ -3,14 +3,15 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 
-import { Unacceptable, ack, defer, publish, reject } from "pumphouse";
+import { Unacceptable, ack, defer, reject } from "pumphouse";
 
-let socket, leftover;
+let socket;
 let connectCount = 0;
 let received = "";
 
-const { promise: nextMessage, resolve: startNextMessage } = Promise.withResolvers();
 const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, milliseconds));
+
+const failLater = () => Promise.reject(new Unacceptable("left behind"));
 
 /** Like a client's command. */
 const send = (text) =>
@@ -82,19 +83,12 @@ export const socketCases = {
     socket.on("close", () => setTimeout(reconnect, Number(message.text()))).write("quit");
     return ack();
   },
-  "socket-leave-error"() {
-    setTimeout(() => Promise.reject(new Unacceptable("left behind")), 2);
+  /** Like a client that gives up reconnecting, and has no listener for that. */
+  async "socket-leave-error"() {
+    socket.on("close", () => setTimeout(failLater, 2).unref()).write("quit");
+    await once(socket, "close");
     const end = performance.now() + 5;
     while (performance.now() < end);
-    return ack();
-  },
-  "socket-leave-work"() {
-    leftover = nextMessage.then(() => publish("orders", "late")).catch(String);
-    return reject();
-  },
-  async "socket-await-work"() {
-    startNextMessage();
-    assert.match(await leftover, /after its message has ended/);
     return ack();
   },
   async "socket-denied"() {

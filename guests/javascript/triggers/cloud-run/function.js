@@ -2,9 +2,11 @@
 import events from "pumphouse:google/events@1.0.0";
 import lambda from "pumphouse:aws/lambda@1.0.0";
 
-import { finishPendingTimers, finishRequestsAndRetries, runUntil, sockets } from "../../engine/event-loop.js";
+import { isIdle, runUntil, sockets } from "../../engine/event-loop.js";
 import { hooks } from "../../engine/hooks.js";
+import { finishWork } from "../../engine/life-cycle.js";
 import { finishPublishes } from "../../engine/publishes.js";
+import { lastTimerId, ownTimers } from "../../engine/timers.js";
 import { ack } from "../../sdk/pumphouse.js";
 import { hasRunOutOfWork, isOwnOutcome, throwIfGenerator } from "../lambda.js";
 import { failOnRead } from "../other-cloud.js";
@@ -13,6 +15,9 @@ import { httpFunctionAdvice, registered } from "./framework.js";
 const READS_LAMBDA_EVENT =
   "the function reads `Records` of Lambda's event, but gets Google's; build it with `--entry MODULE.FUNCTION`, " +
   'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "event" if it handles both';
+
+/** A longer timer that a function leaves behind is probably a timeout that it hasn't cleared. */
+const MAX_PAUSE_MILLISECONDS = 1000;
 
 /** Whether the user has set FUNCTION_SIGNATURE_TYPE. Otherwise the variable has our default. */
 let isSignatureSet;
@@ -94,9 +99,33 @@ export function callFunction({ handler, signature }, wait) {
   if (failure) throw failure;
   throwIfGenerator(result);
 
-  finishRequestsAndRetries(finishPublishes);
+  finishPausesAndRetries();
   if (failure) throw failure;
   return isOwnOutcome(result) ? result : ack();
+}
+
+const isPending = (timer) => timer.isReferenced && !timer.repeats && ownTimers.has(timer);
+
+/** Waits for the message's current timers, but not for those that they start. */
+function finishPendingTimers() {
+  const pending = [...ownTimers];
+  runUntil(() => !pending.some(isPending));
+}
+
+/**
+ * Google's clients pause and retry with timers, and many functions don't await them. So this also waits for short
+ * timers, and for all that follow from a request.
+ */
+function finishPausesAndRetries() {
+  const lastEarlierId = lastTimerId;
+  const isWork = (timer) => isPending(timer) && (timer.id > lastEarlierId || timer.delay <= MAX_PAUSE_MILLISECONDS);
+  const isDone = () => isIdle() || !ownTimers.values().some(isWork);
+  for (;;) {
+    finishWork(true);
+    finishPublishes();
+    if (isDone()) return;
+    runUntil(isDone);
+  }
 }
 
 /** Returns the message and the context. */

@@ -11,6 +11,7 @@ import time
 
 import pumphouse
 
+from ...engine import life_cycle, owners
 from ...engine.unusable import PartialModule
 from ...platform import threads
 from .. import Hooks
@@ -48,6 +49,11 @@ def flush() -> list[BaseException]:
         unread.clear()
 
 
+def report_background_failure(future):
+    if error := future.exception():
+        life_cycle.report_failure(error)
+
+
 def defer_threads(module):
     module.threading = PartialModule(threading, {"Thread": threads.DeferredThread})
     # A thread sleeps to let its batch fill. Deferring it has the same effect.
@@ -56,7 +62,6 @@ def defer_threads(module):
 
 def patch_client(module):
     defer_threads(module)
-    time.sleep = threads.sleep
     publish = module.Client.publish
 
     def publish_and_track(self, topic, data, *arguments, **options):
@@ -68,7 +73,10 @@ def patch_client(module):
             self.batch_settings = self.batch_settings._replace(max_latency=0)
 
         future = publish(self, topic, data, *arguments, **options)
-        unread[future] = None
+        if owners.is_own_work():
+            unread[future] = None
+        else:
+            future.add_done_callback(report_background_failure)
         destinations.add((self, topic, arguments[0] if arguments else options.get("ordering_key")))
         return future
 
@@ -121,11 +129,11 @@ def patch_futures(module):
                     logging.exception("callback of a publish failed")
 
             # Older releases call `done` here and in `set_exception`, while the client holds its lock.
-            with threads.not_yielding():
+            with threads.yielding(False):
                 super().add_done_callback(call)
 
         def set_exception(self, exception):
-            with threads.not_yielding():
+            with threads.yielding(False):
                 super().set_exception(exception)
 
     module.Future = Future

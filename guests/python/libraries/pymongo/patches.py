@@ -9,7 +9,7 @@ import sys
 import time
 import weakref
 
-from ...platform import tls
+from ...platform import threads, tls
 
 #: The threads that aren't monitors. We run their functions before an operation, if they are due.
 HOUSEKEEPING = ("pymongo_kill_cursors_thread", "pymongo_events_thread")
@@ -54,12 +54,13 @@ class ServerChecker:
         """Checks only one server, because the others may be down and not needed."""
         servers = self._topology._servers
         if not servers:
-            time.sleep(seconds)
+            threads.original_sleep(seconds)
             return
 
         address = min(servers, key=lambda address: self._next_check.get(address, 0))
         monitor = servers[address]._monitor
-        time.sleep(max(self._next_check.get(address, 0) - time.monotonic(), 0))
+        # `time.sleep` would run the tasks of thread pools, which may need the lock.
+        threads.original_sleep(max(self._next_check.get(address, 0) - time.monotonic(), 0))
         self._topology._lock.release()
         try:
             contextvars.Context().run(monitor._run)
@@ -109,7 +110,7 @@ def patch_client(pymongo):
         return key[:length]
 
     def refuse(*_args, **_kwargs):
-        # Its monitors are tasks, and a message's tasks end with its call.
+        # Its monitors are tasks, which would run only during calls.
         raise pymongo.errors.ConfigurationError("a handler can't use AsyncMongoClient; use MongoClient")
 
     hashlib.pbkdf2_hmac = pbkdf2_hmac

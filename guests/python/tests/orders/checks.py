@@ -210,12 +210,24 @@ def removed_modules():
 
 
 def threads():
+    import queue
     from concurrent.futures import ThreadPoolExecutor
+
+    from pumphouse_runtime.platform import threads as runtime_threads
 
     with ThreadPoolExecutor(4) as executor, threading.Lock():
         assert list(executor.map(abs, [-1, -2])) == [1, 2]
         assert isinstance(executor.submit(int, "x").exception(), ValueError)
     assert asyncio.run(asyncio.to_thread(asyncio.run, asyncio.sleep(0, "done"))) == "done"
+
+    # With threads, the task would get the second item. Its future is never read, so the call must fail.
+    items = queue.Queue(maxsize=1)
+    ThreadPoolExecutor().submit(lambda: [items.get(timeout=60) for _ in range(2)])
+    items.put(1)
+    items.put(2)
+    with raises(RuntimeError, "deadlock"):
+        runtime_threads.raise_deadlock()
+    runtime_threads.forget_deadlock()
 
     with raises(RuntimeError, "can't start threads"):
         threading.Thread(target=print).start()

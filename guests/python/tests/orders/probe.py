@@ -4,6 +4,7 @@ import asyncio
 import os
 import random
 
+import background
 import checks
 import sample_greeting
 import sample_node
@@ -28,6 +29,12 @@ def probe(message: Message):
             print("two")
             print("thrée", end="")
             raise SystemExit
+        case "background":
+            return background.start(message.text())
+        case "publish-later":
+            return background.start(message.id)
+        case "resume":
+            return background.resume()
         case "random":
             return Reject(str(random.random()))
         case "price":

@@ -15,7 +15,12 @@ use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
 /// Files of the standard library that the overlay needs changed, with a text and its replacement.
-const PATCHES: [(&str, &str, &str); 3] = [
+const PATCHES: [(&str, &str, &str); 8] = [
+    ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
+    ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
+    ("runtime/time.go", "\tisFake bool ", "\towner uint64\n\tisFake bool "),
+    ("runtime/time.go", "t := new(timeTimer)", "t := new(timeTimer); t.owner = getg().owner"),
+    ("runtime/time.go", "\tf := t.f\n", "\tf := t.f; getg().owner = t.owner\n"),
     ("runtime/lock_wasip1.go", "func beforeIdle(", "func _("),
     ("net/tcpsock.go", "ipEmptyString(a.IP)", "hostOfIP(a.IP)"),
     ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),

@@ -1,6 +1,7 @@
 //! The libraries for Python, JavaScript, Go and C. Each has a probe, which does what the message's
 //! ID says.
 
+mod background;
 mod c;
 mod compiled;
 mod go;

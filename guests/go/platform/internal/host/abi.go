@@ -1,4 +1,4 @@
-// Package host connects net, net/http and crypto/x509 to the host.
+// Package host connects net, net/http and crypto/x509 to the host, and has the life cycle of an instance.
 package host
 
 import (
@@ -29,10 +29,21 @@ func Items[T any](list List) []T {
 //go:linkname Release net/http/internal/wasi.release
 func Release()
 
-// The package pumphouse calls this before the handler, if it is set. Copies from before `grants.tcp` don't.
-//
-//go:linkname OnCallStart
-var OnCallStart func()
+//go:wasmimport pumphouse:background/work@1.0.0 set-next-due
+func setNextDue(isSet bool, milliseconds uint64)
+
+//go:wasmimport pumphouse:background/work@1.0.0 report-failure
+func reportFailure(text string)
+
+type lambdaContext struct {
+	_                     structs.HostLayout
+	name, version         List
+	memoryLimit           uint32
+	remainingMilliseconds uint64
+}
+
+//go:wasmimport pumphouse:aws/lambda@1.0.0 get-context
+func getLambdaContext(to *lambdaContext)
 
 //go:wasmimport wasi:clocks/monotonic-clock@0.2.12 subscribe-duration
 func subscribeToClock(nanoseconds uint64) Handle

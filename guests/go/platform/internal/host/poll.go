@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 	_ "unsafe" // for go:linkname
 )
 
@@ -12,12 +13,19 @@ var waiting struct {
 	sync.Mutex
 	pollables []Handle
 	ready     map[Handle]chan struct{}
+	// requests has those of them that belong to HTTP requests, each with its goroutine's owner.
+	requests map[Handle]uint64
+	// commands has those of connections that wait for their server. See WatchCommand.
+	commands  map[Handle]*time.Time
 	hasPoller bool
-	// idle is set during RunUntilIdle.
-	idle chan struct{}
+	// These are set during runUntilIdle.
+	idle       chan struct{}
+	maxWait    time.Duration
+	shouldWait func() bool
 }
 
-// Wait blocks only this goroutine, until the pollable is ready or the context ends. It drops the pollable.
+// Wait blocks only this goroutine, until the pollable of an HTTP request is ready or the context ends. It drops the
+// pollable.
 func Wait(ctx context.Context, pollable Handle) error {
 	defer DropPollable(pollable)
 	return WaitWithoutDropping(ctx, pollable)
@@ -25,8 +33,10 @@ func Wait(ctx context.Context, pollable Handle) error {
 
 // WaitWithoutDropping is like Wait, but the caller still owns the pollable afterwards.
 func WaitWithoutDropping(ctx context.Context, pollable Handle) error {
+	ready := Watch(pollable)
+	waiting.requests[pollable] = getOwner()
 	select {
-	case <-Watch(pollable):
+	case <-ready:
 		return nil
 	case <-ctx.Done():
 		Wake(pollable)
@@ -48,6 +58,14 @@ func Watch(pollable Handle) <-chan struct{} {
 	return ready
 }
 
+// WatchCommand is like Watch, but the call waits for it before it ends. If silenceEnd is zero, the call sets it to
+// the end of that wait.
+func WatchCommand(pollable Handle, silenceEnd *time.Time) <-chan struct{} {
+	ready := Watch(pollable)
+	waiting.commands[pollable] = silenceEnd
+	return ready
+}
+
 // Wake closes the channel from Watch, if there is one.
 func Wake(pollable Handle) {
 	waiting.Lock()
@@ -58,23 +76,32 @@ func Wake(pollable Handle) {
 func wakeLocked(pollable Handle) {
 	if ready, found := waiting.ready[pollable]; found {
 		delete(waiting.ready, pollable)
+		delete(waiting.requests, pollable)
+		delete(waiting.commands, pollable)
 		close(ready)
 	}
 }
 
-// RunUntilIdle returns when all other goroutines are blocked. Only one goroutine may call it at a time.
-func RunUntilIdle() {
+// runUntilIdle returns when all other goroutines are blocked. Before that, it waits up to maxWait for a pollable or a
+// timer, if shouldWait is true when they are first blocked. That function must not allocate. Only one goroutine may call
+// this at a time.
+func runUntilIdle(maxWait time.Duration, shouldWait func() bool) {
 	idle := make(chan struct{})
 	waiting.Lock()
 	startPoller()
-	waiting.idle = idle
+	waiting.idle, waiting.maxWait, waiting.shouldWait = idle, maxWait, shouldWait
 	waiting.Unlock()
 	<-idle
 }
 
 func startPoller() {
+	if waiting.ready == nil {
+		waiting.ready = map[Handle]chan struct{}{}
+		waiting.requests, waiting.commands = map[Handle]uint64{}, map[Handle]*time.Time{}
+		waiting.pollables = make([]Handle, 0, 1)
+	}
 	if !waiting.hasPoller {
-		waiting.hasPoller, waiting.ready = true, map[Handle]chan struct{}{}
+		waiting.hasPoller = true
 		go runPoller()
 	}
 }
@@ -90,6 +117,14 @@ func runPoller() {
 		}
 
 		switch {
+		case waiting.maxWait > 0:
+			if timeout < 0 || timeout > int64(waiting.maxWait) {
+				timeout = int64(waiting.maxWait)
+			}
+			waiting.maxWait = 0
+			if waiting.shouldWait() {
+				pollOnce(timeout, polled)
+			}
 		case waiting.idle != nil:
 			close(waiting.idle)
 			waiting.idle = nil

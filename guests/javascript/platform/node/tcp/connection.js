@@ -2,18 +2,11 @@
 // message to the next.
 import host from "pumphouse:tcp/connections@1.0.0";
 
-import {
-  dropPollable,
-  hasTimersBetween,
-  isBetweenMessages,
-  isMessageWork,
-  lastTimerId,
-  scopeForAllMessages,
-  scopeForNoMessage,
-  watchSocket,
-} from "../../../engine/event-loop.js";
+import { dropPollable, watch } from "../../../engine/event-loop.js";
+import { isOwnWork, scopeForAnyMessage, scopeForSocket } from "../../../engine/owners.js";
 import { scope } from "../../../engine/promise.js";
 import { throwIfBuilding } from "../../../engine/snapshot.js";
+import { hasTimersBetween, lastTimerId } from "../../../engine/timers.js";
 import { isNatsGreeting, needsNatsReply, needsReply } from "./commands.js";
 import { noteClosed, noteInput, noteLost, noteOpened, warnOnce } from "./lifecycle.js";
 
@@ -40,18 +33,16 @@ export class Connection {
   isConnecting = true;
   /** Whether the client has connected or written, and the server has sent nothing since. */
   expectsInput = true;
-  /** Whether that input would be the reply to a message that has ended. */
-  isOverdue = false;
   hasReceived = false;
   /** Whether the current message has opened it. */
-  isOpenedByMessage = isMessageWork();
+  isOpenedByMessage = isOwnWork();
   isReferenced = true;
 
   /** Undefined after `close`. */
   #handle;
   #pollables = {};
-  #scope = scopeForNoMessage();
-  #inputScope = scopeForAllMessages();
+  #scope = scopeForSocket();
+  #inputScope = scopeForAnyMessage();
   #hasWritten = false;
   /** Whether the server has spoken first and answers each command, as in SMTP and MySQL. */
   #hasGreeting = false;
@@ -92,17 +83,6 @@ export class Connection {
   get isInDialogue() {
     if (this.#hasWritten || this.hasReceived) return this.#hasGreeting;
     return this.isOpenedByMessage || hasTimersBetween(this.#timerIdAtOpen, this.#timerIdAtConnect);
-  }
-
-  markOverdue() {
-    this.isOverdue = this.#hasWritten && this.isReferenced;
-  }
-
-  failOverdue() {
-    if (!this.#handle) return;
-    const message = `the connection to ${this.server} was closed, because an earlier message didn't wait for its reply`;
-    warnOnce(message);
-    this.#fail({ payload: { kind: "reset", message } }, "read");
   }
 
   /** Calls `onConnect` after the handshake. `advice` is added to an error about the server's certificate. */
@@ -176,7 +156,7 @@ export class Connection {
   }
 
   #watch(direction, callback) {
-    if (this.#handle) watchSocket((this.#pollables[direction] ??= this.#handle.subscribe(direction)), callback);
+    if (this.#handle) watch((this.#pollables[direction] ??= this.#handle.subscribe(direction)), callback);
   }
 
   #onWritable = () => {
@@ -239,17 +219,13 @@ export class Connection {
 
     this.#watch("read", this.#receive);
     if (bytes.length === 0) return false;
-    if (this.isOverdue && !isBetweenMessages) {
-      this.failOverdue();
-      return false;
-    }
 
     if (!this.#hasWritten && !this.hasReceived) {
       if (isNatsGreeting(bytes)) this.#needsReply = needsNatsReply;
       else this.#hasGreeting = true;
     }
     this.hasReceived = true;
-    this.expectsInput = this.isOverdue = false;
+    this.expectsInput = false;
     noteInput(this.server);
     scope.current = this.#inputScope;
     this.#isPaused = !this.listener.onData(bytes) && !this.isConnecting;

@@ -1,31 +1,18 @@
 // What happens to connections at the start and the end of a message. ADR 101 has the reasons.
 //
-// engine/main.js reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
-import lambda from "pumphouse:aws/lambda@1.0.0";
-
-import {
-  expireMessageScope,
-  hasShortTimers,
-  hasTimers,
-  hasTimersBetween,
-  isMessageWork,
-  lastTimerId,
-  runBetweenMessages,
-  runShortTimers,
-  runUntil,
-  setSockets,
-  startTimeout,
-} from "../../../engine/event-loop.js";
-import { runMicrotasks, trackPromises, unsettled } from "../../../engine/promise.js";
+// The engine reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
+import { runTasks, runUntil, setSockets } from "../../../engine/event-loop.js";
+import { runShortTimers, runWithin, timeLeft } from "../../../engine/life-cycle.js";
+import { isOwnWork } from "../../../engine/owners.js";
+import { trackPromises, unsettled } from "../../../engine/promise.js";
+import { hasShortTimers, hasTimersBetween, lastTimerId } from "../../../engine/timers.js";
 import { hasPendingCommands } from "./commands.js";
 
 // A client creates the promise of its first command before it connects.
-trackPromises(isMessageWork);
+trackPromises(isOwnWork);
 
 /** How long an ack waits for a server if no command seems to depend on it. Some protocols have no replies. */
 const MAX_SILENCE_MILLISECONDS = 1000;
-/** We stop waiting this long before the deadline, because the host's error would have no advice. */
-const DEADLINE_MARGIN_MILLISECONDS = 250;
 /** A server may send a last message before it closes. But one that floods must not hold up the handler. */
 const MAX_EVENTS_BETWEEN_MESSAGES = 8;
 
@@ -91,29 +78,24 @@ function shouldWait() {
   return listAwaitedServers().some((server) => !silentServers.has(server));
 }
 
-function checkConnections() {
+/** Lets clients notice the replies that have arrived, and the connections that have closed. */
+function readInput() {
   const connections = open;
   for (let at = 0; at < connections.length; at++) {
     const connection = connections[at];
     connection.isOpenedByMessage = false;
-    for (let count = 0; count < MAX_EVENTS_BETWEEN_MESSAGES && connection.check(); count++) runMicrotasks();
-    if (connection.isOverdue && connection.hasReceived) connection.failOverdue();
+    for (let count = 0; count < MAX_EVENTS_BETWEEN_MESSAGES && connection.check(); count++) runTasks();
   }
 }
 
 /** Waits for a limited time. Then gives up on silent servers, unless that could lose a command. */
 function waitForServers() {
-  const untilDeadline = Number(lambda.getContext().remainingMilliseconds);
-  const remaining = Math.max(untilDeadline - DEADLINE_MARGIN_MILLISECONDS, untilDeadline / 2);
+  const remaining = timeLeft();
   const isLastWait = remaining <= MAX_SILENCE_MILLISECONDS;
   const awaited = listAwaitedServers();
   activeServers.clear();
 
-  let isLate = false;
-  const timer = startTimeout(() => (isLate = true), Math.min(remaining, MAX_SILENCE_MILLISECONDS));
-  runUntil(() => isLate || !shouldWait());
-  timer.close();
-  if (!isLate) return;
+  if (runWithin(Math.min(remaining, MAX_SILENCE_MILLISECONDS), () => !shouldWait())) return;
 
   const servers = [...new Set(listAwaitedServers())];
   if (mustWait()) {
@@ -139,8 +121,9 @@ const lifecycle = {
   /** Whether a socket would keep Node running. */
   hasOpen: () => open.some((connection) => connection.isReferenced),
 
-  /** Lets clients notice the connections that have closed. Throws errors that nothing has caught. */
-  startMessage: () => runBetweenMessages(checkConnections),
+  isReconnecting: () => losses.some(mayReconnect),
+
+  readInput,
 
   /** Sends what the handler has written. Before an ack, also completes the commands that it didn't await. */
   finish(isAck) {
@@ -148,28 +131,22 @@ const lifecycle = {
 
     hasFoundCommand = false;
     for (;;) {
-      if (open.some(hasOutput)) runUntil(() => !open.some(hasOutput));
-      else if (isAck && shouldWait()) waitForServers();
-      else break;
+      if (open.some(hasOutput)) {
+        const isSent = () => !open.some(hasOutput);
+        // Without an ack, the message comes again. A missed deadline would hide the handler's own answer.
+        if (isAck) runUntil(isSent);
+        else if (!runWithin(Math.min(timeLeft(), MAX_SILENCE_MILLISECONDS), isSent)) break;
+      } else if (isAck && shouldWait()) {
+        waitForServers();
+      } else {
+        break;
+      }
       runShortTimers();
     }
     losses = losses.filter(mayReconnect);
   },
 
-  endWithAck() {
-    for (let at = 0; at < open.length; at++) if (open[at].expectsInput) open[at].markOverdue();
-  },
-
-  /** The host now drops the instance, unless the call has rejected its message without connecting or writing. */
-  endWithoutAck() {
-    expireMessageScope();
-    // `endMessage` would drop these tasks, and a client could wait for one of them forever.
-    runMicrotasks((error) => console.error(error));
-  },
-
-  mayHaveQueuedCommands: () => unsettled.size > 0 || hasTimers() || listAwaitedServers().length > 0,
-
-  /** For the cases in which engine/main.js loads the modules again. */
+  /** For another attempt to load the modules. */
   abandon() {
     for (const connection of open) connection.abandon();
     losses = [];

@@ -9,6 +9,9 @@ import { concat } from "../text.js";
 const MAX_UNREAD_BYTES = 64 * 1024;
 
 export class Download {
+  /** Whether something waits for more of the body. */
+  hasReader = false;
+
   #exchange;
   #chunks = [];
   #unread = 0;
@@ -45,7 +48,7 @@ export class Download {
   /** Returns a promise for what `convert` makes of all bytes. */
   readAll(convert) {
     const promise = pending();
-    this.#wantsAll = true;
+    this.hasReader = this.#wantsAll = true;
     this.#wake = () => {
       this.#wake = undefined;
       try {
@@ -65,7 +68,9 @@ export class Download {
     const pull = async (stream) => {
       while (this.#chunks.length === 0 && !this.#isComplete && !this.#failure) {
         this.#exchange.resume();
+        this.hasReader = true;
         await new Promise((resolve) => (this.#wake = resolve));
+        this.hasReader = false;
       }
 
       if (this.#failure) throw this.#failure.error;

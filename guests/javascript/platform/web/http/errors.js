@@ -24,6 +24,7 @@ const ERRORS = {
     "ERR_HTTP_CONTENT_LENGTH_MISMATCH",
     "failed: the body doesn't have the length of `content-length`",
   ],
+  "cut-off": ["ECONNRESET", "was cut off at the end of its call"],
   forbidden: ["ERR_INVALID_HTTP_TOKEN", "has a header that handlers can't set"],
   "invalid-syntax": ["ERR_INVALID_HTTP_TOKEN", "has an invalid header"],
   "HTTP-request-method-invalid": INVALID_TARGET,

@@ -8,8 +8,10 @@
 import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
-import { dropPollable, openResources, watch } from "../../../engine/event-loop.js";
+import { dropPollable, requests, watch } from "../../../engine/event-loop.js";
+import { isOwnScope } from "../../../engine/owners.js";
 import { scope } from "../../../engine/promise.js";
+import { setImmediate } from "../../../engine/timers.js";
 import { encode } from "../text.js";
 import { networkError } from "./errors.js";
 import { formatHeaders } from "./headers.js";
@@ -33,8 +35,6 @@ const MAX_READS_IN_A_ROW = 4;
 const MAX_UNANSWERED = 16;
 let unanswered = 0;
 const queue = new Set();
-
-export const countUnanswered = () => unanswered;
 
 const MAX_UNCOPIED_BYTES = 4096;
 
@@ -66,15 +66,37 @@ export class Exchange {
    *
    * `listener` gets `onResponse(status, text for parseHeaders)`, `onData(bytes)` and `onEnd()`, or at any time
    * `onError(error)`. If it has `onCompleteResponse(status, text, bytes)`, a response in one piece goes only there.
+   * `isReading()` says whether something waits for the rest of the body.
    */
   constructor(request, listener) {
     this.#request = request;
     this.#listener = listener;
   }
 
+  get server() {
+    return this.#request.host;
+  }
+
+  /** Whether the current message has started it. */
+  get isOwn() {
+    return isOwnScope(this.#scope);
+  }
+
+  /** Whether it waits for its response, or for a body that something reads. */
+  get isUnderWay() {
+    return !this.#input || (!this.#isPaused && this.#listener.isReading());
+  }
+
+  /** Ends the request with its call. The listener gets its error in the next call, where it can try again. */
+  cutOff() {
+    this.close();
+    scope.current = this.#scope;
+    setImmediate(() => this.#listener.onError(networkError({ tag: "cut-off" }, this.#request))).unref();
+  }
+
   start() {
     if (this.#isClosed) return;
-    openResources.add(this);
+    requests.add(this);
     if (unanswered >= MAX_UNANSWERED) return void queue.add(this);
 
     unanswered++;
@@ -103,7 +125,7 @@ export class Exchange {
     this.#upload?.close();
     this.#input = undefined;
 
-    openResources.delete(this);
+    requests.delete(this);
     if (this.#isCounted) this.#makeRoom();
     else queue.delete(this);
   }
@@ -111,8 +133,7 @@ export class Exchange {
   #makeRoom() {
     this.#isCounted = false;
     unanswered--;
-    // In a microtask, because `endMessage` drops those. Otherwise, closing a message's requests would start the waiting
-    // ones.
+    // In a microtask. Otherwise, cutting off a call's requests would start the waiting ones.
     if (queue.size > 0) queueMicrotask(startNext);
   }
 

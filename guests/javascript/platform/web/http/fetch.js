@@ -105,6 +105,10 @@ class Fetch {
     this.download.end();
   }
 
+  isReading() {
+    return this.download.hasReader;
+  }
+
   onError(error) {
     this.stop(failure(error));
   }

@@ -49,7 +49,7 @@ class Transaction:
 
     @property
     def is_open(self) -> bool:
-        return Transaction.newest() is self and is_server_in_transaction()
+        return Transaction.newest() is self and pumphouse._host.is_in_call and is_server_in_transaction()
 
     def run(self, statement: str, parameters: list[Parameter]):
         result = query(statement, parameters)

@@ -118,7 +118,9 @@ class Transaction:
     def __init__(self):
         host = pumphouse._host
         if not host.is_in_call:
-            raise errors.InterfaceError("statements can't run while the handler is imported; run them in its function")
+            raise errors.InterfaceError(
+                "statements can't run while the handler is imported, or in background work; run them in its function"
+            )
         self.savepoints = host.savepoints = host.savepoints or Savepoints()
         self.first_number = self.savepoints.next_number
 
@@ -131,8 +133,12 @@ class Transaction:
 
     @property
     def is_open(self) -> bool:
-        """A connection may outlive its call, but its transaction doesn't: the next call has other `savepoints`."""
-        return not self.has_ended and self.savepoints is pumphouse._host.savepoints
+        """A connection may outlive its call, but its transaction doesn't: the next call has other `savepoints`.
+
+        Background work sees no open transaction, so it can neither join nor end that of the current message.
+        """
+        host = pumphouse._host
+        return not self.has_ended and self.savepoints is host.savepoints and host.is_in_call
 
     @property
     def has_changes(self) -> bool:

@@ -147,9 +147,8 @@ async fn an_ack_waits_for_a_slow_command() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn a_message_never_reads_an_overdue_reply() {
-    run_socket_cases(&[("write", "a"), ("time-out", "ignored"), ("expect", "1 a(ECONNRESET)")])
-        .await;
+async fn a_connection_stays_open_if_the_handler_stops_waiting_for_a_reply() {
+    run_socket_cases(&[("write", "a"), ("time-out", "ignored"), ("expect", "1 a")]).await;
 }
 
 #[tokio::test]
@@ -173,12 +172,6 @@ async fn an_error_of_strict_mode_in_a_library_has_advice() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn the_work_of_a_rejected_message_cannot_publish_later() {
-    run_socket_cases(&[("write", "a"), ("leave-work", ""), ("await-work", "")]).await;
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
 async fn an_ack_waits_for_a_client_that_reconnects_soon() {
     run_socket_cases(&[("write", "a"), ("reconnect", "50"), ("expect", "2 aqueued")]).await;
     run_socket_cases(&[("write", "a"), ("reconnect", "600000"), ("expect", "1 a")]).await;
@@ -186,7 +179,7 @@ async fn an_ack_waits_for_a_client_that_reconnects_soon() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn an_error_between_messages_fails_one_call_and_rejects_nothing() {
+async fn a_clients_error_between_messages_fails_one_call_and_rejects_nothing() {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
     probe.call("socket-write", "a").await.result.unwrap();
@@ -265,7 +258,7 @@ async fn a_timer_with_unref_expires_a_cache_before_the_next_message() {
 
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
-async fn abandoned_requests_free_their_handles() {
+async fn aborted_requests_free_their_handles() {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
     for _ in 0..40 {
@@ -387,15 +380,6 @@ async fn a_handler_without_an_answer_fails() {
     for (id, text) in [("nothing", "must return ack()"), ("stuck", "nothing will resolve")] {
         let fault = probe.fault(id, "").await;
         assert!(fault.detail.contains(text), "{fault:?}");
-    }
-}
-
-#[tokio::test]
-#[ignore = "needs `cargo xtask guests --all`"]
-async fn timers_end_with_their_message() {
-    let probe = Probe::of("javascript").await;
-    for _ in 0..2 {
-        assert_eq!(probe.call("timer", "").await.result, Ok(Outcome::Ack));
     }
 }
 

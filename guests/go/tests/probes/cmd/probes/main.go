@@ -64,6 +64,9 @@ func handle(ctx context.Context, event events.SQSEvent) (any, error) {
 		return nil, fmt.Errorf("has a gap: %v", bytes.Contains(buffer, make([]byte, 16)))
 	case "tables":
 		return nil, errors.New(tables())
+	case "background":
+		go backgroundActions[record.Body]()
+		return nil, nil
 	case "succeed":
 		return events.SQSEventResponse{}, nil
 	case "keep":

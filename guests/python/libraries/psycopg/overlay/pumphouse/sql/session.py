@@ -142,7 +142,9 @@ class Session:
     def ask(self, statement: str, parameters: list[Parameter] = ()) -> str | None:
         """Returns one fact about the server. Unlike `run`, it also works while another connection has a transaction."""
         if not pumphouse._host.is_in_call:
-            raise InterfaceError("the server can't be asked while the handler is imported; do that in its function")
+            raise InterfaceError(
+                "the server can't be asked while the handler is imported, or in background work; ask in its function"
+            )
         self.join_call()
         return query(statement, parameters).rows[0][0]
 

@@ -1,0 +1,178 @@
+// Decides how long the event loop runs in each call. The rules are the same for all kinds of functions, and for Python
+// and Go. ADR 118 has the reasons.
+//
+// 1. A call starts with the background work that has become due.
+// 2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
+// 3. The last call waits for the timers that are due soon, and runs the exit hooks.
+import lambda from "pumphouse:aws/lambda@1.0.0";
+import host from "pumphouse:background/work@1.0.0";
+
+import { fireDueTimers, hasRequests, openResources, requests, runTasks, runUntil, sockets } from "./event-loop.js";
+import { enterMessage, enterModules, isSocketScope, leaveMessage } from "./owners.js";
+import { dropMicrotasks, hasMicrotasks, unsettled } from "./promise.js";
+import { hasShortTimers, isShort, lastTimerId, now, ownTimers, setTimeout, timers } from "./timers.js";
+
+/** Limits `runShortTimers`, because each timer may start another. */
+const MAX_SHORT_TIMER_ROUNDS = 1000;
+/** The same for background work, where such a chain may be an endless loop that every call would pay for. */
+const MAX_BACKGROUND_ROUNDS = 3;
+/** How long a call waits for requests that don't decide about its ack. */
+const MAX_BACKGROUND_MILLISECONDS = 5000;
+/** We stop waiting this long before the deadline, because the host's error would have no advice. */
+const DEADLINE_MARGIN_MILLISECONDS = 250;
+/** `reportNextDue` runs for each message, and a cache may have thousands of timers with `unref()`. */
+const MAX_SEARCHED_TIMERS = 64;
+
+/** What we last told the host. */
+let reportedDue;
+
+/** The milliseconds that the call may still wait. */
+export function timeLeft() {
+  const untilDeadline = Number(lambda.getContext().remainingMilliseconds);
+  return Math.max(untilDeadline - DEADLINE_MARGIN_MILLISECONDS, untilDeadline / 2);
+}
+
+/** Like `runUntil`, but returns false after this many milliseconds. */
+export function runWithin(milliseconds, isDone, mayFire) {
+  let isLate = false;
+  const limit = setTimeout(() => (isLate = true), milliseconds).unref();
+  try {
+    runUntil(() => isLate || isDone(), mayFire && ((timer) => timer === limit || mayFire(timer)));
+  } finally {
+    limit.close();
+  }
+  return isDone();
+}
+
+/** Forgets the work of an earlier attempt to load the modules. */
+export function startLoading() {
+  sockets?.abandon();
+  dropMicrotasks();
+  timers.length = 0;
+  enterModules();
+}
+
+/** Catches up with what has happened since the last call. Otherwise the handler could see an expired cache entry. */
+export function runDueWork() {
+  leaveMessage();
+  if (ownTimers.size > 0) ownTimers.clear();
+  if (unsettled.size > 0) unsettled.clear();
+  // Input comes first. Otherwise a timeout would fire although its reply has long arrived.
+  sockets?.readInput();
+  if (sockets || hasMicrotasks()) runTasks();
+  if (timers.length > 0) fireDueTimers();
+}
+
+/** Runs the timers that have no real delay. Libraries often write a command or release a lock in one. */
+export function runShortTimers() {
+  runTasks();
+  for (let round = 0; round < MAX_SHORT_TIMER_ROUNDS && hasShortTimers(); round++) {
+    const lastId = lastTimerId;
+    const isInRound = (timer) => timer.id <= lastId && (round < MAX_BACKGROUND_ROUNDS || ownTimers.has(timer));
+    if (!hasShortTimers(isInRound)) return;
+    runUntil(() => !hasShortTimers(isInRound));
+  }
+}
+
+/**
+ * Finishes the work that is under way after the handler's answer: tasks that are ready to run, requests, and the
+ * commands of sockets. Before an ack, the message's own requests must finish. Others get a limited time.
+ */
+export function finishWork(isAck) {
+  let end;
+  for (;;) {
+    runShortTimers();
+    sockets?.finish(isAck);
+    if (!hasRequests()) return;
+
+    if (isAck && findOwnRequest()) {
+      waitForOwnRequests();
+      continue;
+    }
+    end ??= now() + Math.min(MAX_BACKGROUND_MILLISECONDS, timeLeft() / 2);
+    if (now() >= end) return cutOffRequests();
+    waitForOtherRequests(end);
+  }
+}
+
+const findOwnRequest = () => requests.values().find((request) => request.isOwn && request.isUnderWay);
+
+function waitForOwnRequests() {
+  if (runWithin(timeLeft(), () => !findOwnRequest())) return;
+  const request = findOwnRequest();
+  request.cutOff();
+  throw new Error(
+    `the handler answered, but its request to ${request.server} didn't finish before the deadline; ` +
+      "`await` it, or give it a timeout",
+  );
+}
+
+/** Intervals and new timers wait for the next call. Otherwise they could start one request after another. */
+function waitForOtherRequests(end) {
+  const start = now();
+  const lastId = lastTimerId;
+  const mayFire = (timer) => isShort(timer) || (!timer.repeats && timer.id <= lastId);
+  runWithin(end - start, () => !hasRequests(), mayFire);
+
+  // If a server is slower than the interval that calls it, every call would otherwise have such a wait.
+  const waited = now() - start;
+  const dueTimers = [];
+  for (let at = 0; at < timers.length && timers[at].due <= start + waited; at++) dueTimers.push(timers[at]);
+  for (const timer of dueTimers) if (timer.repeats && timer.delay <= waited) timer.refresh();
+}
+
+function cutOffRequests() {
+  for (const request of requests) {
+    // The message's own requests are only left if it has no ack.
+    if (request.isUnderWay && !request.isOwn) {
+      host.reportFailure(`a request to ${request.server} was cut off, because no call could wait that long for it`);
+    }
+    request.cutOff();
+  }
+}
+
+/** Ends what the host doesn't keep between calls. Timers and promises stay. */
+export function endCall() {
+  if (requests.size > 0) cutOffRequests();
+  if (openResources.size > 0) for (const resource of openResources) resource.close();
+  reportNextDue();
+}
+
+/** Lets the host report a loss if the instance gets no last call. A client's timers are probably heartbeats. */
+function reportNextDue() {
+  let due;
+  for (let at = 0; at < timers.length && at < MAX_SEARCHED_TIMERS && due === undefined; at++) {
+    if (timers[at].isReferenced && !isSocketScope(timers[at].scope)) due = timers[at].due;
+  }
+  if (due === reportedDue) return;
+
+  reportedDue = due;
+  host.setNextDue(due === undefined ? null : BigInt(Math.max(Math.ceil(due - now()), 0)));
+}
+
+/**
+ * The first part of the last call: waits for the timers that are due within this many milliseconds. A timer with
+ * `unref()` gets one turn, so that it can flush a buffer, but can't keep the instance running.
+ */
+export function finishTimers(milliseconds) {
+  const start = now();
+  const isInFirstTurn = (timer) => timer.due - timer.delay <= start;
+  runUntilFired((timer) => timer.due <= start + milliseconds && (timer.isReferenced || isInFirstTurn(timer)));
+}
+
+/** The second part: calls `emit`, and finishes the work that its listeners start. */
+export function runExitHook(emit) {
+  enterMessage();
+  ownTimers.clear();
+  if (!emit()) return;
+
+  const end = now() + timeLeft() / 2;
+  runUntilFired((timer) => timer.due <= end && timer.isReferenced && !timer.repeats && ownTimers.has(timer));
+}
+
+function runUntilFired(isAwaited) {
+  do {
+    runUntil(() => !timers.some(isAwaited));
+    finishWork(true);
+  } while (timers.some(isAwaited));
+}

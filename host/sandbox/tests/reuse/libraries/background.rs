@@ -1,0 +1,165 @@
+//! Work that goes on after the answer, where a handler must differ from a plain worker. The cases
+//! named `lifecycle` in `tests/runtimes` compare the rest.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use axum::Router;
+use axum::routing::post;
+use pumphouse_contract::ports::{Handler as _, Invocation};
+use pumphouse_contract::{CallReport, Outcome};
+use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, LoadedHandler};
+
+use crate::common::{self, eventually};
+use crate::languages::{self, built};
+
+in_languages! {
+    an_ack_waits_for_a_request_but_not_for_a_timer: go javascript python;
+    the_last_call_fires_timers_and_then_runs_the_exit_hooks: go javascript python;
+    background_work_cannot_publish: go javascript python;
+    an_error_of_background_work_is_reported_and_fails_no_message: javascript python;
+    an_uncaught_error_replaces_the_instance_after_its_last_call: javascript;
+    a_task_that_is_cut_off_is_reported: python;
+    a_silent_server_fails_only_the_message_that_has_called_it: go javascript python;
+}
+
+/// The status lists failures by the handler's name, so each test needs its own.
+static LOADED: AtomicUsize = AtomicUsize::new(0);
+
+/// Its probe does what a message's body says, and posts notes to a server.
+struct Probe {
+    handler: Arc<LoadedHandler>,
+    grants: Grants,
+    notes: Arc<Mutex<Vec<String>>>,
+}
+
+impl Probe {
+    async fn load(language: &str) -> Self {
+        let notes = Arc::<Mutex<Vec<String>>>::default();
+        let recorded = notes.clone();
+        let router = Router::new()
+            .route("/note", post(async move |note: String| recorded.lock().unwrap().push(note)))
+            .route("/never", post(std::future::pending::<()>));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(axum::serve(listener, router).into_future());
+
+        let rule = HttpRule {
+            methods: vec!["POST".into()],
+            private: true,
+            ..HttpRule::parse(&url).unwrap()
+        };
+        let grants = Grants {
+            config: Some([("NOTES_URL".into(), url)].into()),
+            http: Some(HttpGrant { rules: vec![rule] }),
+            ..Grants::default()
+        };
+        let file = if language == "go" { "probes" } else { "orders" };
+        let name = format!("background-work-{}", LOADED.fetch_add(1, Relaxed));
+        let spec = HandlerSpec {
+            limits: common::deadline_ms(10_000),
+            grants: grants.clone(),
+            ..languages::spec(&name, &built(&format!("{file}-{language}.wasm")))
+        };
+        Self { handler: common::shared().load(spec).await.unwrap(), grants, notes }
+    }
+
+    async fn call(&self, action: &str) -> CallReport {
+        let invocation =
+            Invocation { source: "probe".into(), ..common::invocation("background", action) };
+        self.handler.version().call(invocation).await
+    }
+
+    async fn ack(&self, action: &str) {
+        let report = self.call(action).await;
+        assert_eq!(report.result, Ok(Outcome::Ack), "{action}");
+    }
+
+    /// Other settings make a new version, which ends the old one's instance.
+    fn replace_version(&self) {
+        let mut grants = self.grants.clone();
+        grants.config.as_mut().unwrap().insert("VERSION".into(), "2".into());
+        self.handler.switch(None, grants).unwrap();
+    }
+
+    fn notes(&self) -> Vec<String> {
+        self.notes.lock().unwrap().clone()
+    }
+
+    fn failures(&self) -> Vec<String> {
+        let details = self.handler.version().failed_requests().into_iter().map(|it| it.detail);
+        details.filter(|detail| detail.starts_with("background")).collect()
+    }
+}
+
+/// Longer than the probes' short timers.
+async fn pause() {
+    tokio::time::sleep(Duration::from_millis(300)).await;
+}
+
+async fn an_ack_waits_for_a_request_but_not_for_a_timer(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("request").await;
+    assert_eq!(probe.notes(), ["request"]);
+
+    probe.ack("distant-timer").await;
+    assert_eq!((probe.notes().len(), probe.failures()), (1, vec![]));
+}
+
+async fn the_last_call_fires_timers_and_then_runs_the_exit_hooks(language: &'static str) {
+    let probe = Probe::load(language).await;
+    for action in ["heartbeat", "distant-timer", "exit-hook", "timer"] {
+        probe.ack(action).await;
+    }
+    probe.replace_version();
+    eventually("both notes", || probe.notes().len() == 2).await;
+    assert_eq!(probe.notes(), ["timer", "exit"]);
+
+    // A failure would be reported when the call ends.
+    pause().await;
+    assert_eq!(probe.failures(), [""; 0]);
+}
+
+async fn background_work_cannot_publish(language: &'static str) {
+    let probe = super::Probe::of(language).await;
+    assert_eq!(probe.call("publish-later", "").await.result, Ok(Outcome::Ack));
+    let report = probe.call("resume", "").await;
+    assert!(common::description(&report).contains("in background work"), "{report:?}");
+}
+
+async fn an_error_of_background_work_is_reported_and_fails_no_message(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("fail-later").await;
+    pause().await;
+    probe.ack("request").await;
+    assert!(probe.failures()[0].contains("Error: too late ("), "{:?}", probe.failures());
+}
+
+async fn an_uncaught_error_replaces_the_instance_after_its_last_call(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("exit-hook").await;
+    probe.ack("fail-later").await;
+    pause().await;
+    probe.ack("request").await;
+    eventually("the exit hook", || probe.notes() == ["request", "exit"]).await;
+}
+
+async fn a_task_that_is_cut_off_is_reported(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("distant-task").await;
+    probe.replace_version();
+    eventually("the report", || !probe.failures().is_empty()).await;
+    assert!(probe.failures()[0].contains("distant_task was cut off"), "{:?}", probe.failures());
+}
+
+async fn a_silent_server_fails_only_the_message_that_has_called_it(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("hang-later").await;
+    pause().await;
+    probe.ack("request").await;
+    assert!(probe.failures()[0].contains("was cut off"), "{:?}", probe.failures());
+
+    let fault = probe.call("hang").await.result.unwrap_err();
+    assert!(fault.detail.contains("didn't finish before the deadline"), "{fault:?}");
+}
