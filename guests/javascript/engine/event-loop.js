@@ -22,7 +22,7 @@ let alarmDue = Infinity;
 /** Whether the last step of the loop ran a callback of `setImmediate` without asking the host. */
 let hasSkippedPoll = false;
 
-/** What `process.exit()` throws in the last call. It ends the loop, whoever's work has thrown it. */
+/** What `process.exit()` throws in the last call. It ends the loop, even if background work throws it. */
 export class Exit extends Error {}
 
 /** The open exchanges of ../platform/web/http/exchange.js. The host ends each with the call that started it. */

@@ -101,6 +101,11 @@ impl Call {
     pub(crate) fn time(&self) -> Timestamp {
         Timestamp::from_microsecond(self.began_at).unwrap()
     }
+
+    /// Whether the log line about a fault quotes one of this call's lines.
+    fn is_quoted_in(&self, failure: &Line) -> bool {
+        failure.field("last_logs").contains(&format!(r#""began_at":{}"#, self.began_at))
+    }
 }
 
 impl Run<'_> {
@@ -147,9 +152,8 @@ impl Evidence {
     /// Whether the call missed its deadline because the machine was busy. That is the host's fault,
     /// and never rejects a message (C-18).
     pub(crate) fn has_starved(&self, call: &Call) -> bool {
-        let start = format!(r#""began_at":{}"#, call.began_at);
         let mut starved = self.failed_calls.iter().filter(|it| it.field("fault") == "starved");
-        starved.any(|line| line.field("last_logs").contains(&start))
+        starved.any(|line| call.is_quoted_in(line))
     }
 
     /// Whether any handler may have had a fault with this call's message. A call can miss its
@@ -228,10 +232,7 @@ impl Evidence {
             if is_clean && count("worker failed") == 0 {
                 // A call can fail between its last log line and its answer.
                 let failures = log.with_message("handler failed");
-                background.lost.retain(|call| {
-                    let start = format!(r#""began_at":{}"#, call.began_at);
-                    !failures.iter().any(|line| line.field("last_logs").contains(&start))
-                });
+                background.lost.retain(|call| !failures.iter().any(|line| call.is_quoted_in(line)));
                 background.aborted = count("call will be repeated");
                 background.reported = count("background work failed");
                 self.clean_stops.push(background);

@@ -73,7 +73,8 @@ impl VersionLog {
         self.report_as(Author::Host, problem);
     }
 
-    /// A guest can report without limit, so its reports have the grant and the rate of its own lines.
+    /// A guest's reports could flood the logs. Like its other lines, they need `grants.logging`, and
+    /// count toward its rate limit.
     fn report_as(&self, author: Author, problem: &str) {
         let (handler, owner) = (&*self.spec.name, &self.owner);
         let text = format!("{BACKGROUND_FAILED}: {}", escape(problem, MAX_LINE_BYTES));
