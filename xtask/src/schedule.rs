@@ -59,7 +59,8 @@ pub(crate) const OTHERS: Schedule = Schedule {
             ],
         },
     ],
-    background: &["lint", "guests", "documentation", "test-config/"],
+    // The lint is last, because it can use both cores when the stages have ended.
+    background: &["guests", "documentation", "test-config/", "lint"],
 };
 
 impl Schedule {
