@@ -59,6 +59,8 @@ pub(crate) enum Expected {
 #[derive(Clone, Copy)]
 pub(crate) enum Answer {
     Ack,
+    /// It acknowledges. Its last call ends with a failure that contains this text.
+    AckAndFailedLastCall(&'static str),
     /// It rejects with a description that passes this check.
     Rejects(fn(&str) -> bool),
 }

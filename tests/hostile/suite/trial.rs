@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use pumphouse_contract::copy::names;
+use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome, Outgoing, Reason};
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings};
 
@@ -151,6 +152,13 @@ async fn check_harmless(harness: &Harness, row: &Row, answer: Answer) -> Result<
     let [call] = calls.as_slice() else { bail!("called {} times: {calls:?}", calls.len()) };
     match (answer, &call.result) {
         (Answer::Ack, Ok(Outcome::Ack)) => {}
+        (Answer::AckAndFailedLastCall(text), Ok(Outcome::Ack)) => {
+            let version = handler.version();
+            swap(&handler, &path).await?;
+            let is_listed = || version.failed_requests().iter().any(|it| it.detail.contains(text));
+            let ended = wait_until("the last call ends", is_listed).await;
+            ended.with_context(|| format!("the status lists {:?}", version.failed_requests()))?;
+        }
         (Answer::Rejects(is_expected), Ok(Outcome::Reject(rejection))) => {
             ensure!(is_expected(&rejection.description), "it says {:?}", rejection.description);
             let queue = if rejection.reason == Reason::Unacceptable { INVALID } else { DEAD };

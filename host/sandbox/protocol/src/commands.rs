@@ -139,13 +139,14 @@ pub enum Purpose {
     /// Only starts it. The answer `ack` means that it has started.
     CheckStart,
     /// Lets it finish its background work, and drops it. The answer `ack` means that it has finished.
-    LastCall,
+    /// It takes no longer than this.
+    LastCall(Duration),
 }
 
 impl Purpose {
     /// How long the call may take, for a handler with this `limits.deadline`.
     pub fn time_limit(self, deadline: Duration) -> Duration {
-        if self == Self::LastCall { deadline.min(MAX_LAST_CALL_TIME) } else { deadline }
+        if let Self::LastCall(max_time) = self { deadline.min(max_time) } else { deadline }
     }
 }
 

@@ -27,8 +27,6 @@ use crate::workers::RemoteInstance;
 
 /// How long an idle instance stays while other work needs its memory.
 pub(crate) const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
-/// If a call needs the slot of another tenant's idle instance, that gets only this long for its last call.
-const MAX_WAIT_FOR_OTHER_TENANT: Duration = Duration::from_millis(250);
 
 /// The instances of one kind of guest (a `Profile`), for all handlers and in all workers.
 pub(crate) struct Pool {
@@ -42,6 +40,8 @@ pub(crate) struct Pool {
     idle: Mutex<Vec<IdleInstance>>,
     /// The calls that wait for a slot, in the order of their arrival.
     waiting: Mutex<Vec<WaitingCall>>,
+    /// The slots that go to another tenant after their last calls. They still count as their old tenant's.
+    leaving: Arc<AtomicUsize>,
 }
 
 struct IdleInstance {
@@ -83,8 +83,8 @@ impl Pool {
     ) -> Arc<Self> {
         let size = settings.pool_sizes().instances(profile);
         let semaphore = tenants.add_pool(size, settings.max_instances);
-        let (idle, waiting) = Default::default();
-        let pool = Arc::new(Self { profile, size, semaphore, idle, waiting });
+        let (idle, waiting, leaving) = Default::default();
+        let pool = Arc::new(Self { profile, size, semaphore, idle, waiting, leaving });
         tenants.budget.add_pool(Arc::<Self>::downgrade(&pool));
         pool
     }
@@ -147,7 +147,7 @@ impl Pool {
         }
 
         drop(idle);
-        let Some(call) = self.next_call(&slot.group) else { return };
+        let Some(call) = self.next_call(&slot.group) else { return self.give_up(slot) };
         // If the call has just stopped waiting, `send` frees the slot.
         if slot.belongs_to(&call.group) {
             return drop(call.slot.send(slot));
@@ -161,7 +161,9 @@ impl Pool {
     /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
     /// one of this group. Returns none if the semaphore should decide.
     fn next_call(&self, group: &Arc<InstanceGroup>) -> Option<WaitingCall> {
-        if self.semaphore.is_over_fair_share(group.tenant()) {
+        // Otherwise the tenant would lose every slot that it releases during one last call.
+        let is_leaving = self.leaving.load(Relaxed) > 0;
+        if !is_leaving && self.semaphore.is_over_fair_share(group.tenant()) {
             return None;
         }
 
@@ -170,6 +172,21 @@ impl Pool {
         let owed = waiting.iter().position(|call| group.should_yield_slot_to(&call.group));
         let index = owed.or_else(|| waiting.iter().position(|it| Arc::ptr_eq(&it.group, group)))?;
         Some(waiting.remove(index))
+    }
+
+    /// Frees the slot after its last call. That is short if another tenant waits.
+    fn give_up(&self, mut slot: InstanceSlot) {
+        if !self.semaphore.is_needed_by_other(slot.group.tenant()) {
+            return drop(slot);
+        }
+
+        slot.hurry();
+        let leaving = self.leaving.clone();
+        leaving.fetch_add(1, Relaxed);
+        slot.end_instance(move |slot| {
+            drop(slot);
+            leaving.fetch_sub(1, Relaxed);
+        });
     }
 
     /// Ends the instance that was idle longest. If the tenant has reached its own limit, only its
@@ -182,10 +199,8 @@ impl Pool {
         let mut slot = idle.remove(index).slot;
         drop(idle);
 
-        if slot.group.tenant() != tenant
-            && let Some(instance) = &mut slot.instance
-        {
-            instance.max_last_call_time = MAX_WAIT_FOR_OTHER_TENANT;
+        if slot.group.tenant() != tenant {
+            slot.hurry();
         }
         let (done, eviction) = oneshot::channel();
         slot.end_instance(move |slot| drop((slot, done)));
@@ -263,6 +278,12 @@ impl InstanceSlot {
 
     fn is_reusable(&self) -> bool {
         self.instance.as_ref().is_some_and(RemoteInstance::is_reusable)
+    }
+
+    fn hurry(&mut self) {
+        if let Some(instance) = &mut self.instance {
+            instance.must_hurry = true;
+        }
     }
 
     /// Frees the slot without a last call.

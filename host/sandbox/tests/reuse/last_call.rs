@@ -125,6 +125,19 @@ async fn an_instance_gets_a_last_call_before_it_gives_up_its_slot() {
 }
 
 #[tokio::test]
+async fn a_last_call_is_short_if_another_tenant_needs_the_slot_and_the_loss_is_reported() {
+    let settings = SandboxSettings { max_instances: 1, ..common::settings() };
+    let (sandbox, file) = (pumphouse_sandbox::start(settings).unwrap(), guest(0, SPINS));
+    let first = with_instance(&sandbox, spec("acme/evicted", &file)).await;
+    with_instance(&sandbox, spec("globex/waiting", &file)).await;
+
+    // A busy machine may not start the call in time.
+    let cut_short = "background work failed: the last call didn't finish within 250ms";
+    assert_eq!(count(&first, cut_short) + count(&first, NO_LAST_CALL), 1);
+    sandbox.shutdown();
+}
+
+#[tokio::test]
 async fn a_removed_secret_prevents_the_last_call_but_a_changed_one_does_not() {
     let (sandbox, file) = (common::small(), guest(0, RETURNS_ERROR));
     let handler = with_instance(&sandbox, spec("acme/revoked", &file)).await;

@@ -146,8 +146,9 @@ pub mod exports {
                     /// has used TCP. There is also none if the host lacks memory or connections.
                     ///
                     /// The call has the handler's limits and grants. It has no message, so publishing and SQL return errors. The host
-                    /// aborts it after `time-limit` milliseconds: ten seconds, or `limits.deadline` if that is shorter. An error has the
-                    /// same form as that of `handle`, and is reported like one of `work.report-failure`.
+                    /// aborts it after `time-limit` milliseconds: ten seconds, or `limits.deadline` if that is shorter, or 250 ms if
+                    /// another tenant needs the instance's place. An error has the same form as that of `handle`, and is reported like
+                    /// one of `work.report-failure`.
                     #[allow(async_fn_in_trait)]
                     fn run(time_limit: u32) -> ::core::result::Result<(), _rt::String>;
                 }

@@ -150,6 +150,10 @@ impl<W> FairQueue<W> {
         !self.ready.is_empty() || self.waiting(tenant) > 0
     }
 
+    pub(crate) fn is_needed_by_other(&self, tenant: usize) -> bool {
+        self.ready.iter().any(|entry| entry.tenant != tenant)
+    }
+
     /// Why the tenant's calls must wait, if they do.
     pub(crate) fn limited_by(&self, tenant: usize) -> LimitedBy {
         let at_limit = self.tenants.get(tenant).is_some_and(|state| state.held >= state.max_slots);

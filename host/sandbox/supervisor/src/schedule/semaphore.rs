@@ -59,6 +59,11 @@ impl FairSemaphore {
         self.queue.lock().is_contended(tenant)
     }
 
+    /// Whether a call of another tenant waits that could use a slot of this one.
+    pub(crate) fn is_needed_by_other(&self, tenant: usize) -> bool {
+        self.queue.lock().is_needed_by_other(tenant)
+    }
+
     /// Whether this tenant should give a slot to another one that has clearly fewer.
     pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
         self.queue.lock().is_over_fair_share(tenant)

@@ -21,7 +21,8 @@ pub(super) const INSTANCE_OVERHEAD: u64 = 8 * MIB;
 /// Our runtimes use the first half of a last call to wait for timers.
 const DUE_SOON: Duration = Duration::from_secs(MAX_LAST_CALL_TIME.as_secs() / 2);
 
-const NO_LAST_CALL: &str = "an instance ended without its last call, so its timers didn't fire; \
+const NO_LAST_CALL: &str = "an instance ended without its last call, or with a short one, so its \
+    timers didn't fire; \
     a failed call, a revoked grant, or a lack of resources does that";
 
 /// Dropping this ends the instance immediately, and reports the background work that this cuts off.
@@ -34,10 +35,10 @@ pub(crate) struct RemoteInstance {
     pub(super) log: Arc<VersionLog>,
     /// Keeps the component loaded for the last call. `None` if there is no such call.
     pub(super) code: Option<Arc<RemoteCode>>,
-    /// The host aborts the last call after this time, whatever limit it has told the guest.
-    pub(crate) max_last_call_time: Duration,
+    /// Whether another tenant waits for its slot, so that it gets only a short last call.
+    pub(crate) must_hurry: bool,
     /// When its next background work is due, according to its worker.
-    pub(super) next_due: Option<Instant>,
+    next_due: Option<Instant>,
     /// Before its first ack, all its messages come again, so nothing can be lost.
     has_acked: bool,
     is_spent: bool,
@@ -64,7 +65,7 @@ impl RemoteInstance {
             version: version.clone(),
             log,
             code: version.has_last_call.then(|| code.clone()),
-            max_last_call_time: Duration::MAX,
+            must_hurry: false,
             next_due: None,
             has_acked: false,
             is_spent: false,
@@ -82,10 +83,14 @@ impl RemoteInstance {
     }
 
     pub(super) fn record_answer(&mut self, answer: &Answer, assignment: Assignment) {
-        self.next_due = answer.next_due.and_then(|delay| Instant::now().checked_add(delay));
+        self.set_next_due(answer.next_due);
         self.has_acked |= answer.result.as_ref().is_ok_and(|it| *it == Outcome::Ack);
         self.is_spent = answer.is_spent;
         self.assignment = Some(assignment);
+    }
+
+    pub(super) fn set_next_due(&mut self, delay: Option<Duration>) {
+        self.next_due = delay.and_then(|delay| Instant::now().checked_add(delay));
     }
 
     /// Whether ending it now, without a last call, would lose background work.

@@ -1,10 +1,10 @@
 //! Lets an instance finish its background work before a planned end. See docs/adr/0118.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use pumphouse_contract::FaultKind;
-use pumphouse_protocol::Purpose;
+use pumphouse_protocol::{MAX_LAST_CALL_TIME, Purpose};
 use tokio::time::timeout;
 
 use super::checks::check_answer;
@@ -15,6 +15,11 @@ use crate::abort::AbortSignal;
 use crate::budget::InstanceReservation;
 use crate::tcp::VersionConnections;
 use crate::tenant::{CallLog, no_message};
+
+/// The time limit if another tenant waits for the slot.
+const SHORT_TIME_LIMIT: Duration = Duration::from_millis(250);
+/// The host stops waiting for such a call after this time, even if its worker doesn't obey.
+const MAX_SHORT_WAIT: Duration = Duration::from_millis(500);
 
 impl RemoteInstance {
     /// Gives the instance its last call in the background, if it can have one. Calls `then` when the
@@ -33,9 +38,9 @@ impl RemoteInstance {
         let launcher = code.handle.workers.launcher.clone();
         let connections = self.version.tcp.as_ref().map(VersionConnections::admit_last_call);
         let task = async move {
-            let (cancel, max_time) =
-                (self.version.cancel_last_calls.clone(), self.max_last_call_time);
-            let call = timeout(max_time, self.run_last_call(&code, memory.as_mut(), abort));
+            let cancel = self.version.cancel_last_calls.clone();
+            let max_wait = if self.must_hurry { MAX_SHORT_WAIT } else { Duration::MAX };
+            let call = timeout(max_wait, self.run_last_call(&code, memory.as_mut(), abort));
             cancel.run_until_cancelled(call).await;
             drop((self, memory, connections));
             then();
@@ -62,7 +67,9 @@ impl RemoteInstance {
         let (invocation, started) = (&no_message(), Instant::now());
         let log = Arc::new(CallLog::new(self.log.clone(), invocation));
         let version = &self.version.clone();
-        let call = GuestCall { purpose: Purpose::LastCall, version, invocation, log, abort };
+        let max_time = if self.must_hurry { SHORT_TIME_LIMIT } else { MAX_LAST_CALL_TIME };
+        let call =
+            GuestCall { purpose: Purpose::LastCall(max_time), version, invocation, log, abort };
 
         let _running = self.worker.tenant.count_last_call();
         let data = code.describe_call(&call, Some(self), memory.as_deref(), started);
@@ -72,17 +79,24 @@ impl RemoteInstance {
             return;
         };
 
-        self.next_due = None;
+        // A full last call has fired the timers that were due soon. What is left are heartbeats.
+        self.set_next_due(if self.must_hurry { answer.next_due } else { None });
         let report = check_answer(*answer, started.elapsed());
         call.log.record_last_call(&report.usage);
-        if let Err(fault) = report.result {
-            self.log.report_background_failure(&match fault.kind {
-                // The usual advice, to raise `limits.deadline`, wouldn't help.
-                FaultKind::Deadline => {
-                    format!("the last call didn't finish within {:?}", call.time_limit())
-                }
-                _ => fault.detail,
-            });
-        }
+        let Err(fault) = report.result else { return };
+
+        let problem = match fault.kind {
+            // On a busy host, that also happens to instances without any work.
+            FaultKind::Starved if self.must_hurry => return,
+            // The usual advice, to raise `limits.deadline`, wouldn't help.
+            FaultKind::Deadline => {
+                let cause =
+                    if self.must_hurry { ", because another tenant needed its place" } else { "" };
+                format!("the last call didn't finish within {:?}{cause}", call.time_limit())
+            }
+            _ => fault.detail,
+        };
+        self.set_next_due(None);
+        self.log.report_background_failure(&problem);
     }
 }

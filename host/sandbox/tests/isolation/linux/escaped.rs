@@ -70,7 +70,7 @@ extern "C" fn take_over(_signal: i32) {
         attacker.previous_call = std::mem::replace(&mut attacker.call, id);
         attacker.version = data.version;
         let attack = match data.purpose {
-            Purpose::LastCall => attacker.last_call_attack.clone(),
+            Purpose::LastCall(_) => attacker.last_call_attack.clone(),
             _ => str::from_utf8(&data.invocation.body).unwrap().to_owned(),
         };
         attacker.run(&Vec::from_iter(attack.split(' ')));

@@ -37,7 +37,7 @@ impl Code {
                     Purpose::CheckStart => {
                         return instance.start(&self.linked).await.map(|()| Outcome::Ack);
                     }
-                    Purpose::LastCall => {
+                    Purpose::LastCall(_) => {
                         instantiation_time = Some(Duration::ZERO);
                         // Boxed, so that this rare path doesn't enlarge every call's future.
                         Box::pin(instance.run_last_call(time_limit)).await.map(|()| Outcome::Ack)
@@ -63,7 +63,7 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
-        let is_sound = call.purpose != Purpose::LastCall
+        let is_sound = !matches!(call.purpose, Purpose::LastCall(_))
             && has_returned
             && tcp.allows_reuse(report.result.as_ref().ok());
         let is_spent = call.purpose != Purpose::HandleAndKeep
