@@ -48,7 +48,7 @@ export function dropPollable(pollable) {
   pollable[Symbol.dispose]();
 }
 
-export const hasRequests = () => requests.size > 0 && requests.values().some((request) => request.isUnderWay);
+const hasRequests = () => requests.size > 0 && requests.values().some((request) => request.isUnderWay);
 
 /** Whether the message has nothing left to wait for. With an open socket, its timers may be endless heartbeats. */
 export const isIdle = () => !hasRequests() && (!hasOwnTimers() || sockets?.hasOpen() === true);

@@ -7,7 +7,7 @@
 import lambda from "pumphouse:aws/lambda@1.0.0";
 import host from "pumphouse:background/work@1.0.0";
 
-import { fireDueTimers, hasRequests, openResources, requests, runTasks, runUntil, sockets } from "./event-loop.js";
+import { fireDueTimers, openResources, requests, runTasks, runUntil, sockets } from "./event-loop.js";
 import { enterMessage, enterModules, isSocketScope, leaveMessage } from "./owners.js";
 import { dropMicrotasks, hasMicrotasks, unsettled } from "./promise.js";
 import { hasShortTimers, isShort, lastTimerId, now, ownTimers, setTimeout, timers } from "./timers.js";
@@ -18,6 +18,8 @@ const MAX_SHORT_TIMER_ROUNDS = 1000;
 const MAX_BACKGROUND_ROUNDS = 3;
 /** How long a call waits for requests that don't decide about its ack. */
 const MAX_BACKGROUND_MILLISECONDS = 5000;
+/** After a background GET was cut off, calls don't wait for the next ones to that server for this long. */
+const LONG_POLL_MILLISECONDS = 60_000;
 /** We stop waiting this long before the deadline, because the host's error would have no advice. */
 const DEADLINE_MARGIN_MILLISECONDS = 250;
 /** `reportNextDue` runs for each message, and a cache may have thousands of timers with `unref()`. */
@@ -25,12 +27,19 @@ const MAX_SEARCHED_TIMERS = 64;
 
 /** What we last told the host. */
 let reportedDue;
+/** For each server whose background GET was cut off, when calls wait for such requests again. */
+const longPollEnds = new Map();
+
+export let isLastCall = false;
 
 /** The milliseconds that the call may still wait. */
 export function timeLeft() {
   const untilDeadline = Number(lambda.getContext().remainingMilliseconds);
   return Math.max(untilDeadline - DEADLINE_MARGIN_MILLISECONDS, untilDeadline / 2);
 }
+
+/** The same for work that doesn't decide about an ack. */
+export const backgroundTimeLeft = () => Math.min(MAX_BACKGROUND_MILLISECONDS, timeLeft() / 2);
 
 /** Like `runUntil`, but returns false after this many milliseconds. */
 export function runWithin(milliseconds, isDone, mayFire) {
@@ -83,22 +92,29 @@ export function finishWork(isAck) {
   for (;;) {
     runShortTimers();
     sockets?.finish(isAck);
-    if (!hasRequests()) return;
+    if (!hasAwaitedRequests()) return;
 
     if (isAck && findOwnRequest()) {
       waitForOwnRequests();
       continue;
     }
-    end ??= now() + Math.min(MAX_BACKGROUND_MILLISECONDS, timeLeft() / 2);
+    end ??= now() + backgroundTimeLeft();
     if (now() >= end) return cutOffRequests();
     waitForOtherRequests(end);
   }
 }
 
+/** A client that polls starts its next request immediately, so waiting for that would delay every answer. */
+const isLongPoll = (request) => request.method === "GET" && longPollEnds.get(request.server) > now();
+
+const isAwaited = (request) => request.isUnderWay && (request.isOwn || !isLongPoll(request));
+const hasAwaitedRequests = () => requests.size > 0 && requests.values().some(isAwaited);
 const findOwnRequest = () => requests.values().find((request) => request.isOwn && request.isUnderWay);
 
+/** Intervals wait for the next call. Otherwise one that the message has started could always have a request open. */
 function waitForOwnRequests() {
-  if (runWithin(timeLeft(), () => !findOwnRequest())) return;
+  const mayFire = (timer) => !timer.repeats;
+  if (runWithin(timeLeft(), () => !findOwnRequest(), mayFire)) return;
   const request = findOwnRequest();
   request.cutOff();
   throw new Error(
@@ -112,7 +128,7 @@ function waitForOtherRequests(end) {
   const start = now();
   const lastId = lastTimerId;
   const mayFire = (timer) => isShort(timer) || (!timer.repeats && timer.id <= lastId);
-  runWithin(end - start, () => !hasRequests(), mayFire);
+  runWithin(end - start, () => !hasAwaitedRequests(), mayFire);
 
   // If a server is slower than the interval that calls it, every call would otherwise have such a wait.
   const waited = now() - start;
@@ -126,6 +142,9 @@ function cutOffRequests() {
     // The message's own requests are only left if it has no ack.
     if (request.isUnderWay && !request.isOwn) {
       host.reportFailure(`a request to ${request.server} was cut off, because no call could wait that long for it`);
+      if (request.method === "GET" && !isLongPoll(request)) {
+        longPollEnds.set(request.server, now() + LONG_POLL_MILLISECONDS);
+      }
     }
     request.cutOff();
   }
@@ -135,6 +154,7 @@ function cutOffRequests() {
 export function endCall() {
   if (requests.size > 0) cutOffRequests();
   if (openResources.size > 0) for (const resource of openResources) resource.close();
+  if (isLastCall) sockets?.endLastCall();
   reportNextDue();
 }
 
@@ -155,24 +175,27 @@ function reportNextDue() {
  * `unref()` gets one turn, so that it can flush a buffer, but can't keep the instance running.
  */
 export function finishTimers(milliseconds) {
+  isLastCall = true;
+  sockets?.startLastCall();
+
   const start = now();
   const isInFirstTurn = (timer) => timer.due - timer.delay <= start;
   runUntilFired((timer) => timer.due <= start + milliseconds && (timer.isReferenced || isInFirstTurn(timer)));
 }
 
-/** The second part: calls `emit`, and finishes the work that its listeners start. */
+/** The second part: calls `emit`, and finishes the work that its listeners start, or tell to end. */
 export function runExitHook(emit) {
   enterMessage();
   ownTimers.clear();
   if (!emit()) return;
 
   const end = now() + timeLeft() / 2;
-  runUntilFired((timer) => timer.due <= end && timer.isReferenced && !timer.repeats && ownTimers.has(timer));
+  runUntilFired((timer) => timer.due <= end && timer.isReferenced && !timer.repeats);
 }
 
-function runUntilFired(isAwaited) {
+function runUntilFired(mustFire) {
   do {
-    runUntil(() => !timers.some(isAwaited));
+    runUntil(() => !timers.some(mustFire));
     finishWork(true);
-  } while (timers.some(isAwaited));
+  } while (timers.some(mustFire));
 }

@@ -88,7 +88,8 @@ function insert(timer) {
 function remove(timer) {
   if (timers[0] === timer) return void timers.shift();
   for (let at = findLater(timer.due) - 1; at > 0 && timers[at].due === timer.due; at--) {
-    if (timers[at] === timer) return void timers.splice(at, 1);
+    // After `splice` has removed an element, QuickJS needs hundreds of times as long for each `shift` of that array.
+    if (timers[at] === timer) return void timers.copyWithin(at, at + 1).pop();
   }
 }
 

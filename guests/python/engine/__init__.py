@@ -15,6 +15,7 @@ In a component, this folder and the three others of the map are in the package `
                 errors.py                  describes an exception
                 life_cycle.py              decides how long tasks and timers run in each call
                 event_loop.py, owners.py   make asyncio work, and say whose task is running
+                tasks.py                   finds out what a task waits for
                 snapshot.py                the snapshot's steps, with bytecode.py
                 recorder.py, clock.py      record what each library uses while the build imports it
                 imports.py                 decides from that whether an instance may use the snapshot's copy

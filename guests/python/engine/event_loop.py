@@ -10,6 +10,7 @@ import asyncio
 import heapq
 import math
 import selectors
+import signal
 import time
 import weakref
 from asyncio.constants import SSL_HANDSHAKE_TIMEOUT
@@ -94,6 +95,13 @@ class EventLoop(BaseSelectorEventLoop):
             is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
             threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
 
+    def add_signal_handler(self, sig, callback, *args):
+        """Only the last call sends a signal."""
+        signal.signal(sig, lambda *_: self.call_soon(callback, *args))
+
+    def remove_signal_handler(self, sig):
+        return callable(signal.signal(sig, signal.SIG_DFL))
+
     def _write_to_self(self):
         """Other threads wake the loop with this, but there are none."""
 
@@ -155,6 +163,20 @@ class EventLoop(BaseSelectorEventLoop):
 class InstanceLoop(EventLoop):
     """Adds ways to run for a part of a call."""
 
+    def __init__(self):
+        super().__init__()
+        #: The tasks that have ended with an exception in this call, which nothing had read by then.
+        self.failed_tasks = []
+
+    def create_task(self, coro, **options):
+        task = super().create_task(coro, **options)
+        task.add_done_callback(self._note_failure)
+        return task
+
+    def _note_failure(self, task):
+        if task._log_traceback:
+            self.failed_tasks.append(task)
+
     def close(self):
         """Stays open for the next `asyncio.run`."""
         self._asyncgens_shutdown_called = False
@@ -167,20 +189,20 @@ class InstanceLoop(EventLoop):
             it.get_context().get(owners.owner) == owners.current for it in self._ready
         )
 
-    def has_requests(self) -> bool:
-        """Whether a task waits for a request, or for a new connection."""
-        return bool(self._selector.waiting)
+    def count_requests(self) -> int:
+        """How many requests and new connections the tasks wait for."""
+        return len(self._selector.waiting)
 
     def has_own_requests(self) -> bool:
         return owners.current is not None and owners.current in self._selector.owners.values()
 
-    def list_background_servers(self) -> list[str]:
-        """The servers of the open requests that the current message hasn't started."""
+    def list_background_requests(self) -> list[exchange.Exchange]:
+        """The open requests that the current message hasn't started."""
         if not self._selector.owners:
             return []
         waiting = self._selector.owners.items()
         others = [pending for pending, owner in waiting if owners.current is None or owner != owners.current]
-        return [it.server for it in others if isinstance(it, exchange.Exchange)]
+        return [it for it in others if isinstance(it, exchange.Exchange)]
 
     def wake_waiting(self):
         """Lets tasks notice that their requests have ended with the previous call."""
@@ -230,7 +252,8 @@ def resolve(result):
     """Runs a coroutine. Unlike `asyncio.run`, it doesn't cancel the tasks that are left. Returns other values."""
     if not asyncio.iscoroutine(result):
         return result
-    return instance_loop.run_until_complete(result)
+    # Its exception is raised here, so it needs no callback from `create_task`.
+    return instance_loop.run_until_complete(asyncio.Task(result, loop=instance_loop))
 
 
 def cancel_own_tasks(loop):
@@ -242,13 +265,12 @@ def cancel_own_tasks(loop):
         loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
 
 
-def list_waiting_streams() -> list[tcp.Stream]:
-    """The connections that have got no input since their last write, while a task may be waiting for that."""
-    if not _transports.data:
+def list_streams() -> list[tcp.Stream]:
+    """The connections whose input a task may be waiting for."""
+    if not _transports.data or not asyncio.all_tasks(instance_loop):
         return []
     streams = [it._sock.stream for it in _transports.values() if it._loop is instance_loop and it.is_reading()]
-    waiting = [stream for stream in streams if stream and stream.expects_input]
-    return waiting if waiting and asyncio.all_tasks(instance_loop) else []
+    return [stream for stream in streams if stream]
 
 
 def read_transports():

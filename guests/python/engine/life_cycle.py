@@ -9,30 +9,32 @@ JavaScript and Go. ADR 118 has the reasons.
 import asyncio
 import atexit
 import contextlib
-import opcode
 import signal
 import sys
 import time
 
 from wit_world.imports import lambda_, work
 
-from ..platform import exchange, threads
-from . import errors, event_loop, owners
+from ..platform import exchange, tcp, threads
+from . import errors, event_loop, owners, tasks
 from .event_loop import instance_loop as loop
 
 #: Limits `run_ready`, because each step may schedule another.
 MAX_READY_ROUNDS = 1000
 #: How many seconds a call waits for requests that don't decide about its ack.
 MAX_BACKGROUND_WAIT = 5
-#: How many seconds it waits for a server that hasn't answered an unawaited command. Some protocols have no replies.
+#: After a background GET was cut off, calls don't wait for the next ones to that server for this many seconds.
+LONG_POLL_SECONDS = 60
+#: How many seconds a call waits for a server if it can't tell whether a reply will come. Some protocols have none.
 MAX_SILENCE = 1
 #: We stop waiting this many seconds before the deadline, because the host's error would have no advice.
 DEADLINE_MARGIN = 0.25
 
-JUMP_BACKWARD = opcode.opmap["JUMP_BACKWARD"]
-
 #: What we last told the host.
 _reported_due = None
+#: For each server whose background GET was cut off, when calls wait for such requests again.
+_long_poll_ends = {}
+_is_last_call = False
 
 
 def time_left() -> float:
@@ -61,51 +63,87 @@ def run_ready():
 
 def finish_work(is_ack: bool):
     """Finishes the work that is under way after the handler's answer: tasks that are ready to run, requests, and the
-    commands of sockets. Before an ack, the message's own requests must finish. Others get a limited time.
+    commands of sockets. Before an ack, the message's own must finish. Others get a limited time.
     """
     end = None
     while True:
         run_ready()
-        if is_ack and loop.has_own_requests():
-            wait_for_own_requests()
+        if is_ack and has_own_work():
+            wait_for_own_work()
             continue
-        if not loop.has_requests() and not is_reply_owed() and not (loop.is_ready() and loop.has_own_ready_work()):
+        if not has_requests() and not is_reply_owed() and not (loop.is_ready() and loop.has_own_ready_work()):
             return
 
         end = end or time.monotonic() + min(MAX_BACKGROUND_WAIT, time_left() / 2)
         if time.monotonic() >= end:
             return
-        if loop.has_requests():
-            loop.run_until(lambda: not loop.has_requests(), end)
+        if has_requests():
+            loop.run_until(lambda: not has_requests(), end)
         else:
             loop.run_until(lambda: not is_reply_owed(), min(time.monotonic() + MAX_SILENCE, end))
 
 
-def wait_for_own_requests():
-    if not loop.run_until(lambda: not loop.has_own_requests(), time.monotonic() + time_left()):
+def has_own_work() -> bool:
+    """Whether one of the message's tasks waits for a request or a command."""
+    return loop.has_own_requests() or any(
+        has_open_command(stream) and tasks.is_own(stream.writer) for stream in event_loop.list_streams()
+    )
+
+
+def wait_for_own_work():
+    if not loop.run_until(lambda: not has_own_work(), time.monotonic() + time_left()):
         raise TimeoutError(
-            "the handler answered, but one of its requests didn't finish before the deadline; "
+            "the handler answered, but one of its requests or commands didn't finish before the deadline; "
             "await its task, or give it a timeout"
         )
 
 
+def has_requests() -> bool:
+    count = loop.count_requests()
+    return count > 0 and count > sum(map(is_long_poll, loop.list_background_requests()))
+
+
+def is_long_poll(request: exchange.Exchange) -> bool:
+    """A client that polls starts its next request immediately, so waiting for that would delay every answer."""
+    return request.method == "GET" and _long_poll_ends.get(request.server, 0) > time.monotonic()
+
+
+def has_open_command(stream: tcp.Stream) -> bool:
+    """Whether the task that has written to the connection still waits, and nothing has arrived since."""
+    return stream.expects_input and tasks.may_wait_for_server(stream.writer)
+
+
 def is_reply_owed() -> bool:
-    """Whether a connection waits for its server, and hasn't been silent for too long."""
-    for stream in event_loop.list_waiting_streams():
-        stream.silence_end = stream.silence_end or time.monotonic() + MAX_SILENCE
-        if time.monotonic() < stream.silence_end:
+    """Whether a connection may be waiting for its server, and hasn't been silent for too long."""
+    for stream in event_loop.list_streams():
+        # No later call could read the reply.
+        if _is_last_call and has_open_command(stream):
             return True
+        # A reply may arrive in parts.
+        may_need_more = tasks.may_wait_for_server(stream.writer) and (_is_last_call or tasks.is_own(stream.writer))
+        if stream.expects_input or may_need_more:
+            stream.silence_end = stream.silence_end or time.monotonic() + MAX_SILENCE
+            if time.monotonic() < stream.silence_end:
+                return True
     return False
 
 
 def end_call():
     """Ends what the host doesn't keep between calls. Timers and tasks stay."""
     # The tasks get their errors in the next call.
-    for server in loop.list_background_servers():
-        work.report_failure(f"a request to {server} was cut off, because no call could wait that long for it")
+    for request in loop.list_background_requests():
+        work.report_failure(f"a request to {request.server} was cut off, because no call could wait that long for it")
+        if request.method == "GET" and not is_long_poll(request):
+            _long_poll_ends[request.server] = time.monotonic() + LONG_POLL_SECONDS
+    # Python itself would report a task only when nothing refers to it any more.
+    while loop.failed_tasks:
+        if (task := loop.failed_tasks.pop())._log_traceback:
+            report_failure(task.exception())
     exchange.close_all()
     owners.leave_message()
-    threads.forget_deadlock()
+    if threads.take_deadlock():
+        # The task may have been a worker loop that later messages need.
+        work.retire()
 
     # Lets the host report a loss if the instance gets no last call.
     global _reported_due
@@ -115,6 +153,8 @@ def end_call():
 
 
 def run_last_call(seconds: float):
+    global _is_last_call
+    _is_last_call = True
     run_due_work()
     # Timers come first, because a hook may close the client that they need.
     finish_timers(seconds / 2)
@@ -122,6 +162,8 @@ def run_last_call(seconds: float):
     if callable(on_sigterm := signal.getsignal(signal.SIGTERM)):
         with contextlib.suppress(SystemExit):
             on_sigterm(signal.SIGTERM, None)
+            # It may have started a task, or have told one to end.
+            finish_timers(time_left() / 2)
         finish_work(is_ack=False)
 
     # `atexit` passes the errors of its functions here.
@@ -129,9 +171,11 @@ def run_last_call(seconds: float):
     atexit._run_exitfuncs()
     finish_work(is_ack=False)
 
-    for task in asyncio.all_tasks(loop):
-        if is_delayed_work(coroutine := task.get_coro()):
-            work.report_failure(f"the task {coroutine.__qualname__} was cut off in a pause, because its instance ended")
+    if any(map(has_open_command, event_loop.list_streams())):
+        work.report_failure("a command was cut off, because its server hadn't answered when the instance ended")
+    for task in filter(tasks.is_delayed_work, asyncio.all_tasks(loop)):
+        name = task.get_coro().__qualname__
+        work.report_failure(f"the task {name} was cut off in a pause, because its instance ended")
 
 
 def finish_timers(seconds: float):
@@ -144,19 +188,6 @@ def finish_timers(seconds: float):
     while has_timers():
         loop.run_until(lambda: not has_timers())
         finish_work(is_ack=False)
-
-
-def is_delayed_work(coroutine) -> bool:
-    """Whether the project's own code sleeps there. With a loop it is probably a heartbeat, which never finishes."""
-    codes = []
-    while code := getattr(coroutine, "cr_code", None):
-        codes.append(code)
-        coroutine = coroutine.cr_await
-    if len(codes) < 2 or codes[-1] is not asyncio.sleep.__code__:
-        return False
-    # Every second byte is an instruction.
-    has_loop = any(JUMP_BACKWARD in code.co_code[::2] for code in codes[:-1])
-    return not has_loop and not codes[0].co_filename.startswith(errors.LIBRARY_FOLDERS)
 
 
 def report_failure(error: BaseException):

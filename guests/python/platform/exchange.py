@@ -93,7 +93,7 @@ class Exchange:
         """
         if not URL_DELIMITERS.isdisjoint(authority):
             raise OSError(errno.EINVAL, INVALID_REQUEST)
-        self._method, self._scheme, self._authority, self._path = method, scheme, authority, path
+        self.method, self._scheme, self._authority, self._path = method, scheme, authority, path
         self.server = f"{scheme}://{authority}"
 
         for name, value in headers:
@@ -157,7 +157,7 @@ class Exchange:
         if self._has_response:
             return TimeoutError("timed out")
         problem = "timed out, and may not have been sent completely"
-        return ConnectionError(errno.ETIMEDOUT, f"{self._method} {self.server} {problem}")
+        return ConnectionError(errno.ETIMEDOUT, f"{self.method} {self.server} {problem}")
 
     def send_and_close(self):
         """Closes the exchange. As a socket would, it first sends an unread request. Only this method blocks."""
@@ -193,7 +193,7 @@ class Exchange:
 
     def _start_whole(self, body: bytes):
         self._pending = client.start(
-            self._method,
+            self.method,
             self.server + self._path,
             "".join([f"{name}:{value}\n" for name, value in self._headers]),
             client.Body_Bytes(body) if body else client.Body_Empty(),
@@ -212,7 +212,7 @@ class Exchange:
 
         request = http.OutgoingRequest(fields)
         try:
-            request.set_method(http.Method_Other(self._method))
+            request.set_method(http.Method_Other(self.method))
             request.set_scheme(SCHEMES[self._scheme])
             request.set_authority(self._authority)
             request.set_path_with_query(self._path)
@@ -345,7 +345,7 @@ class Exchange:
 
     def _fail(self, code) -> OSError:
         self.close()
-        return to_error(code, self._method, self.server)
+        return to_error(code, self.method, self.server)
 
 
 def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:

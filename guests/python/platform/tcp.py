@@ -4,6 +4,7 @@ Timeouts are in seconds. None waits forever, and 0 raises `BlockingIOError` inst
 here, so no old input remains when TLS starts.
 """
 
+import asyncio
 import errno
 import gc
 import socket
@@ -46,6 +47,8 @@ class Stream:
     expects_input = True
     #: When calls stop waiting for such input, on the monotonic clock. The first call that waits sets it.
     silence_end = None
+    #: The asyncio task that has connected or written last, if it was one.
+    writer = None
 
     def __init__(self, host: str, port: int):
         """Starts to connect."""
@@ -58,6 +61,7 @@ class Stream:
 
         self._handle = connections.connect(normalize(host or "localhost"), port)
         _open_streams += 1
+        self._note_output()
 
     @property
     def handle(self) -> connections.Connection:
@@ -107,8 +111,12 @@ class Stream:
         while rest:
             rest = rest[self._write(rest, deadline) :]
 
-    def _write(self, data: memoryview, deadline: float | None) -> int:
+    def _note_output(self):
         self.expects_input = True
+        self.writer = asyncio._get_running_loop() and asyncio.current_task()
+
+    def _write(self, data: memoryview, deadline: float | None) -> int:
+        self._note_output()
         piece = bytes(data[:MAX_BYTES])
         while (size := self._call(self.handle.write, piece)) == 0 and piece:
             self._wait(WRITE, deadline)

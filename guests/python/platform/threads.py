@@ -237,9 +237,10 @@ def raise_deadlock():
         raise _deadlock
 
 
-def forget_deadlock():
+def take_deadlock() -> RuntimeError | None:
     global _deadlock
-    _deadlock = None
+    deadlock, _deadlock = _deadlock, None
+    return deadlock
 
 
 def install():

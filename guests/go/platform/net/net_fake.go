@@ -30,10 +30,7 @@ type fakeNetFD struct {
 	// buffered is returned before readErr.
 	buffered          []byte
 	readErr, writeErr error
-	// expectsInput says that the client has connected or written, and the server has sent nothing since.
-	expectsInput bool
-	// silenceEnd is when calls stop waiting for such input. The first call that waits sets it.
-	silenceEnd time.Time
+	dialogue          host.Dialogue
 }
 
 type direction struct {
@@ -94,11 +91,11 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 
 	connection := host.Connect(name, uint16(server.Port))
 	fd := &fakeNetFD{
-		input:        direction{deadline: makePipeDeadline(), pollable: connection.Readable},
-		output:       direction{deadline: makePipeDeadline(), pollable: connection.Writable},
-		connection:   connection,
-		expectsInput: true,
+		input:      direction{deadline: makePipeDeadline(), pollable: connection.Readable},
+		output:     direction{deadline: makePipeDeadline(), pollable: connection.Writable},
+		connection: connection,
 	}
+	fd.dialogue.NoteOutput()
 	err := fd.retry(connection.Writable, ctx.Done(), connection.IsEstablished)
 	if err == nil {
 		registerConnection(fd)
@@ -133,12 +130,7 @@ func (fd *fakeNetFD) retry(pollable host.Handle, expired <-chan struct{}, attemp
 			return os.ErrDeadlineExceeded
 		}
 
-		var ready <-chan struct{}
-		if fd.expectsInput {
-			ready = host.WatchCommand(pollable, &fd.silenceEnd)
-		} else {
-			ready = host.Watch(pollable)
-		}
+		ready := fd.dialogue.Watch(pollable)
 		fd.mutex.Unlock()
 		select {
 		case <-ready:
@@ -169,7 +161,7 @@ func (fd *fakeNetFD) Read(buffer []byte) (count int, err error) {
 			return false, fd.readErr
 		}
 
-		fd.expectsInput, fd.silenceEnd = false, time.Time{}
+		fd.dialogue.NoteInput()
 		count = copy(buffer, fd.buffered)
 		fd.buffered = fd.buffered[count:]
 		return true, nil
@@ -190,8 +182,7 @@ func (fd *fakeNetFD) Write(bytes []byte) (count int, err error) {
 			return true, fd.writeErr
 		}
 
-		if !fd.expectsInput {
-			fd.expectsInput = true
+		if fd.dialogue.NoteOutput() {
 			// A goroutine that is reading already must notice that.
 			host.Wake(fd.input.pollable)
 		}

@@ -15,6 +15,9 @@ func getOwner() uint64 { return getg().owner }
 //go:linkname setOwner internal/host.setOwner
 func setOwner(owner uint64) { getg().owner = owner }
 
+//go:linkname getGoroutineID internal/host.getGoroutineID
+func getGoroutineID() uint64 { return getg().goid }
+
 //go:linkname hasRunnableGoroutines internal/host.hasRunnableGoroutines
 func hasRunnableGoroutines() bool {
 	return !runqempty(getg().m.p.ptr()) || !sched.runq.empty()

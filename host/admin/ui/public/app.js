@@ -669,9 +669,9 @@ ${"  ".repeat(Math.min(t+=o,16))}`;return e.replace(zf,o=>o==="{"||o==="["?o+n(1
     ${s&&u`<${Ph} requests=${s} />`}
     <${rc} handler=${e} />
     <${Ou} name=${n} isShared=${t.hosts?.length>1} />
-  `}function Ph({requests:e}){return u`<${Me} title="Failed requests">
+  `}function Ph({requests:e}){return u`<${Me} title="Failed requests and background work">
     <${Ze}
-      label="Failed requests"
+      label="Failed requests and background work"
       columns=${Mh}
       rows=${e}
       rowKey=${t=>t.detail}

@@ -87,9 +87,9 @@ function Content({ handler, status }) {
 }
 
 function FailedRequests({ requests }) {
-  return html`<${Card} title="Failed requests">
+  return html`<${Card} title="Failed requests and background work">
     <${Table}
-      label="Failed requests"
+      label="Failed requests and background work"
       columns=${REQUEST_COLUMNS}
       rows=${requests}
       rowKey=${(it) => it.detail}

@@ -353,7 +353,7 @@ fn show_failures(status: &Status) {
     let requests = status.handlers.iter().flat_map(|handler| {
         handler.failed_requests.iter().map(move |request| (&handler.name, request))
     });
-    let columns = [Left("HANDLER"), Left("LAST AT"), Right("TIMES"), Left("FAILED REQUEST")];
+    let columns = [Left("HANDLER"), Left("LAST AT"), Right("TIMES"), Left("FAILURE")];
     show_table(&columns, &Vec::from_iter(requests), |(name, it)| {
         Some(vec![escape(name), escape(&it.at), it.times.to_string(), escape(&it.detail)])
     });

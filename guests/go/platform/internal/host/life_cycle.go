@@ -17,7 +17,9 @@ import (
 const (
 	// maxBackgroundWait limits the wait for requests that don't decide about the ack.
 	maxBackgroundWait = 5 * time.Second
-	// maxSilence limits the wait for a server that hasn't answered a command. Some protocols have no replies.
+	// After a background GET was cut off, calls don't wait for the next ones to that server for this long.
+	longPollTime = time.Minute
+	// maxSilence limits the wait for a server if we can't tell whether a reply will come. Some protocols have none.
 	maxSilence = time.Second
 	// We stop waiting this long before the deadline, because the host's error would have no advice.
 	deadlineMargin = 250 * time.Millisecond
@@ -25,8 +27,8 @@ const (
 	maxSearchedTimers = 64
 )
 
-var errOpenRequest = errors.New("the handler returned, but a request of one of its goroutines didn't finish " +
-	"before the deadline; wait for that goroutine, or give the request a timeout")
+var errOpenWork = errors.New("the handler returned, but a request or command of one of its goroutines didn't finish " +
+	"before the deadline; wait for that goroutine, or give it a timeout")
 
 var (
 	lastOwner uint64
@@ -34,6 +36,9 @@ var (
 	currentOwner uint64
 	// reportedDue is what we last told the host.
 	reportedDue int64
+	// longPollEnds says for each server whose background GET was cut off when calls wait for such requests again.
+	longPollEnds = map[string]int64{}
+	isLastCall   bool
 )
 
 // The package pumphouse calls these three. Projects have their own copies of it, so the names must never change.
@@ -55,8 +60,10 @@ var SendSIGTERM func() bool
 
 func init() {
 	OnCallStart, OnCallEnd = startCall, endCall
-	IsOwnWork = func() bool { return currentOwner != 0 && getOwner() == currentOwner }
+	IsOwnWork = func() bool { return isOwn(getOwner()) }
 }
+
+func isOwn(owner uint64) bool { return currentOwner != 0 && owner == currentOwner }
 
 // JoinMessage makes a goroutine that outlives messages work for the current one.
 func JoinMessage() { setOwner(currentOwner) }
@@ -94,54 +101,81 @@ func endCall(isAck bool) error {
 }
 
 // finishWork runs the goroutines until they are blocked, and waits for their requests and commands. Before an ack, the
-// message's own requests must finish. Others get a limited time.
+// message's own must finish. Others get a limited time.
 func finishWork(isAck bool) error {
 	if hasRunnableGoroutines() {
 		runReadyGoroutines()
 	}
 
 	var end time.Time
-	for hasRequests() || isReplyOwed() {
-		if isAck && hasOwnRequests() {
-			if !runWhile(hasOwnRequests, time.Now().Add(timeLeft())) {
-				return errOpenRequest
+	for {
+		if isAck && hasOwnWork() {
+			if !runWhile(hasOwnWork, time.Now().Add(timeLeft())) {
+				return errOpenWork
 			}
 			continue
+		}
+		if !hasAwaitedRequests() && !isReplyOwed() {
+			return nil
 		}
 
 		if end.IsZero() {
 			end = time.Now().Add(min(maxBackgroundWait, timeLeft()/2))
 		}
 		if !time.Now().Before(end) {
-			break
+			return nil
 		}
-		if hasRequests() {
-			runWhile(hasRequests, end)
+		if hasAwaitedRequests() {
+			runWhile(hasAwaitedRequests, end)
 		} else {
 			runWhile(isReplyOwed, time.Now().Add(min(maxSilence, time.Until(end))))
 		}
 	}
-	return nil
 }
 
-func hasRequests() bool { return len(waiting.requests) > 0 }
-
-func hasOwnRequests() bool {
-	for _, owner := range waiting.requests {
-		if owner == currentOwner {
+// hasOwnWork says whether one of the message's goroutines waits for a request or a command.
+func hasOwnWork() bool {
+	for _, request := range waiting.requests {
+		if isOwn(request.owner) {
+			return true
+		}
+	}
+	for _, reply := range waiting.replies {
+		if reply.isCertain && isOwn(reply.owner) {
 			return true
 		}
 	}
 	return false
 }
 
-// isReplyOwed says whether a connection waits for its server, and hasn't been silent for too long.
-func isReplyOwed() bool {
-	for _, silenceEnd := range waiting.commands {
-		if silenceEnd.IsZero() {
-			*silenceEnd = time.Now().Add(maxSilence)
+func hasRequests() bool { return len(waiting.requests) > 0 }
+
+func hasAwaitedRequests() bool {
+	for _, request := range waiting.requests {
+		if isOwn(request.owner) || !isLongPoll(request) {
+			return true
 		}
-		if time.Now().Before(*silenceEnd) {
+	}
+	return false
+}
+
+// isLongPoll finds a client that polls. It starts its next request immediately, so waiting for that would delay every
+// answer.
+func isLongPoll(request request) bool {
+	return request.Method == "GET" && longPollEnds[request.Server] > nanotime()
+}
+
+// isReplyOwed says whether a connection may be waiting for its server, and hasn't been silent for too long.
+func isReplyOwed() bool {
+	for _, reply := range waiting.replies {
+		// No later call could read the reply.
+		if isLastCall && reply.isCertain {
+			return true
+		}
+		if reply.silenceEnd.IsZero() {
+			reply.silenceEnd = time.Now().Add(maxSilence)
+		}
+		if time.Now().Before(reply.silenceEnd) {
 			return true
 		}
 	}
@@ -169,11 +203,22 @@ func timeLeft() time.Duration {
 }
 
 func reportCutOffRequests() {
-	for _, owner := range waiting.requests {
+	for _, request := range waiting.requests {
 		// The message's own requests are only left if it has no ack.
-		if owner != currentOwner || owner == 0 {
-			reportFailure("a request was cut off, because no call could wait that long for it")
-			return
+		if isOwn(request.owner) {
+			continue
+		}
+		reportFailure("a request to " + request.Server + " was cut off, because no call could wait that long for it")
+		if request.Method == "GET" && !isLongPoll(request) {
+			longPollEnds[request.Server] = nanotime() + int64(longPollTime)
+		}
+	}
+}
+
+func reportCutOffCommands() {
+	for _, reply := range waiting.replies {
+		if reply.isCertain {
+			reportFailure("a command was cut off, because its server hadn't answered when the instance ended")
 		}
 	}
 }
@@ -191,6 +236,7 @@ var success [3]uint32
 
 //go:wasmexport pumphouse:background/last-call@1.0.0#run
 func runLastCall(limitMilliseconds uint32) unsafe.Pointer {
+	isLastCall = true
 	runDueWork()
 	// Timers come first, because a hook may close the client that they need.
 	finishTimers(time.Duration(limitMilliseconds) * time.Millisecond / 2)
@@ -198,6 +244,8 @@ func runLastCall(limitMilliseconds uint32) unsafe.Pointer {
 		finishTimers(timeLeft() / 2)
 	}
 	reportCutOffRequests()
+	reportCutOffCommands()
+	reportNextDue()
 	return unsafe.Pointer(&success)
 }
 
@@ -220,6 +268,9 @@ func getOwner() uint64
 
 //go:linkname setOwner
 func setOwner(owner uint64)
+
+//go:linkname getGoroutineID
+func getGoroutineID() uint64
 
 //go:linkname hasRunnableGoroutines
 func hasRunnableGoroutines() bool

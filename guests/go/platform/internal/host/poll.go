@@ -13,10 +13,9 @@ var waiting struct {
 	sync.Mutex
 	pollables []Handle
 	ready     map[Handle]chan struct{}
-	// requests has those of them that belong to HTTP requests, each with its goroutine's owner.
-	requests map[Handle]uint64
-	// commands has those of connections that wait for their server. See WatchCommand.
-	commands  map[Handle]*time.Time
+	// requests has those of them that belong to HTTP requests, and replies those of connections that may be owed one.
+	requests  map[Handle]request
+	replies   map[Handle]reply
 	hasPoller bool
 	// These are set during runUntilIdle.
 	idle       chan struct{}
@@ -34,7 +33,7 @@ func Wait(ctx context.Context, pollable Handle) error {
 // WaitWithoutDropping is like Wait, but the caller still owns the pollable afterwards.
 func WaitWithoutDropping(ctx context.Context, pollable Handle) error {
 	ready := Watch(pollable)
-	waiting.requests[pollable] = getOwner()
+	waiting.requests[pollable] = newRequest(ctx)
 	select {
 	case <-ready:
 		return nil
@@ -58,14 +57,6 @@ func Watch(pollable Handle) <-chan struct{} {
 	return ready
 }
 
-// WatchCommand is like Watch, but the call waits for it before it ends. If silenceEnd is zero, the call sets it to
-// the end of that wait.
-func WatchCommand(pollable Handle, silenceEnd *time.Time) <-chan struct{} {
-	ready := Watch(pollable)
-	waiting.commands[pollable] = silenceEnd
-	return ready
-}
-
 // Wake closes the channel from Watch, if there is one.
 func Wake(pollable Handle) {
 	waiting.Lock()
@@ -77,7 +68,7 @@ func wakeLocked(pollable Handle) {
 	if ready, found := waiting.ready[pollable]; found {
 		delete(waiting.ready, pollable)
 		delete(waiting.requests, pollable)
-		delete(waiting.commands, pollable)
+		delete(waiting.replies, pollable)
 		close(ready)
 	}
 }
@@ -97,7 +88,7 @@ func runUntilIdle(maxWait time.Duration, shouldWait func() bool) {
 func startPoller() {
 	if waiting.ready == nil {
 		waiting.ready = map[Handle]chan struct{}{}
-		waiting.requests, waiting.commands = map[Handle]uint64{}, map[Handle]*time.Time{}
+		waiting.requests, waiting.replies = map[Handle]request{}, map[Handle]reply{}
 		waiting.pollables = make([]Handle, 0, 1)
 	}
 	if !waiting.hasPoller {

@@ -1,8 +1,10 @@
 // What happens to connections at the start and the end of a message. ADR 101 has the reasons.
 //
 // The engine reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
+import host from "pumphouse:background/work@1.0.0";
+
 import { runTasks, runUntil, setSockets } from "../../../engine/event-loop.js";
-import { runShortTimers, runWithin, timeLeft } from "../../../engine/life-cycle.js";
+import { backgroundTimeLeft, isLastCall, runShortTimers, runWithin, timeLeft } from "../../../engine/life-cycle.js";
 import { isOwnWork } from "../../../engine/owners.js";
 import { trackPromises, unsettled } from "../../../engine/promise.js";
 import { hasShortTimers, hasTimersBetween, lastTimerId } from "../../../engine/timers.js";
@@ -54,6 +56,7 @@ export function noteInput(server) {
 
 const hasOutput = (connection) => connection.hasOutput;
 const isActive = (connection) => connection.expectsInput || connection.isConnecting || connection.hasOutput;
+const needsServer = (connection) => connection.needsServer;
 const isWaiting = (connection) => connection.isWaiting;
 /** A client queues its commands while it waits to reconnect. We can't tell which timer is its own. */
 const mayReconnect = ({ timerId }) => hasTimersBetween(timerId, Infinity);
@@ -64,7 +67,7 @@ const listAwaitedServers = () =>
 
 /** Whether an ack could lose a command. */
 function mustWait() {
-  const waiting = open.filter((connection) => connection.needsServer);
+  const waiting = open.filter(needsServer);
   if (waiting.some((connection) => connection.isInDialogue)) return true;
   if (!hasPendingCommands()) return false;
 
@@ -95,7 +98,9 @@ function waitForServers() {
   const awaited = listAwaitedServers();
   activeServers.clear();
 
-  if (runWithin(Math.min(remaining, MAX_SILENCE_MILLISECONDS), () => !shouldWait())) return;
+  // After the last call, nothing could read a late reply.
+  const patience = isLastCall && open.some(needsServer) ? backgroundTimeLeft() : MAX_SILENCE_MILLISECONDS;
+  if (runWithin(Math.min(remaining, patience), () => !shouldWait())) return;
 
   const servers = [...new Set(listAwaitedServers())];
   if (mustWait()) {
@@ -113,7 +118,8 @@ function waitForServers() {
   for (const server of servers) {
     if (!isLastWait && (activeServers.has(server) || !awaited.includes(server))) continue;
     silentServers.add(server);
-    warnOnce(`the handler answered while ${server} was silent or unreachable; is an \`await\` missing?`);
+    if (!isLastCall)
+      warnOnce(`the handler answered while ${server} was silent or unreachable; is an \`await\` missing?`);
   }
 }
 
@@ -124,6 +130,16 @@ const lifecycle = {
   isReconnecting: () => losses.some(mayReconnect),
 
   readInput,
+
+  /** The last call gives every server another chance. */
+  startLastCall: () => silentServers.clear(),
+
+  /** A server that has never sent anything may have a protocol without replies. */
+  endLastCall() {
+    for (const { server } of open.filter((connection) => connection.needsServer && connection.hasReceived)) {
+      host.reportFailure(`a command was cut off, because ${server} hadn't answered when the instance ended`);
+    }
+  },
 
   /** Sends what the handler has written. Before an ack, also completes the commands that it didn't await. */
   finish(isAck) {

@@ -73,6 +73,10 @@ export class Exchange {
     this.#listener = listener;
   }
 
+  get method() {
+    return this.#request.method;
+  }
+
   get server() {
     return this.#request.host;
   }

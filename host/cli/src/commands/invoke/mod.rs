@@ -10,7 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use pumphouse_config::{Config, HandlerConfig};
 use pumphouse_contract::copy::{count_in_copy, for_handler, is_dead_letter};
-use pumphouse_contract::ports::{Effects, Handler, Invocation};
+use pumphouse_contract::ports::{Effects, Handler, Invocation, Version};
+use pumphouse_pump::NamedSinks;
 use pumphouse_runtime::{Connections, grants, to_spec, url_reader};
 use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, Limits, SecretText};
 use pumphouse_telemetry::Escaped;
@@ -69,6 +70,18 @@ async fn call_each(
     let version = loaded.version();
     let sinks = if connections.is_some() { effects.destinations.as_deref() } else { None };
 
+    let exit = call_in_order(arguments, &effects, version.as_ref(), sinks, messages).await;
+    sandbox.finish_background_work().await;
+    exit
+}
+
+async fn call_in_order(
+    arguments: &Invoke,
+    effects: &LocalEffects,
+    version: &dyn Version,
+    sinks: Option<&NamedSinks>,
+    messages: Vec<SavedMessage>,
+) -> Result<Exit> {
     let mut exit = Exit::Done;
     let has_several = messages.len() > 1;
     for saved in messages {
@@ -77,7 +90,7 @@ async fn call_each(
             print(format!("message {}", Escaped(&invocation.message.id)));
         }
 
-        let call = effects.call(version.as_ref(), invocation).await?;
+        let call = effects.call(version, invocation).await?;
         let sent = match sinks {
             Some(sinks) => Some(local::publish(sinks, &call.published).await),
             None => None,
@@ -89,7 +102,6 @@ async fn call_each(
             exit = Exit::Failed;
         }
     }
-    sandbox.finish_background_work().await;
     Ok(exit)
 }
 

@@ -6,10 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use axum::Router;
-use axum::routing::post;
+use axum::routing::{get, post};
 use pumphouse_contract::ports::{Handler as _, Invocation};
 use pumphouse_contract::{CallReport, Outcome};
-use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, LoadedHandler};
+use pumphouse_sandbox::{Grants, HandlerSpec, HttpGrant, HttpRule, LoadedHandler, TcpRule};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
+use tokio::time::sleep;
 
 use crate::common::{self, eventually};
 use crate::languages::{self, built};
@@ -22,10 +25,20 @@ in_languages! {
     an_uncaught_error_replaces_the_instance_after_its_last_call: javascript;
     a_task_that_is_cut_off_is_reported: python;
     a_silent_server_fails_only_the_message_that_has_called_it: go javascript python;
+    a_worker_loop_can_finish_after_sigterm: javascript python;
+    the_requests_of_an_interval_do_not_fail_the_message_that_started_it: javascript;
+    only_one_call_waits_for_a_long_poll: go javascript python;
+    an_ack_waits_for_the_whole_of_a_slow_reply: go javascript python;
+    the_last_call_waits_for_a_slow_reply: go javascript python;
+    a_failed_task_is_reported_although_the_handler_keeps_it: python;
+    no_message_is_acknowledged_after_a_worker_thread_has_died: python;
 }
 
 /// The status lists failures by the handler's name, so each test needs its own.
 static LOADED: AtomicUsize = AtomicUsize::new(0);
+
+/// Longer than a call waits for a server that may owe nothing.
+const SLOW: Duration = Duration::from_millis(1500);
 
 /// Its probe does what a message's body says, and posts notes to a server.
 struct Probe {
@@ -38,20 +51,32 @@ impl Probe {
     async fn load(language: &str) -> Self {
         let notes = Arc::<Mutex<Vec<String>>>::default();
         let recorded = notes.clone();
+        let polls = Arc::new(AtomicUsize::new(0));
+        let poll = async move || match polls.fetch_add(1, Relaxed) {
+            0 => std::future::pending().await,
+            _ => sleep(SLOW).await,
+        };
         let router = Router::new()
+            .route("/poll", get(poll))
             .route("/note", post(async move |note: String| recorded.lock().unwrap().push(note)))
+            .route("/slow", post(pause))
             .route("/never", post(std::future::pending::<()>));
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         tokio::spawn(axum::serve(listener, router).into_future());
 
         let rule = HttpRule {
-            methods: vec!["POST".into()],
+            methods: vec!["GET".into(), "POST".into()],
             private: true,
             ..HttpRule::parse(&url).unwrap()
         };
+        let port = start_slow_server().await;
+        let slow = TcpRule::parse(&format!("127.0.0.1:{port}")).unwrap();
         let grants = Grants {
-            config: Some([("NOTES_URL".into(), url)].into()),
+            config: Some(
+                [("NOTES_URL".into(), url), ("SLOW_PORT".into(), port.to_string())].into(),
+            ),
+            tcp: vec![TcpRule { private: true, ..slow }],
             http: Some(HttpGrant { rules: vec![rule] }),
             ..Grants::default()
         };
@@ -93,9 +118,27 @@ impl Probe {
     }
 }
 
+/// Answers one command late. The command is "1" or "2", for the number of the reply's parts.
+/// Returns its port.
+async fn start_slow_server() -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    tokio::spawn(async move {
+        let (mut client, _) = listener.accept().await?;
+        let is_split = client.read_u8().await? == b'2';
+        sleep(SLOW).await;
+        let (first, second) = b"reply\n".split_at(if is_split { 2 } else { 0 });
+        client.write_all(first).await?;
+        sleep(Duration::from_millis(50)).await;
+        client.write_all(second).await?;
+        client.read_u8().await
+    });
+    port
+}
+
 /// Longer than the probes' short timers.
 async fn pause() {
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    sleep(Duration::from_millis(300)).await;
 }
 
 async fn an_ack_waits_for_a_request_but_not_for_a_timer(language: &'static str) {
@@ -162,4 +205,57 @@ async fn a_silent_server_fails_only_the_message_that_has_called_it(language: &'s
 
     let fault = probe.call("hang").await.result.unwrap_err();
     assert!(fault.detail.contains("didn't finish before the deadline"), "{fault:?}");
+}
+
+async fn a_worker_loop_can_finish_after_sigterm(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("worker-loop").await;
+    probe.replace_version();
+    eventually("the flush", || probe.notes() == ["flushed"]).await;
+}
+
+async fn the_requests_of_an_interval_do_not_fail_the_message_that_started_it(
+    language: &'static str,
+) {
+    Probe::load(language).await.ack("busy-interval").await;
+}
+
+async fn only_one_call_waits_for_a_long_poll(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("poll-later").await;
+    pause().await;
+    probe.ack("request").await;
+
+    // The server would answer the second poll.
+    probe.ack("request").await;
+    assert_eq!(probe.notes(), ["request", "request"]);
+    assert!(probe.failures()[0].contains("was cut off"), "{:?}", probe.failures());
+}
+
+async fn an_ack_waits_for_the_whole_of_a_slow_reply(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("command").await;
+    assert_eq!(probe.notes(), ["reply\n"]);
+}
+
+async fn the_last_call_waits_for_a_slow_reply(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("command-later").await;
+    probe.replace_version();
+    eventually("the reply", || !probe.notes().is_empty() || !probe.failures().is_empty()).await;
+    assert_eq!((probe.notes(), probe.failures()), (vec!["reply\n".to_owned()], vec![]));
+}
+
+async fn a_failed_task_is_reported_although_the_handler_keeps_it(language: &'static str) {
+    let probe = Probe::load(language).await;
+    probe.ack("fail-in-task").await;
+    assert!(probe.failures()[0].contains("Error: too late ("), "{:?}", probe.failures());
+}
+
+async fn no_message_is_acknowledged_after_a_worker_thread_has_died(language: &'static str) {
+    let probe = Probe::load(language).await;
+    for _ in 0..2 {
+        let fault = probe.call("use-worker-thread").await.result.unwrap_err();
+        assert!(fault.detail.contains("deadlock"), "{fault:?}");
+    }
 }

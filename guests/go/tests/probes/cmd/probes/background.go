@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
@@ -25,8 +27,32 @@ var backgroundActions = map[string]func(){
 		note("exit")
 		os.Exit(0)
 	},
-	"hang":       hang,
-	"hang-later": func() { time.AfterFunc(100*time.Millisecond, hang) },
+	"hang":          hang,
+	"hang-later":    func() { time.AfterFunc(100*time.Millisecond, hang) },
+	"poll-later":    func() { time.AfterFunc(100*time.Millisecond, poll) },
+	"command":       sendCommand,
+	"command-later": func() { time.AfterFunc(100*time.Millisecond, sendCommand) },
+}
+
+func poll() {
+	for {
+		if response, err := http.Get(os.Getenv("NOTES_URL") + "/poll"); err == nil {
+			response.Body.Close()
+			note("polled")
+			return
+		}
+	}
+}
+
+func sendCommand() {
+	connection, err := net.Dial("tcp", "127.0.0.1:"+os.Getenv("SLOW_PORT"))
+	if err != nil {
+		panic(err)
+	}
+	defer connection.Close()
+	connection.Write([]byte("2"))
+	reply, _ := bufio.NewReader(connection).ReadString('\n')
+	note(reply)
 }
 
 func note(text string) { postNote("/note", text) }

@@ -49,6 +49,7 @@ func Send(ctx context.Context, cancel context.CancelCauseFunc, request *Request)
 	case <-ctx.Done():
 	}
 
+	ctx = host.WithTarget(ctx, &host.Target{Method: request.Method, Server: request.Authority})
 	if canSendWhole(request) {
 		return sendWhole(ctx, cancel, request)
 	}
