@@ -67,7 +67,7 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
         let _ = writeln!(
             io::stderr(),
             "warning: {} has an old copy of the SDK, whose acks don't wait for goroutines; \
-             replace it with the one from `pumphouse new --lang go`",
+             replace it with the one from `pumphouse new sample --lang go`",
             folder.display()
         );
     }
