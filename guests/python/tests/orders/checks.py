@@ -227,7 +227,7 @@ def threads():
     items.put(2)
     with raises(RuntimeError, "deadlock"):
         runtime_threads.raise_deadlock()
-    runtime_threads.forget_deadlock()
+    assert runtime_threads.take_deadlock()
 
     with raises(RuntimeError, "can't start threads"):
         threading.Thread(target=print).start()
