@@ -184,6 +184,14 @@ groups:
           summary: "The new version of {{ $labels.handler }} can't be used"
           description: "`pumphouse status` says why. The earlier version goes on. If there is none, the handler's messages wait."
 
+      - alert: PumphouseBackgroundWorkFails
+        expr: sum by (handler) (increase(pumphouse_handler_background_failures_total[15m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Background work of {{ $labels.handler }} failed or was cut off"
+          description: "Its messages were already acknowledged, so nothing repeats that work. `pumphouse status` says what failed."
+
       - alert: PumphouseConfigurationRejected
         expr: max(pumphouse_config_rejected) == 1
         for: 5m

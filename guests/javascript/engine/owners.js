@@ -58,8 +58,8 @@ export function throwIfNoMessage(caller) {
 
   const advice =
     scope.current?.get(OWNER) === MODULES
-      ? "the top level has started it, so start it in the handler's function instead"
-      : "its message has ended, so is an `await` missing?";
+      ? "the top level has started it, so call it in the handler's function instead, and await it"
+      : "its message has ended, so await it before you answer, and don't leave it to a timer";
   throw new Error(`${caller} can't be called in background work; ${advice}`);
 }
 
