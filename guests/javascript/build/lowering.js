@@ -2,6 +2,8 @@
 //
 // QuickJS never runs their callbacks during a call from the host, so a handler would stop at its first `await`.
 // Instead, each `async` function becomes a generator, which uses the class in engine/promise.js.
+// engine/async-generator.js and engine/async-functions.js complete the imitation. If the engine ever runs its own
+// promises, these four files can go.
 
 const FEATURES = ["async-await", "async-generator", "for-await", "dynamic-import", "using"];
 
@@ -12,12 +14,32 @@ export const LOWERING = {
 };
 
 /**
- * Libraries reach the prototype of async iterators through `Object.getPrototypeOf(async function* () {})`. esbuild
- * lowers that argument to a plain function, so they would get the wrong prototype. This matches the lowered argument,
- * and `finishLowering` restores the original. That is safe, because nothing calls it.
+ * Libraries reach hidden classes through `Object.getPrototypeOf(async function* () {})` and the like. esbuild lowers
+ * that argument to a plain function, so they would get the wrong prototype. This matches the lowered argument, and
+ * `finishLowering` restores the original. That is safe, because nothing calls it.
  */
-const EMPTY_ASYNC_GENERATOR =
-  /(?<=[gG]etPrototypeOf\(\s*\(?\s*)function\s*\(\s*\)\s*\{\s*return\s+__asyncGenerator\(\s*\w+,\s*null,\s*function\s*\*\s*\(\s*\)\s*\{\s*\}\s*\);?\s*\}/g;
+const EMPTY_ASYNC_FUNCTION = new RegExp(
+  String.raw`(?<=[gG]etPrototypeOf\( \(? )(?:function \( \) \{ return CALL ;? \}|\( \) => CALL)`
+    .replaceAll("CALL", String.raw`__async(?:Generator)?\( \w+, null, function \* \( \) \{ \} \)`)
+    .replaceAll(" ", String.raw`\s*`),
+  "g",
+);
+
+/** esbuild defines its helpers before the first module. A module may have its own with the same names. */
+const FIRST_MODULE = /__(?:commonJS|esm|define_handler)\(|$/;
+
+/**
+ * The runtime's replacements for esbuild's helpers. Ours follow the language more closely, are faster, and leave no
+ * cycles for the garbage collector.
+ *
+ * platform/globals.js publishes them. In the runtime's own bundle, these definitions run before that, so they look up
+ * the global at each call.
+ */
+const HELPERS = {
+  __async: "globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c))",
+  __asyncGenerator: "(a, b, c) => __run_async_generator(a, b, c, __await)",
+  __yieldStar: "(a) => __delegate(a)",
+};
 
 /**
  * Replaces esbuild's helper for `require("./config/" + name)`, which finds a file only by its whole name. `loaders` has
@@ -32,17 +54,14 @@ const requireComputed = (loaders) => (name) => {
 
 /** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
-  // `__async` is esbuild's helper that runs the generators. We replace it with `runAsync` of engine/promise.js, which
-  // is faster and leaves no cycles for the garbage collector. We match only the start of the helper's definition, so
-  // the rest stays in the code, assigned to `__unused`.
-  //
-  // platform/globals.js publishes `runAsync` as `__run_async`. In the runtime's own bundle, `var __async` runs before
-  // that, so it falls back to an arrow function that looks up the global at each call.
-  return code
-    .replace(
-      /\bvar __async ?= ?\(/,
-      "var __async = globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c)), __unused = (",
-    )
-    .replace(/\bvar __glob ?=/, () => `var __glob = ${String(requireComputed).replace(/\s+/g, " ")}, __unused =`)
-    .replace(EMPTY_ASYNC_GENERATOR, (found) => `async function*(){${found.replace(/[^\n]/g, "")}}`);
+  const end = code.search(FIRST_MODULE);
+  const helpers = Object.entries(HELPERS).reduce(replaceHelper, code.slice(0, end));
+  return replaceHelper(helpers + code.slice(end), ["__glob", String(requireComputed).replace(/\s+/g, " ")]).replace(
+    EMPTY_ASYNC_FUNCTION,
+    (found) => `async function${found.includes("__asyncGenerator") ? "*" : ""}(){${found.replace(/[^\n]/g, "")}}`,
+  );
 }
+
+/** Matches only the start of the helper's definition. The rest stays in the code, assigned to `__unused`. */
+const replaceHelper = (code, [name, replacement]) =>
+  code.replace(new RegExp(String.raw`\bvar ${name} ?=`), () => `var ${name} = ${replacement}, __unused =`);

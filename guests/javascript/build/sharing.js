@@ -3,7 +3,8 @@
 // Instances share each page of the snapshot until they write to it. QuickJS would write to most pages:
 //
 // - Its garbage collector writes to every object on its list. So we take the snapshot's objects off that list.
-// - New objects go into the holes that freed ones have left between the old. So we mark the holes as used.
+// - New objects go into the holes that freed ones have left between the old. So we mark the holes as used, both in
+//   the engine's arenas and in the C library's heap below them.
 //
 // The collector also waits until the heap has grown by half. With a large snapshot, each instance would pile up
 // megabytes of garbage. So we leave the snapshot out of that calculation.
@@ -21,6 +22,21 @@ const ARENA = { sizeIndex: 16, usedBlocks: 18, blocks: 20, firstFreeBlock: 22 };
 /** This header comes before an object's address. */
 const BLOCK = { typeAndMark: -5, referenceCount: -4 };
 
+/** The state of dlmalloc, which is the C library's allocator. Its names are those of dlmalloc.c 2.8.6. */
+const HEAP = {
+  smallMap: 0,
+  treeMap: 4,
+  victimSize: 8,
+  topSize: 12,
+  leastAddress: 16,
+  victim: 20,
+  top: 24,
+  treeBins: 304,
+};
+/** A chunk is a block of that heap. The lowest two bits of its `head` are flags, and the rest is its size. */
+const CHUNK = { head: 4 };
+const [PREVIOUS_IN_USE, IN_USE, TREE_BIN_COUNT] = [1, 2, 32];
+
 const [LIST_HEAD_SIZE, ARENA_SIZE_COUNT, GC_TYPE_COUNT, NO_BLOCK] = [8, 31, 6, 0xffff];
 
 /** The heap may always grow by this much between two collections. A new engine starts with the same value. */
@@ -32,7 +48,8 @@ export function share(component) {
   const withMemory = editMemory(component, (memory) => {
     const runtime = findRuntime(memory);
     freezeObjects(memory, runtime);
-    fillHoles(memory, runtime);
+    fillArenas(memory, runtime);
+    fillHeap(memory);
 
     const size = memory.readUInt32LE(runtime + RUNTIME.mallocSize);
     memory.writeUInt32LE(size + MIN_GROWTH, runtime + RUNTIME.gcThreshold);
@@ -76,7 +93,7 @@ function freezeObjects(memory, runtime) {
 }
 
 /** An arena has small blocks of one size. For each size, a list has the arenas that aren't full. */
-function fillHoles(memory, runtime) {
+function fillArenas(memory, runtime) {
   for (let index = 0; index < ARENA_SIZE_COUNT; index++) {
     for (const arena of takeAll(memory, runtime + RUNTIME.freeArenaLists + index * LIST_HEAD_SIZE)) {
       const blocks = memory.readUInt16LE(arena + ARENA.blocks);
@@ -85,6 +102,42 @@ function fillHoles(memory, runtime) {
       memory.writeUInt16LE(NO_BLOCK, arena + ARENA.firstFreeBlock);
     }
   }
+}
+
+/** Marks each free chunk as used, and empties their lists. New chunks then lie together, at the heap's top. */
+function fillHeap(memory) {
+  const heap = findHeap(memory);
+  const read = (address) => memory.readUInt32LE(address);
+  const addFlags = (chunk, flags) => memory.writeUInt32LE((read(chunk + CHUNK.head) | flags) >>> 0, chunk + CHUNK.head);
+
+  const top = read(heap + HEAP.top);
+  let chunk = firstChunk(read(heap + HEAP.leastAddress));
+  while (chunk < top) {
+    const size = read(chunk + CHUNK.head) & ~7;
+    expect(size > 0);
+    addFlags(chunk, IN_USE | PREVIOUS_IN_USE);
+    chunk += size;
+  }
+  expect(chunk === top);
+
+  for (const field of [HEAP.smallMap, HEAP.treeMap, HEAP.victimSize, HEAP.victim])
+    memory.writeUInt32LE(0, heap + field);
+  memory.fill(0, heap + HEAP.treeBins, heap + HEAP.treeBins + 4 * TREE_BIN_COUNT);
+}
+
+/** A chunk's content is aligned to 16 bytes, and follows a header of 8. */
+const firstChunk = (address) => Math.ceil((address + 8) / 16) * 16 - 8;
+
+/** Returns the address of the allocator's state. We recognize it because it points to a chunk of `topSize` bytes. */
+function findHeap(memory) {
+  const read = (address) => (address + 4 <= memory.length ? memory.readUInt32LE(address) : undefined);
+  for (let heap = 0; heap < memory.length; heap += 4) {
+    const top = read(heap + HEAP.top);
+    const isAbove = top > read(heap + HEAP.leastAddress) && read(heap + HEAP.leastAddress) > heap;
+    if (isAbove && read(top + CHUNK.head) === read(heap + HEAP.topSize) + PREVIOUS_IN_USE && top % 16 === 8)
+      return heap;
+  }
+  expect(false);
 }
 
 /** Empties a list, and returns its items. Each becomes a ring of one, because the engine may try to unlink it again. */

@@ -85,25 +85,14 @@ function preload(name) {
 }
 
 /**
- * Makes `Date.now()`, `Date()` and `new Date()` throw during the build. Returns a function that undoes this. A library
- * may keep the replacements, so they also work afterwards.
+ * Makes `Date.now()` throw during the build, as `new Date()` does. Returns a function that undoes this. A library may
+ * keep the replacement, so it also works afterwards.
  */
 function watchDate() {
-  const [original, now] = [Date, Date.now];
+  const { now } = Date;
   Date.now = () => {
     throwIfBuilding();
     return now();
   };
-  globalThis.Date = new Proxy(original, {
-    apply() {
-      throwIfBuilding();
-      return original();
-    },
-    construct(_, values, newTarget) {
-      if (values.length === 0) throwIfBuilding();
-      return Reflect.construct(original, values, newTarget);
-    },
-  });
-
-  return () => void (globalThis.Date = Object.assign(original, { now }));
+  return () => void (Date.now = now);
 }

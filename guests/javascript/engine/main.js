@@ -12,12 +12,13 @@
 //
 //   engine/     this file, and:
 //                 the snapshot  libraries.js, snapshot.js, files.js
-//                 waiting       life-cycle.js, event-loop.js, timers.js, promise.js, owners.js, publishes.js
+//                 waiting       life-cycle.js, event-loop.js, timers.js, owners.js, publishes.js
+//                 `async`       promise.js, async-generator.js, async-functions.js
 //                 errors        stack.js, advice.js
 //                 extensions    hooks.js
 //   sdk/        what a handler imports from "pumphouse"
 //   triggers/   calls each kind of function
-//   platform/   globals.js installs the globals, mostly from web/; node/modules.js lists Node's modules
+//   platform/   globals.js installs the globals from web/ and language/; node/modules.js lists Node's modules
 //   libraries/  what single packages need; the build adds their modules and hooks to the runtime
 //
 // Imports from "wasi:…" and "pumphouse:…" call the host, as ../wit/javascript.wit declares. In all files:

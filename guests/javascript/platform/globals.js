@@ -1,6 +1,12 @@
-// Adds the globals that Node has and QuickJS lacks.
+// Adds the globals that Node has and QuickJS lacks. language/ changes those that behave differently in the two.
+import "./language/date.js";
+import "./language/errors.js";
+import "./language/regexp.js";
+import "./language/sort.js";
 import "./web/locale.js";
 
+import { imitateAsyncFunctions, refuseNativePromises } from "../engine/async-functions.js";
+import { delegate, runAsyncGenerator } from "../engine/async-generator.js";
 import { Promise, queueMicrotask, runAsync } from "../engine/promise.js";
 import { trackProxies } from "../engine/proxies.js";
 import { translateStackProperty } from "../engine/stack.js";
@@ -9,7 +15,7 @@ import { Buffer } from "./node/buffer.js";
 import { performance, process } from "./node/process.js";
 import { structuredClone } from "./web/clone.js";
 import { console } from "./web/console.js";
-import { AbortController, AbortSignal, Event, EventTarget } from "./web/events.js";
+import { AbortController, AbortSignal, CustomEvent, Event, EventTarget } from "./web/events.js";
 import { Request, Response } from "./web/http/body.js";
 import { fetch } from "./web/http/fetch.js";
 import { Blob, File, FormData } from "./web/http/forms.js";
@@ -21,8 +27,9 @@ import { URL, URLSearchParams } from "./web/url.js";
 const crypto = { getRandomValues, randomUUID };
 
 Object.assign(globalThis, { global: globalThis, console, crypto, fetch, process, structuredClone });
-// Every `async` function calls `__run_async`: see ../build/lowering.js.
-Object.assign(globalThis, { __run_async: runAsync, queueMicrotask, setTimeout, setInterval, setImmediate });
+// `async` functions and generators call these: see ../build/lowering.js.
+Object.assign(globalThis, { __run_async: runAsync, __run_async_generator: runAsyncGenerator, __delegate: delegate });
+Object.assign(globalThis, { queueMicrotask, setTimeout, setInterval, setImmediate });
 Object.assign(globalThis, { clearTimeout, clearInterval: clearTimeout, clearImmediate: clearTimeout });
 Object.defineProperty(globalThis, "performance", { value: performance, writable: true, configurable: true });
 
@@ -31,6 +38,7 @@ const classes = {
   AbortSignal,
   Blob,
   Buffer,
+  CustomEvent,
   Event,
   EventTarget,
   File,
@@ -66,6 +74,8 @@ Math.random = random;
 Error.stackTraceLimit = 40;
 translateStackProperty();
 trackProxies();
+imitateAsyncFunctions();
+refuseNativePromises(Object.getPrototypeOf(Promise));
 
 // The engine's versions of these two use native promises, so they would never finish. See ../engine/promise.js.
 delete globalThis.AsyncDisposableStack;

@@ -29,6 +29,8 @@ In a component, this folder and the three others of the map are in the package `
                 fetch.py                   implements `pumphouse.fetch`
                 exchange.py                passes each request to the host
                 threads.py                 makes executors work
+                crypto.py                  derives keys and encrypts, through the host
+                system.py                  corrects the host's name, locales and `strftime`
     triggers/   aws_lambda.py              calls a Lambda function
                 cloud_run.py               calls a Cloud Run function
     libraries/                             a folder for each library that needs changes or advice

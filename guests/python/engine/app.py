@@ -2,7 +2,6 @@
 
 import importlib
 import json
-import logging
 import os
 import sys
 
@@ -109,8 +108,6 @@ def load(module: str, name: str, signature_type: str | None):
     owners.enter_modules()
     if signature_type:
         cloud_run.set_variables(name, signature_type)
-    elif name != "handle":
-        logging.root.setLevel(logging.WARNING)  # Lambda's default; host.py has set INFO
     try:
         function = getattr(importlib.import_module(module), name)
     except Exception:

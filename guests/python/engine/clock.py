@@ -14,9 +14,8 @@ from types import BuiltinFunctionType
 
 from . import hooks, imports
 
-#: The functions of `time` that read the clock. `strftime` reads it only without a second argument. But `sys.monitoring`
-#: shows only the first argument, so we count every call.
-FUNCTIONS = {"clock_gettime", "clock_gettime_ns", "strftime", "time", "time_ns"}
+#: The functions of `time` that read the clock.
+FUNCTIONS = {"clock_gettime", "clock_gettime_ns", "time", "time_ns"}
 #: These read the clock unless they get a time.
 CONVERSIONS = {"asctime", "ctime", "gmtime", "localtime"}
 DATE_METHODS = {"now", "today", "utcnow"}

@@ -110,8 +110,25 @@ class LogHandler(logging.Handler):
             self.handleError(record)
 
 
+DEFAULT_HANDLER = LogHandler()
+original_basic_config = logging.basicConfig
+
+
+def basic_config(**options):
+    """Replaces `logging.basicConfig`, which would do nothing because the root logger already has our handler."""
+    if logging.root.handlers == [DEFAULT_HANDLER]:
+        logging.root.removeHandler(DEFAULT_HANDLER)
+    # Python's default is standard error, on which the host would see no levels.
+    if not any(options.get(name) for name in ("filename", "handlers", "stream")):
+        options["handlers"] = [LogHandler()]
+        if "style" not in options:
+            options.setdefault("format", "%(message)s")
+    original_basic_config(**options)
+
+
 def install():
-    logging.basicConfig(handlers=[LogHandler()], format="%(message)s", level=logging.INFO)
+    logging.root.addHandler(DEFAULT_HANDLER)
+    logging.basicConfig = basic_config
 
 
 def connect():

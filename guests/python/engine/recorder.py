@@ -15,6 +15,9 @@ import time
 
 from . import LIBRARIES, imports
 
+#: The monotonic clock of a new instance: see `CLOCK_START` in the host.
+CLOCK_START_SECONDS = 7 * 24 * 60 * 60
+
 #: The generators of random numbers that libraries have created without a seed. Every instance seeds them again, or all
 #: instances would draw the same numbers.
 generators: list[random.Random] = []
@@ -134,9 +137,9 @@ def recording():
         (importlib._bootstrap, "_gcd_import", watcher.on_import_module),
         (os, "urandom", urandom),
         (random, "_urandom", urandom),
-        # An instance's clock starts at zero. If a library kept a later time from the build, it would seem to run backwards.
-        *((time, name, lambda: 0.0) for name in ["monotonic", "perf_counter"]),
-        *((time, name, lambda: 0) for name in ["monotonic_ns", "perf_counter_ns"]),
+        # If a library kept the build's time, an instance's clock could seem to run backwards.
+        *((time, name, lambda: float(CLOCK_START_SECONDS)) for name in ["monotonic", "perf_counter"]),
+        *((time, name, lambda: CLOCK_START_SECONDS * 10**9) for name in ["monotonic_ns", "perf_counter_ns"]),
         # componentize-py fails if the output is long. `len` discards the text, and reports all of it as written.
         *((stream, "write", len) for stream in [sys.stdout, sys.stderr]),
     ]

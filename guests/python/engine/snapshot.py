@@ -13,7 +13,7 @@ import traceback
 import pumphouse
 
 from ..libraries import ALL_LIBRARIES
-from ..platform import sockets, threads, tls
+from ..platform import crypto, sockets, system, threads, tls
 from . import BUILD, LIBRARIES, bytecode, clock, event_loop, handles, hooks, host, imports, recorder, sharing, unusable
 
 #: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
@@ -82,7 +82,7 @@ def install_stand_ins(native_modules: dict[str, str]):
 
     imports.native_modules.update(native_modules)
     sys.meta_path.insert(0, imports.Finder(hooks.find_patch))
-    for module in (event_loop, host, sockets, threads, unusable):
+    for module in (crypto, event_loop, host, sockets, system, threads, unusable):
         module.install()
     hooks.run(hooks.install)
 
@@ -131,6 +131,7 @@ def resume():
     # The host passes no arguments, but argparse fails without the program's name.
     sys.argv[:] = ["handler"]
     handles.resume()
+    system.resume()
     hooks.run(hooks.resume)
     # Otherwise the libraries' own random generators would produce the same numbers in every instance.
     for generator in recorder.generators:

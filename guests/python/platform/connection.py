@@ -4,7 +4,7 @@ A library writes bytes to a socket, but the host owns the real connections, and 
 headers and a body. So a `Connection` parses the library's bytes into an `Exchange`, and turns the response back into
 bytes. That way, one layer serves all libraries.
 
-Only `close` may block, so that both sockets.py and httpx's asynchronous client can use this. If `flush` or
+Only `close` may block, so that both sockets.py and the asynchronous clients can use this. If `flush` or
 `is_readable` returns False, the caller waits for `Connection.exchange` and asks again.
 """
 
@@ -34,13 +34,13 @@ class Connection:
     exchange = None
     #: The bytes that the library hasn't read yet.
     received = b""
+    #: Whether we have a request's head, and expect more of its body.
+    is_sending = False
 
     #: Once it is set, every later write or read raises it.
     _error = None
     #: The start of a head, or of a line between chunks, whose end the library hasn't written yet.
     _unparsed = b""
-    #: Whether we have a request's head, and expect more of its body.
-    _is_sending = False
 
     def __init__(self, host: str, port: int, connect_timeout: float | None):
         self.host = normalize(host)
@@ -103,7 +103,7 @@ class Connection:
         if self._error:
             raise self._error
 
-        if not self._is_sending:
+        if not self.is_sending:
             head, separator, body = data.partition(b"\r\n\r\n")
             if not separator:
                 self._unparsed = data
@@ -116,14 +116,14 @@ class Connection:
         else:
             self._unparsed = b""
             self._bytes_to_send -= len(data)
-            self._is_sending = self._bytes_to_send > 0
+            self.is_sending = self._bytes_to_send > 0
             if self._bytes_to_send < 0:
                 raise OSError(errno.EINVAL, "the request's body is longer than its Content-Length")
 
         # A request with a body doesn't start before the body's first bytes, so that they can leave with the head. There
         # is no exchange if the response has already ended. The rest of the body isn't needed then.
-        if self.exchange and (data or not self._is_sending):
-            self.exchange.send(data, is_last=not self._is_sending)
+        if self.exchange and (data or not self.is_sending):
+            self.exchange.send(data, is_last=not self.is_sending)
             self._is_ready_to_start = True
 
     def _start(self, head: bytes):
@@ -144,7 +144,7 @@ class Connection:
 
         self.close()
         self._method, self._has_response_head, self._is_ready_to_start = method, False, False
-        self._is_sending, self._is_last_chunk = True, False
+        self.is_sending, self._is_last_chunk = True, False
         self._is_chunked = "transfer-encoding" in by_name
         # What is missing of the body, or of its current chunk.
         self._bytes_to_send = 0 if self._is_chunked else int(by_name.get("content-length", 0))
@@ -179,7 +179,7 @@ class Connection:
         0, and is followed by an empty line. Headers before that line are called trailers.
         """
         pieces = []
-        while self._is_sending:
+        while self.is_sending:
             piece, data = data[: self._bytes_to_send], data[self._bytes_to_send :]
             pieces.append(piece)
             self._bytes_to_send -= len(piece)
@@ -192,7 +192,7 @@ class Connection:
             if self._is_last_chunk and line:
                 raise unsupported("a handler can't send trailers")
             if self._is_last_chunk:
-                self._is_sending = False
+                self.is_sending = False
             elif line:
                 self._bytes_to_send = int(line.partition(b";")[0], 16)
                 self._is_last_chunk = self._bytes_to_send == 0

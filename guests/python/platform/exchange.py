@@ -417,7 +417,7 @@ def to_milliseconds(timeout: float | None) -> int:
 def to_error(code, method: str, server: str) -> OSError:
     """Returns the exception that a socket would raise, because libraries decide by its class whether they retry.
 
-    `code` is the host's `error-code`. We add `is_unsent` for urllib's patch, which says that the server got nothing.
+    `code` is the host's `error-code`. We add `is_unsent`, which tells a patch that the server got nothing.
     """
     name = type(code).__name__.removeprefix("ErrorCode_")
     kind, number, problem = ERRORS.get(name, (ConnectionError, errno.EIO, f"failed: {name}"))

@@ -1,6 +1,4 @@
-// debug lists all environment variables while it loads, which would keep Google's clients out of the snapshot.
-import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
-
+// debug lists all environment variables while it loads, which would keep its users out of the snapshot.
 export default {
   tested: { debug: "4.4.3" },
   patches: [
@@ -9,7 +7,6 @@ export default {
       find: "Object.keys(process.env)",
       replace:
         '["DEBUG_COLORS", "DEBUG_DEPTH", "DEBUG_HIDE_DATE", "DEBUG_SHOW_HIDDEN"].filter((name) => name in process.env)',
-      onlyWith: GOOGLE_PACKAGE,
       isOptional: true,
     },
   ],

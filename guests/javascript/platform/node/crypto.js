@@ -1,14 +1,13 @@
-// node:crypto: hashes, random values, signatures and AES-GCM. It gives Node's form to the code in ../runtime/crypto/.
-import { StringDecoder } from "string_decoder";
-
+// node:crypto: hashes, random values, keys, signatures and AES. It gives Node's form to the code in ../web/crypto/.
 import { Hasher, hashName } from "../web/crypto/hash.js";
+import * as derivation from "../web/crypto/key-derivation.js";
 import { KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "../web/crypto/keys.js";
+import { encryptOaep } from "../web/crypto/oaep.js";
 import * as operations from "../web/crypto/operations.js";
-import { TAG_BYTES } from "../web/crypto/operations.js";
-import * as passwords from "../web/crypto/passwords.js";
 import { fillRandom, random } from "../web/random.js";
 import { concat, toBytes } from "../web/text.js";
 import { asBuffer } from "./buffer.js";
+import { CIPHERS, Cipher } from "./cipher.js";
 import Stream from "./stream.js";
 import { refuse, unsupportedError } from "./unsupported.js";
 
@@ -24,6 +23,7 @@ export const constants = {
   RSA_PSS_SALTLEN_DIGEST: -1,
 };
 export const getHashes = () => ["md5", "sha1", "sha256", "sha384", "sha512"];
+export const getCiphers = () => [...CIPHERS];
 export const getFips = () => 0;
 
 const bytesOf = (data, encoding) => (typeof data === "string" ? Buffer.from(data, encoding) : toBytes(data));
@@ -111,17 +111,29 @@ export function timingSafeEqual(a, b) {
 }
 
 export const pbkdf2Sync = (password, salt, iterations, length, algorithm) =>
-  asBuffer(passwords.pbkdf2(hashName(algorithm), bytesOf(password), bytesOf(salt), iterations, length));
+  asBuffer(derivation.pbkdf2(hashName(algorithm), bytesOf(password), bytesOf(salt), iterations, length));
 
-export const pbkdf2 = (password, salt, iterations, length, algorithm, done) =>
-  process.nextTick(done, null, pbkdf2Sync(password, salt, iterations, length, algorithm));
+export const scryptSync = (password, salt, length, options) =>
+  asBuffer(derivation.scrypt(bytesOf(password), bytesOf(salt), length, options));
+
+export const hkdfSync = (algorithm, key, salt, info, length) =>
+  derivation.hkdf(hashName(algorithm), secretOf(key), bytesOf(salt), bytesOf(info), length).slice().buffer;
+
+/** Returns a function that takes a callback after the other arguments. */
+function withCallback(action) {
+  return (...values) => process.nextTick(values.pop(), null, action(...values));
+}
+
+export const pbkdf2 = withCallback(pbkdf2Sync);
+export const scrypt = withCallback(scryptSync);
+export const hkdf = withCallback(hkdfSync);
 
 export function publicEncrypt(key, data) {
   const { padding = constants.RSA_PKCS1_OAEP_PADDING, oaepHash = "sha1", oaepLabel = "" } = key;
   const publicKey = createPublicKey(key);
   if (padding !== constants.RSA_PKCS1_OAEP_PADDING || publicKey.asymmetricKeyType !== "rsa")
     throw unsupportedError("this key or padding", "use RSA with RSA_PKCS1_OAEP_PADDING");
-  return asBuffer(passwords.encryptOaep(publicKey, hashName(oaepHash), bytesOf(oaepLabel), bytesOf(data)));
+  return asBuffer(encryptOaep(publicKey, hashName(oaepHash), bytesOf(oaepLabel), bytesOf(data)));
 }
 
 function signingOptions(algorithm, key) {
@@ -162,76 +174,10 @@ export function createSign(algorithm) {
 
 export { createSign as createVerify };
 
-/** Returns a function that converts the parts of an output. A character may span two parts. */
-function createOutput() {
-  let decoder;
-  return (bytes, encoding, isLast) => {
-    if (!encoding || encoding === "buffer") return asBuffer(bytes);
-
-    const isForUrls = encoding === "base64url";
-    decoder ??= new StringDecoder(isForUrls ? "base64" : encoding);
-    const text = decoder.write(asBuffer(bytes)) + (isLast ? decoder.end() : "");
-    return isForUrls ? text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") : text;
-  };
-}
-
-/**
- * Node's `update` returns its part of the output immediately, but the host only encrypts or decrypts complete data.
- *
- * GCM combines each byte with a byte that depends only on the key, the IV and the position, by XOR. So encrypting also
- * decrypts, and later input doesn't change earlier output. `update` therefore encrypts everything so far, in both
- * directions, and returns the new part. `final` computes or checks the tag, which proves that nothing was changed.
- */
-function createCipher(isEncrypting, algorithm, key, iv, options) {
-  const secret = secretOf(key);
-  if (
-    algorithm.toLowerCase() !== `aes-${secret.length * 8}-gcm` ||
-    (options?.authTagLength ?? TAG_BYTES) !== TAG_BYTES
-  ) {
-    throw new TypeError(`${algorithm} with this key isn't supported; use aes-128-gcm or aes-256-gcm`);
-  }
-
-  const [parts, nextOutput] = [[], createOutput()];
-  // Data that the tag covers, but that isn't encrypted. Node calls it AAD.
-  let associated = new Uint8Array();
-  let tag;
-  const cipher = {
-    setAAD: (data) => {
-      associated = bytesOf(data);
-      return cipher;
-    },
-    setAuthTag: (data, encoding) => {
-      tag = bytesOf(data, encoding);
-      return cipher;
-    },
-    getAuthTag: () => tag,
-    update(data, encoding, outputEncoding) {
-      const part = Buffer.from(bytesOf(data, encoding));
-      const converted = operations.encrypt(secret, bytesOf(iv), new Uint8Array(), concat([...parts, part]));
-      parts.push(part);
-      return nextOutput(converted.slice(-TAG_BYTES - part.length, -TAG_BYTES), outputEncoding);
-    },
-    final(encoding) {
-      if (!isEncrypting && tag?.length !== TAG_BYTES) throw new Error("call setAuthTag() with 16 bytes before final()");
-
-      if (isEncrypting)
-        tag = asBuffer(operations.encrypt(secret, bytesOf(iv), associated, concat(parts)).slice(-TAG_BYTES));
-      else operations.decrypt(secret, bytesOf(iv), associated, concat([...parts, tag]));
-      return nextOutput(new Uint8Array(), encoding, true);
-    },
-  };
-  return cipher;
-}
-
-export const createCipheriv = (...values) => createCipher(true, ...values);
-export const createDecipheriv = (...values) => createCipher(false, ...values);
+export const createCipheriv = (algorithm, key, iv, options) => new Cipher(true, algorithm, secretOf(key), iv, options);
+export const createDecipheriv = (algorithm, key, iv, options) =>
+  new Cipher(false, algorithm, secretOf(key), iv, options);
 
 // Libraries pass these to `promisify` while they load, which would throw if they were undefined.
 const unsupported = refuse("this function of node:crypto", "use a package such as @noble/hashes or @noble/curves");
-export {
-  unsupported as generateKeyPair,
-  unsupported as generateKeyPairSync,
-  unsupported as diffieHellman,
-  unsupported as hkdf,
-};
-export { unsupported as scrypt, unsupported as scryptSync };
+export { unsupported as generateKeyPair, unsupported as generateKeyPairSync, unsupported as diffieHellman };

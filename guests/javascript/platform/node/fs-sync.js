@@ -139,14 +139,25 @@ export function writeSync(descriptor, data, ...rest) {
   });
 }
 
-export function readFileSync(path, options) {
-  const [bytes, { encoding }] = [asBuffer(readFile(resolve(path))), optionsOf(options)];
+/** Reads from an open file's position to its end. */
+function readRest(descriptor) {
+  const bytes = new Uint8Array(fstatSync(descriptor).size);
+  return bytes.subarray(0, readSync(descriptor, bytes));
+}
+
+/** `file` is a path or a descriptor. */
+export function readFileSync(file, options) {
+  const bytes = asBuffer(typeof file === "number" ? readRest(file) : readFile(resolve(file)));
+  const { encoding } = optionsOf(options);
   return encoding ? bytes.toString(encoding) : bytes;
 }
 
-export function writeFileSync(path, data, options) {
+export function writeFileSync(file, data, options) {
   const { encoding, flag = "w" } = optionsOf(options);
-  const [bytes, descriptor] = [bytesOf(data, encoding), openSync(path, flag)];
+  const bytes = bytesOf(data, encoding);
+  if (typeof file === "number") return void writeSync(file, bytes);
+
+  const descriptor = openSync(file, flag);
   try {
     writeSync(descriptor, bytes);
   } finally {
@@ -160,6 +171,15 @@ export const copyFileSync = (from, to, mode) =>
 export const unlinkSync = (path) => withFolder(resolve(path), (folder, name) => folder.unlinkFileAt(name));
 export const renameSync = (from, to) =>
   withFolder(resolve(from), (folder, name) => withFolder(resolve(to), (...target) => folder.renameAt(name, ...target)));
+
+/** Files have only the time of their last change. A number is in seconds. */
+export function utimesSync(path, _accessed, modified) {
+  const milliseconds = modified instanceof Date ? modified.getTime() : Math.round(modified * 1000);
+  const time = { seconds: BigInt(Math.floor(milliseconds / 1000)), nanoseconds: (milliseconds % 1000) * 1e6 };
+  withFolder(resolve(path), (folder, name) =>
+    folder.setTimesAt({}, name, { tag: "no-change" }, { tag: "timestamp", val: time }),
+  );
+}
 
 export function readdirSync(path, options) {
   const entries = withFile(resolve(path), { directory: true }, { read: true }, (folder) => {

@@ -1,15 +1,39 @@
 // node:fs. Files are in memory, so the asynchronous functions do their work immediately and report it later.
 import * as sync from "./fs-sync.js";
 import Stream from "./stream.js";
-import { refuse } from "./unsupported.js";
 
 const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4, COPYFILE_EXCL: 1 };
 const promises = { constants };
-const fs = { ...sync, constants, promises };
+const fs = { constants, promises };
+
+/** The system call that Node names in a function's errors, unless it has the function's name. */
+const SYSTEM_CALLS = {
+  appendFile: "open",
+  copyFile: "copyfile",
+  readFile: "open",
+  readdir: "scandir",
+  realpath: "lstat",
+  rm: "lstat",
+  utimes: "utime",
+  writeFile: "open",
+};
+
+/** Returns a function whose errors look like `ENOENT: no such file or directory, unlink '/tmp/a'`. */
+function withSystemCall(syscall, action) {
+  return (...values) => {
+    try {
+      return action(...values);
+    } catch (error) {
+      if (error.path === undefined) throw error;
+      throw Object.assign(error, { syscall, message: error.message.replace(", '", `, ${syscall} '`) });
+    }
+  };
+}
 
 // For example, `readFileSync` gives `fs.promises.readFile`, and `fs.readFile` with a callback.
-for (const [syncName, action] of Object.entries(sync)) {
+for (const syncName of Object.keys(sync)) {
   const name = syncName.replace(/Sync$/, "");
+  const action = (fs[syncName] = withSystemCall(SYSTEM_CALLS[name] ?? name, sync[syncName]));
   promises[name] = async (...values) => action(...values);
   fs[name] = (...values) => {
     const done = typeof values.at(-1) === "function" ? values.pop() : () => {};
@@ -24,7 +48,39 @@ for (const [syncName, action] of Object.entries(sync)) {
 }
 
 fs.exists = (path, done) => process.nextTick(done, sync.existsSync(path));
-promises.open = refuse("fs.promises.open()", "use readFile(), writeFile() or a stream");
+promises.open = async (path, flags) => new FileHandle(fs.openSync(path, flags));
+
+class FileHandle {
+  constructor(descriptor) {
+    this.fd = descriptor;
+  }
+
+  async read(target, ...rest) {
+    // The only argument may also be an object with the buffer and the other options.
+    const isBuffer = ArrayBuffer.isView(target);
+    const buffer = isBuffer ? target : (target?.buffer ?? Buffer.alloc(16 * 1024));
+    return { bytesRead: fs.readSync(this.fd, buffer, ...(isBuffer ? rest : [target])), buffer };
+  }
+
+  async write(buffer, ...rest) {
+    return { bytesWritten: fs.writeSync(this.fd, buffer, ...rest), buffer };
+  }
+
+  readFile = (options) => promises.readFile(this.fd, options);
+  writeFile = (data, options) => promises.writeFile(this.fd, data, options);
+  appendFile = this.writeFile;
+  stat = () => promises.fstat(this.fd);
+  sync = () => promises.fsync(this.fd);
+
+  async close() {
+    if (this.fd >= 0) fs.closeSync(this.fd);
+    this.fd = -1;
+  }
+
+  [Symbol.asyncDispose]() {
+    return this.close();
+  }
+}
 
 /** Returns the options with which a stream opens its file, and closes it at the end. */
 function lifecycle(path, flags, descriptor) {

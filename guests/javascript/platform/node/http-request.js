@@ -31,9 +31,15 @@ const CONNECTION_OPTIONS = [
   "createConnection",
 ];
 
+/** A list that only excludes weak ciphers, as Stripe's does. The host has none of those. */
+const ONLY_STRONG_CIPHERS = /^(DEFAULT|HIGH)(:!(aNULL|eNULL|LOW|EXPORT|SSLv2|MD5|RC4|DES|3DES))*$/;
+
 function checkConnection({ agent, ...own }) {
   const options = { ...agent?.options, ...own };
-  const isSet = (name) => (own[name] ?? agent?.options?.[name]) != null;
+  const isSet = (name) => {
+    const value = own[name] ?? agent?.options?.[name];
+    return value != null && !(name === "ciphers" && ONLY_STRONG_CIPHERS.test(value));
+  };
   const refused = CONNECTION_OPTIONS.find(isSet) ?? (options.rejectUnauthorized === false && "rejectUnauthorized");
   // An agent with a method `connect` wants to make the connection itself, usually to a proxy.
   const name = refused || (options.minVersion === "TLSv1.3" && "minVersion") || (agent?.connect && "agent");

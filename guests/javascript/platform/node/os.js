@@ -2,6 +2,7 @@
 import lambda from "pumphouse:aws/lambda@1.0.0";
 
 import { throwIfBuilding } from "../../engine/snapshot.js";
+import { fillRandom } from "../web/random.js";
 
 export const EOL = "\n";
 export const constants = { signals: {}, errno: {} };
@@ -10,7 +11,6 @@ export const availableParallelism = () => 1;
 export const cpus = () => [];
 export const endianness = () => "LE";
 export const homedir = () => process.env.HOME ?? "/";
-export const hostname = () => "pumphouse";
 export const loadavg = () => [0, 0, 0];
 export const networkInterfaces = () => ({});
 export const platform = () => process.platform;
@@ -25,3 +25,8 @@ export function totalmem() {
   throwIfBuilding();
   return lambda.getContext().memoryLimit * 2 ** 20;
 }
+
+let name;
+
+/** As in containers, all instances have the same process id, and their names tell them apart. */
+export const hostname = () => (name ??= `pumphouse-${fillRandom(new Uint8Array(6)).toHex()}`);

@@ -41,17 +41,22 @@ const env = new Proxy(variables, {
   },
   set(_, name, value) {
     throwIfBuilding();
+    if (name === "TZ") requireUtc(value);
     if (snapshot.variables.has(name)) snapshot.isOutdated = true;
     return Reflect.set(variables, name, String(value));
   },
 });
 
+function requireUtc(zone) {
+  if (zone && !/^:?(Etc\/)?(UTC|GMT)$/.test(zone))
+    throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
+}
+
 /** Reads the instance's environment, and returns the names. */
 export function startProcess() {
   startedAt ??= now();
   for (const [name, value] of environment.getEnvironment()) variables[name] = value;
-  if (variables.TZ && !/^:?(Etc\/)?(UTC|GMT)$/.test(variables.TZ))
-    throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
+  requireUtc(variables.TZ);
   return Object.keys(variables);
 }
 
@@ -104,6 +109,7 @@ export const process = Object.assign(new EventEmitter(), {
   stdout: output(1, "info"),
   stderr: output(2, "error"),
   cwd: () => "/",
+  umask: () => 0o022,
   uptime: () => elapsed() / 1000,
   emitWarning: (warning) => console.warn(warning),
   exit: refuse("process.exit()", "return or throw"),

@@ -13,8 +13,15 @@ function formatter() {
   if (loaded) return loaded;
   // It reads all of the language's globals while it loads, and would throw because QuickJS lacks this one.
   globalThis.Atomics = {};
+  // It also keeps this function, with which it finds a value's class. It would skip the getter `constructor` that all
+  // functions inherit: see ../../engine/async-functions.js.
+  const describe = Object.getOwnPropertyDescriptor;
+  Object.getOwnPropertyDescriptor = (object, key) =>
+    object === Function.prototype && key === "constructor" ? { value: Function } : describe(object, key);
+
   loaded = require("node-inspect-extracted");
   delete globalThis.Atomics;
+  Object.getOwnPropertyDescriptor = describe;
   return loaded;
 }
 

@@ -1,4 +1,4 @@
-// The globals Event, EventTarget, AbortSignal and AbortController. As in Node, events don't bubble to other targets.
+// The globals for events, AbortSignal and AbortController. As in Node, events don't bubble to other targets.
 import { nextTick } from "../../engine/promise.js";
 import { throwIfBuilding } from "../../engine/snapshot.js";
 import { now, setTimeout } from "../../engine/timers.js";
@@ -21,6 +21,13 @@ export class Event {
 
   stopImmediatePropagation() {
     this[STOPPED] = true;
+  }
+}
+
+export class CustomEvent extends Event {
+  constructor(type, options) {
+    super(type, options);
+    this.detail = options?.detail ?? null;
   }
 }
 

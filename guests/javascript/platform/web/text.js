@@ -1,4 +1,4 @@
-// Converts between text and bytes. The host does UTF-8, which is much faster than a loop in JavaScript.
+// Converts between text and bytes. The host does that, which is much faster than a loop in JavaScript.
 import host from "pumphouse:native/text@1.0.0";
 
 import { snapshot, throwIfBuilding } from "../../engine/snapshot.js";
@@ -97,27 +97,57 @@ export class TextEncoder {
   }
 }
 
+/** Returns the text, and how many bytes at the end start a character that the next part completes. */
+function decodePart(encoding, bytes, isStrict, isLast) {
+  if (encoding === "utf-8") {
+    const end = isLast ? bytes.length : characterBoundary(bytes, bytes.length);
+    const text = decode(bytes.subarray(0, end), isStrict);
+    return text === null ? null : [text, bytes.length - end];
+  }
+
+  let [text, start] = ["", 0];
+  for (;;) {
+    const end = Math.min(start + MAX_NATIVE_BYTES, bytes.length);
+    const part = host.decodePart(encoding, bytes.subarray(start, end), isStrict, isLast && end === bytes.length);
+    if (!part) return null;
+    text += part[0];
+    if (end === bytes.length) return [text, part[1]];
+    start = end - part[1];
+  }
+}
+
+function findEncoding(label) {
+  if (/^utf-?8$/i.test(label)) return "utf-8";
+
+  throwIfBuilding();
+  const encoding = host.findEncoding(String(label).slice(0, MAX_CHARACTERS).toWellFormed());
+  if (encoding) return encoding;
+  throw Object.assign(new RangeError(`the encoding "${label}" isn't supported`), {
+    code: "ERR_ENCODING_NOT_SUPPORTED",
+  });
+}
+
 export class TextDecoder {
-  encoding = "utf-8";
   /** The first bytes of a character that the next chunk completes. */
   #incomplete = [];
   /** A byte order mark (BOM) is removed only at the start of a stream. */
   #isAtStart = true;
 
-  constructor(encoding = "utf-8", { fatal = false, ignoreBOM = false } = {}) {
-    if (!/^utf-?8$/i.test(encoding)) throw new RangeError(`TextDecoder supports only UTF-8, not ${encoding}`);
-    Object.assign(this, { fatal, ignoreBOM });
+  constructor(label = "utf-8", { fatal = false, ignoreBOM = false } = {}) {
+    Object.assign(this, { encoding: findEncoding(label), fatal, ignoreBOM });
   }
 
   decode(data = new Uint8Array(), { stream = false } = {}) {
     const bytes = this.#incomplete.length > 0 ? concat([this.#incomplete, toBytes(data)]) : toBytes(data);
-    const end = stream ? characterBoundary(bytes, bytes.length) : bytes.length;
-    const skipsBOM = this.#isAtStart && !this.ignoreBOM;
-    this.#incomplete = bytes.slice(end);
-    this.#isAtStart = !stream || (this.#isAtStart && end === 0);
+    const skipsBOM = this.#isAtStart && !this.ignoreBOM && this.encoding.startsWith("utf-");
+    const [text, incompleteLength = 0] = decodePart(this.encoding, bytes, Boolean(this.fatal), !stream) ?? [];
+    this.#incomplete = bytes.slice(bytes.length - incompleteLength);
+    this.#isAtStart = !stream || (this.#isAtStart && text === "");
 
-    const text = decode(bytes.subarray(0, end), Boolean(this.fatal));
-    if (text === null) throw new TypeError("the data isn't UTF-8");
+    if (text === undefined) {
+      const error = new TypeError(`the data isn't ${this.encoding.toUpperCase()}`);
+      throw Object.assign(error, { code: "ERR_ENCODING_INVALID_ENCODED_DATA" });
+    }
     return skipsBOM && text[0] === "\ufeff" ? text.slice(1) : text;
   }
 }

@@ -20,7 +20,7 @@ const uses = {
   host: () => fetch("https://example.com", { headers: { host: "example.org" } }),
   port: () => https.request("https://example.com:9200", { headers: { host: "example.com:443" } }),
   hash: () => createHash("sha3-256"),
-  cipher: () => createCipheriv("aes-128-cbc", Buffer.alloc(16), Buffer.alloc(16)),
+  cipher: () => createCipheriv("aes-128-ofb", Buffer.alloc(16), Buffer.alloc(16)),
   streamedGet() {
     const request = https.request("https://example.com").on("error", () => {});
     request.flushHeaders();

@@ -25,6 +25,7 @@ let isSignatureSet;
 /** Call this before the modules load, because they may read the variables. */
 export function setVariables({ name, signature }) {
   const { functionName, functionVersion } = lambda.getContext();
+  process.env.NODE_ENV ??= "production";
   process.env.K_SERVICE ??= functionName;
   process.env.K_REVISION ??= functionVersion;
   process.env.FUNCTION_TARGET ??= name;

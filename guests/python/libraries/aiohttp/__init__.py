@@ -1,7 +1,17 @@
-"""aiohttp imports, because other libraries depend on it. Its requests fail with advice."""
+"""aiohttp's client."""
 
 from .. import Library, Patch
 
 LIBRARY = Library(
-    patches={"aiohttp": [Patch("patch_aiohttp", ["aiohttp.connector"], is_optional=True)]},
+    tested={"aiohttp": "3.14.5"},
+    patches={
+        "aiohttp": [
+            Patch(
+                "patch_aiohttp",
+                ["aiohttp.connector"],
+                # Other libraries often install it without using it. Unpatched, it asks for `grants.tcp`.
+                is_optional=True,
+            )
+        ]
+    },
 )

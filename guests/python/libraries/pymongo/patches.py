@@ -92,28 +92,10 @@ def patch_topology(module):
 
 
 def patch_client(pymongo):
-    import hashlib
-    import hmac
-
-    def pbkdf2_hmac(hash_name, password, salt, iterations, dklen=None):
-        """Logins need this function of RFC 8018, which Python has only with OpenSSL."""
-        if iterations < 1:
-            raise ValueError("iteration value must be greater than 0")
-        size = hashlib.new(hash_name).digest_size
-        length, key = dklen or size, b""
-        while len(key) < length:
-            digest, block = bytes(salt) + (len(key) // size + 1).to_bytes(4), 0
-            for _ in range(iterations):
-                digest = hmac.digest(password, digest, hash_name)
-                block ^= int.from_bytes(digest)
-            key += block.to_bytes(size)
-        return key[:length]
-
     def refuse(*_args, **_kwargs):
         # Its monitors are tasks, which would run only during calls.
         raise pymongo.errors.ConfigurationError("a handler can't use AsyncMongoClient; use MongoClient")
 
-    hashlib.pbkdf2_hmac = pbkdf2_hmac
     if hasattr(pymongo, "AsyncMongoClient"):
         pymongo.AsyncMongoClient.__new__ = refuse
 

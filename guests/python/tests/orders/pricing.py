@@ -4,6 +4,8 @@ import logging
 
 from pumphouse import fetch, secret, setting
 
+logging.basicConfig(level=logging.INFO)
+
 
 def price(quantity: int) -> int:
     url = f"{setting('pricing_url')}?quantity={quantity}"

@@ -4,6 +4,589 @@
 #[allow(dead_code, clippy::all)]
 pub mod pumphouse {
     pub mod native {
+        /// With keys of 16, 24 or 32 bytes, and data in any number of parts.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod aes {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            /// CBC adds no padding. CTR counts with all 128 bits of the IV.
+            #[repr(u8)]
+            #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+            pub enum Mode {
+                Cbc,
+                Ctr,
+                Gcm,
+            }
+            impl ::core::fmt::Debug for Mode {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    match self {
+                        Mode::Cbc => f.debug_tuple("Mode::Cbc").finish(),
+                        Mode::Ctr => f.debug_tuple("Mode::Ctr").finish(),
+                        Mode::Gcm => f.debug_tuple("Mode::Gcm").finish(),
+                    }
+                }
+            }
+            impl Mode {
+                #[doc(hidden)]
+                pub unsafe fn _lift(val: u8) -> Mode {
+                    if !cfg!(debug_assertions) {
+                        return unsafe { ::core::mem::transmute(val) };
+                    }
+                    match val {
+                        0 => Mode::Cbc,
+                        1 => Mode::Ctr,
+                        2 => Mode::Gcm,
+                        _ => panic!("invalid enum discriminant"),
+                    }
+                }
+            }
+            /// The guest keeps this between two parts, and doesn't look inside. So an abandoned cipher needs no cleanup.
+            #[derive(Clone)]
+            pub struct Cipher {
+                pub mode: Mode,
+                pub is_encrypting: bool,
+                pub key: _rt::Vec<u8>,
+                /// CBC's previous block, or the first counter.
+                pub iv: _rt::Vec<u8>,
+                /// The start of a block, which CBC hasn't converted or GCM hasn't hashed yet.
+                pub partial_block: _rt::Vec<u8>,
+                /// GCM's hash of the associated data and the complete blocks.
+                pub hash: _rt::Vec<u8>,
+                pub associated_length: u64,
+                pub length: u64,
+            }
+            impl ::core::fmt::Debug for Cipher {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    f.debug_struct("Cipher")
+                        .field("mode", &self.mode)
+                        .field("is-encrypting", &self.is_encrypting)
+                        .field("key", &self.key)
+                        .field("iv", &self.iv)
+                        .field("partial-block", &self.partial_block)
+                        .field("hash", &self.hash)
+                        .field("associated-length", &self.associated_length)
+                        .field("length", &self.length)
+                        .finish()
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Only GCM uses `associated`: data that its tag covers, but that isn't encrypted.
+            #[allow(async_fn_in_trait)]
+            pub fn start(
+                mode: Mode,
+                is_encrypting: bool,
+                key: &[u8],
+                iv: &[u8],
+                associated: &[u8],
+            ) -> ::core::result::Result<Cipher, _rt::String> {
+                unsafe {
+                    #[repr(align(8))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 32 + 8 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 32
+                            + 8 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = key;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec1 = iv;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let vec2 = associated;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/aes@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "start"]
+                        fn wit_import4(
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import4(
+                        _: i32,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import4(
+                        mode.clone() as i32,
+                        match &is_encrypting {
+                            true => 1,
+                            false => 0,
+                        },
+                        ptr0.cast_mut(),
+                        len0,
+                        ptr1.cast_mut(),
+                        len1,
+                        ptr2.cast_mut(),
+                        len2,
+                        ptr3,
+                    );
+                    let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                    let result25 = match l5 {
+                        0 => {
+                            let e = {
+                                let l6 = i32::from(*ptr3.add(8).cast::<u8>());
+                                let l7 = i32::from(*ptr3.add(9).cast::<u8>());
+                                let l8 = *ptr3
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l9 = *ptr3
+                                    .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len10 = l9;
+                                let l11 = *ptr3
+                                    .add(8 + 3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l12 = *ptr3
+                                    .add(8 + 4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len13 = l12;
+                                let l14 = *ptr3
+                                    .add(8 + 5 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l15 = *ptr3
+                                    .add(8 + 6 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len16 = l15;
+                                let l17 = *ptr3
+                                    .add(8 + 7 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l18 = *ptr3
+                                    .add(8 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len19 = l18;
+                                let l20 = *ptr3
+                                    .add(16 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<i64>();
+                                let l21 = *ptr3
+                                    .add(24 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<i64>();
+                                Cipher {
+                                    mode: Mode::_lift(l6 as u8),
+                                    is_encrypting: _rt::bool_lift(l7 as u8),
+                                    key: <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(_rt::Vec::from_raw_parts(l8.cast(), len10, len10)),
+                                    iv: <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(
+                                        _rt::Vec::from_raw_parts(l11.cast(), len13, len13),
+                                    ),
+                                    partial_block: <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(
+                                        _rt::Vec::from_raw_parts(l14.cast(), len16, len16),
+                                    ),
+                                    hash: <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(
+                                        _rt::Vec::from_raw_parts(l17.cast(), len19, len19),
+                                    ),
+                                    associated_length: l20 as u64,
+                                    length: l21 as u64,
+                                }
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l22 = *ptr3.add(8).cast::<*mut u8>();
+                                let l23 = *ptr3
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len24 = l23;
+                                let bytes24 = _rt::Vec::from_raw_parts(
+                                    l22.cast(),
+                                    len24,
+                                    len24,
+                                );
+                                _rt::string_lift(bytes24)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result25
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns the new state, and the converted data.
+            #[allow(async_fn_in_trait)]
+            pub fn update(
+                cipher: &Cipher,
+                data: &[u8],
+            ) -> ::core::result::Result<(Cipher, _rt::Vec<u8>), _rt::String> {
+                unsafe {
+                    #[repr(align(8))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 32 + 10 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 32
+                            + 10 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let Cipher {
+                        mode: mode0,
+                        is_encrypting: is_encrypting0,
+                        key: key0,
+                        iv: iv0,
+                        partial_block: partial_block0,
+                        hash: hash0,
+                        associated_length: associated_length0,
+                        length: length0,
+                    } = cipher;
+                    let vec1 = key0;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let vec2 = iv0;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let vec3 = partial_block0;
+                    let ptr3 = vec3.as_ptr().cast::<u8>();
+                    let len3 = vec3.len();
+                    let vec4 = hash0;
+                    let ptr4 = vec4.as_ptr().cast::<u8>();
+                    let len4 = vec4.len();
+                    let vec5 = data;
+                    let ptr5 = vec5.as_ptr().cast::<u8>();
+                    let len5 = vec5.len();
+                    let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/aes@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "update"]
+                        fn wit_import7(
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: i64,
+                            _: i64,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import7(
+                        _: i32,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: i64,
+                        _: i64,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import7(
+                        mode0.clone() as i32,
+                        match is_encrypting0 {
+                            true => 1,
+                            false => 0,
+                        },
+                        ptr1.cast_mut(),
+                        len1,
+                        ptr2.cast_mut(),
+                        len2,
+                        ptr3.cast_mut(),
+                        len3,
+                        ptr4.cast_mut(),
+                        len4,
+                        _rt::as_i64(associated_length0),
+                        _rt::as_i64(length0),
+                        ptr5.cast_mut(),
+                        len5,
+                        ptr6,
+                    );
+                    let l8 = i32::from(*ptr6.add(0).cast::<u8>());
+                    let result31 = match l8 {
+                        0 => {
+                            let e = {
+                                let l9 = i32::from(*ptr6.add(8).cast::<u8>());
+                                let l10 = i32::from(*ptr6.add(9).cast::<u8>());
+                                let l11 = *ptr6
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l12 = *ptr6
+                                    .add(8 + 2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len13 = l12;
+                                let l14 = *ptr6
+                                    .add(8 + 3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l15 = *ptr6
+                                    .add(8 + 4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len16 = l15;
+                                let l17 = *ptr6
+                                    .add(8 + 5 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l18 = *ptr6
+                                    .add(8 + 6 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len19 = l18;
+                                let l20 = *ptr6
+                                    .add(8 + 7 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l21 = *ptr6
+                                    .add(8 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len22 = l21;
+                                let l23 = *ptr6
+                                    .add(16 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<i64>();
+                                let l24 = *ptr6
+                                    .add(24 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<i64>();
+                                let l25 = *ptr6
+                                    .add(32 + 8 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l26 = *ptr6
+                                    .add(32 + 9 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len27 = l26;
+                                (
+                                    Cipher {
+                                        mode: Mode::_lift(l9 as u8),
+                                        is_encrypting: _rt::bool_lift(l10 as u8),
+                                        key: <_ as From<
+                                            _rt::Vec<_>,
+                                        >>::from(
+                                            _rt::Vec::from_raw_parts(l11.cast(), len13, len13),
+                                        ),
+                                        iv: <_ as From<
+                                            _rt::Vec<_>,
+                                        >>::from(
+                                            _rt::Vec::from_raw_parts(l14.cast(), len16, len16),
+                                        ),
+                                        partial_block: <_ as From<
+                                            _rt::Vec<_>,
+                                        >>::from(
+                                            _rt::Vec::from_raw_parts(l17.cast(), len19, len19),
+                                        ),
+                                        hash: <_ as From<
+                                            _rt::Vec<_>,
+                                        >>::from(
+                                            _rt::Vec::from_raw_parts(l20.cast(), len22, len22),
+                                        ),
+                                        associated_length: l23 as u64,
+                                        length: l24 as u64,
+                                    },
+                                    <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(_rt::Vec::from_raw_parts(l25.cast(), len27, len27)),
+                                )
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l28 = *ptr6.add(8).cast::<*mut u8>();
+                                let l29 = *ptr6
+                                    .add(8 + 1 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len30 = l29;
+                                let bytes30 = _rt::Vec::from_raw_parts(
+                                    l28.cast(),
+                                    len30,
+                                    len30,
+                                );
+                                _rt::string_lift(bytes30)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result31
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns GCM's tag of 16 bytes, and else nothing. After decrypting, the caller must compare it in constant time.
+            /// Fails if CBC's data ends within a block.
+            #[allow(async_fn_in_trait)]
+            pub fn finish(
+                cipher: &Cipher,
+            ) -> ::core::result::Result<_rt::Vec<u8>, _rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 3 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 3
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let Cipher {
+                        mode: mode0,
+                        is_encrypting: is_encrypting0,
+                        key: key0,
+                        iv: iv0,
+                        partial_block: partial_block0,
+                        hash: hash0,
+                        associated_length: associated_length0,
+                        length: length0,
+                    } = cipher;
+                    let vec1 = key0;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let vec2 = iv0;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let vec3 = partial_block0;
+                    let ptr3 = vec3.as_ptr().cast::<u8>();
+                    let len3 = vec3.len();
+                    let vec4 = hash0;
+                    let ptr4 = vec4.as_ptr().cast::<u8>();
+                    let len4 = vec4.len();
+                    let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/aes@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "finish"]
+                        fn wit_import6(
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: i64,
+                            _: i64,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import6(
+                        _: i32,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: i64,
+                        _: i64,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import6(
+                        mode0.clone() as i32,
+                        match is_encrypting0 {
+                            true => 1,
+                            false => 0,
+                        },
+                        ptr1.cast_mut(),
+                        len1,
+                        ptr2.cast_mut(),
+                        len2,
+                        ptr3.cast_mut(),
+                        len3,
+                        ptr4.cast_mut(),
+                        len4,
+                        _rt::as_i64(associated_length0),
+                        _rt::as_i64(length0),
+                        ptr5,
+                    );
+                    let l7 = i32::from(*ptr5.add(0).cast::<u8>());
+                    let result14 = match l7 {
+                        0 => {
+                            let e = {
+                                let l8 = *ptr5
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l9 = *ptr5
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len10 = l9;
+                                <_ as From<
+                                    _rt::Vec<_>,
+                                >>::from(_rt::Vec::from_raw_parts(l8.cast(), len10, len10))
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l11 = *ptr5
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l12 = *ptr5
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len13 = l12;
+                                let bytes13 = _rt::Vec::from_raw_parts(
+                                    l11.cast(),
+                                    len13,
+                                    len13,
+                                );
+                                _rt::string_lift(bytes13)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result14
+                }
+            }
+        }
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod hashes {
             #[used]
@@ -396,6 +979,312 @@ pub mod pumphouse {
                     }
                     let ret = wit_import1(_rt::as_i32(&previous), ptr0.cast_mut(), len0);
                     ret
+                }
+            }
+        }
+        /// Steps of the functions that derive keys. The guest repeats them as often as it wants, so its limits apply in between.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod key_derivation {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            pub type Algorithm = super::super::super::pumphouse::native::hashes::Algorithm;
+            #[allow(unused_unsafe, clippy::all)]
+            /// Runs some rounds of PBKDF2 (RFC 8018). Each replaces `input` by its HMAC, and adds that to `sum`
+            /// by XOR. Returns both. A block starts with the salt and its number as `input`, and an empty `sum`.
+            #[allow(async_fn_in_trait)]
+            pub fn pbkdf2_rounds(
+                algorithm: Algorithm,
+                password: &[u8],
+                input: &[u8],
+                sum: &[u8],
+                rounds: u8,
+            ) -> ::core::result::Result<(_rt::Vec<u8>, _rt::Vec<u8>), _rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 5 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 5
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = password;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec1 = input;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let vec2 = sum;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/key-derivation@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "pbkdf2-rounds"]
+                        fn wit_import4(
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import4(
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import4(
+                        algorithm.clone() as i32,
+                        ptr0.cast_mut(),
+                        len0,
+                        ptr1.cast_mut(),
+                        len1,
+                        ptr2.cast_mut(),
+                        len2,
+                        _rt::as_i32(&rounds),
+                        ptr3,
+                    );
+                    let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                    let result15 = match l5 {
+                        0 => {
+                            let e = {
+                                let l6 = *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l7 = *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len8 = l7;
+                                let l9 = *ptr3
+                                    .add(3 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l10 = *ptr3
+                                    .add(4 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len11 = l10;
+                                (
+                                    <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
+                                    <_ as From<
+                                        _rt::Vec<_>,
+                                    >>::from(_rt::Vec::from_raw_parts(l9.cast(), len11, len11)),
+                                )
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l12 = *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l13 = *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len14 = l13;
+                                let bytes14 = _rt::Vec::from_raw_parts(
+                                    l12.cast(),
+                                    len14,
+                                    len14,
+                                );
+                                _rt::string_lift(bytes14)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result15
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Adds `other` to `block` by XOR, and returns scrypt's BlockMix (RFC 7914) of that. `other` may be empty. Traps unless
+            /// the block's size is a positive multiple of 128.
+            #[allow(async_fn_in_trait)]
+            pub fn scrypt_mix(block: &[u8], other: &[u8]) -> _rt::Vec<u8> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 2 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 2
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = block;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec1 = other;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/key-derivation@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "scrypt-mix"]
+                        fn wit_import3(
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import3(
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2);
+                    let l4 = *ptr2.add(0).cast::<*mut u8>();
+                    let l5 = *ptr2
+                        .add(::core::mem::size_of::<*const u8>())
+                        .cast::<usize>();
+                    let len6 = l5;
+                    let result7 = <_ as From<
+                        _rt::Vec<_>,
+                    >>::from(_rt::Vec::from_raw_parts(l4.cast(), len6, len6));
+                    result7
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// The whole of HKDF (RFC 5869). `info` may have 1 KiB.
+            #[allow(async_fn_in_trait)]
+            pub fn hkdf(
+                algorithm: Algorithm,
+                secret: &[u8],
+                salt: &[u8],
+                info: &[u8],
+                length: u16,
+            ) -> ::core::result::Result<_rt::Vec<u8>, _rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 3 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 3
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let vec0 = secret;
+                    let ptr0 = vec0.as_ptr().cast::<u8>();
+                    let len0 = vec0.len();
+                    let vec1 = salt;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let vec2 = info;
+                    let ptr2 = vec2.as_ptr().cast::<u8>();
+                    let len2 = vec2.len();
+                    let ptr3 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/key-derivation@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "hkdf"]
+                        fn wit_import4(
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import4(
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import4(
+                        algorithm.clone() as i32,
+                        ptr0.cast_mut(),
+                        len0,
+                        ptr1.cast_mut(),
+                        len1,
+                        ptr2.cast_mut(),
+                        len2,
+                        _rt::as_i32(&length),
+                        ptr3,
+                    );
+                    let l5 = i32::from(*ptr3.add(0).cast::<u8>());
+                    let result12 = match l5 {
+                        0 => {
+                            let e = {
+                                let l6 = *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l7 = *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len8 = l7;
+                                <_ as From<
+                                    _rt::Vec<_>,
+                                >>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8))
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l9 = *ptr3
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l10 = *ptr3
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len11 = l10;
+                                let bytes11 = _rt::Vec::from_raw_parts(
+                                    l9.cast(),
+                                    len11,
+                                    len11,
+                                );
+                                _rt::string_lift(bytes11)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result12
                 }
             }
         }
@@ -1127,9 +2016,9 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1117] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe1\x07\x01A\x02\x01\
-A\x0b\x01B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1656] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xfc\x0b\x01A\x02\x01\
+A\x10\x01B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\
 \x16[method]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]p\
 ollable.block\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\
 \x03\0\x12wasi:io/poll@0.2.6\x05\0\x02\x03\0\0\x08pollable\x01B\x0f\x02\x03\x02\x01\
@@ -1139,21 +2028,34 @@ on\x01\x07\x01i\x01\x01@\x01\x04when\x03\0\x08\x04\0\x11subscribe-instant\x01\x0
 \x01@\x01\x04when\x05\0\x08\x04\0\x12subscribe-duration\x01\x0a\x03\0!wasi:clock\
 s/monotonic-clock@0.2.6\x05\x02\x01B\x05\x01p}\x01@\x01\x03lenw\0\0\x04\0\x10get\
 -random-bytes\x01\x01\x01@\0\0w\x04\0\x0eget-random-u64\x01\x02\x03\0\x18wasi:ra\
-ndom/random@0.2.6\x05\x03\x01B\x15\x01m\x05\x03md5\x04sha1\x06sha256\x06sha384\x06\
-sha512\x04\0\x09algorithm\x03\0\0\x04\0\x06hasher\x03\x01\x01p}\x01k\x03\x01i\x02\
+ndom/random@0.2.6\x05\x03\x01B\x0f\x01m\x03\x03cbc\x03ctr\x03gcm\x04\0\x04mode\x03\
+\0\0\x01p}\x01r\x08\x04mode\x01\x0dis-encrypting\x7f\x03key\x02\x02iv\x02\x0dpar\
+tial-block\x02\x04hash\x02\x11associated-lengthw\x06lengthw\x04\0\x06cipher\x03\0\
+\x03\x01j\x01\x04\x01s\x01@\x05\x04mode\x01\x0dis-encrypting\x7f\x03key\x02\x02i\
+v\x02\x0aassociated\x02\0\x05\x04\0\x05start\x01\x06\x01o\x02\x04\x02\x01j\x01\x07\
+\x01s\x01@\x02\x06cipher\x04\x04data\x02\0\x08\x04\0\x06update\x01\x09\x01j\x01\x02\
+\x01s\x01@\x01\x06cipher\x04\0\x0a\x04\0\x06finish\x01\x0b\x03\0\x1apumphouse:na\
+tive/aes@1.0.0\x05\x04\x01B\x15\x01m\x05\x03md5\x04sha1\x06sha256\x06sha384\x06s\
+ha512\x04\0\x09algorithm\x03\0\0\x04\0\x06hasher\x03\x01\x01p}\x01k\x03\x01i\x02\
 \x01j\x01\x05\x01s\x01@\x02\x09algorithm\x01\x03key\x04\0\x06\x04\0\x14[static]h\
 asher.start\x01\x07\x01h\x02\x01@\x02\x04self\x08\x04data\x03\x01\0\x04\0\x15[me\
 thod]hasher.update\x01\x09\x01@\x01\x04self\x08\0\x05\x04\0\x13[method]hasher.co\
 py\x01\x0a\x01@\x01\x04self\x08\0\x03\x04\0\x15[method]hasher.digest\x01\x0b\x01\
 j\x01\x03\x01s\x01@\x03\x09algorithm\x01\x03key\x04\x04data\x03\0\x0c\x04\0\x06d\
 igest\x01\x0d\x01@\x02\x08previousz\x04data\x03\0z\x04\0\x05crc32\x01\x0e\x03\0\x1d\
-pumphouse:native/hashes@1.0.0\x05\x04\x01B\x07\x01m\x09\x08protocol\x08username\x08\
-password\x04host\x08hostname\x04port\x08pathname\x06search\x04hash\x04\0\x04part\
-\x03\0\0\x01ks\x01@\x02\x03urls\x04base\x02\0\x02\x04\0\x05parse\x01\x03\x01@\x03\
-\x03urls\x04part\x01\x05values\0\x02\x04\0\x03set\x01\x04\x03\0\x1bpumphouse:nat\
-ive/urls@1.0.0\x05\x05\x04\0\x12hostile:wasi/calls\x04\0\x0b\x0b\x01\0\x05calls\x03\
-\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-\
-bindgen-rust\x060.61.1";
+pumphouse:native/hashes@1.0.0\x05\x05\x02\x03\0\x04\x09algorithm\x01B\x0c\x02\x03\
+\x02\x01\x06\x04\0\x09algorithm\x03\0\0\x01p}\x01o\x02\x02\x02\x01j\x01\x03\x01s\
+\x01@\x05\x09algorithm\x01\x08password\x02\x05input\x02\x03sum\x02\x06rounds}\0\x04\
+\x04\0\x0dpbkdf2-rounds\x01\x05\x01@\x02\x05block\x02\x05other\x02\0\x02\x04\0\x0a\
+scrypt-mix\x01\x06\x01j\x01\x02\x01s\x01@\x05\x09algorithm\x01\x06secret\x02\x04\
+salt\x02\x04info\x02\x06length{\0\x07\x04\0\x04hkdf\x01\x08\x03\0%pumphouse:nati\
+ve/key-derivation@1.0.0\x05\x07\x01B\x07\x01m\x09\x08protocol\x08username\x08pas\
+sword\x04host\x08hostname\x04port\x08pathname\x06search\x04hash\x04\0\x04part\x03\
+\0\0\x01ks\x01@\x02\x03urls\x04base\x02\0\x02\x04\0\x05parse\x01\x03\x01@\x03\x03\
+urls\x04part\x01\x05values\0\x02\x04\0\x03set\x01\x04\x03\0\x1bpumphouse:native/\
+urls@1.0.0\x05\x08\x04\0\x12hostile:wasi/calls\x04\0\x0b\x0b\x01\0\x05calls\x03\0\
+\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bi\
+ndgen-rust\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

@@ -13,7 +13,7 @@
 //! | `memory` | allocates until it gets no more |
 //! | `fill-files` | writes temporary files until it can't, and returns that error |
 //! | `move-files` | moves a folder with many files forever |
-//! | `native-calls` | lets the host hash data and parse URLs forever, with the largest input that it takes |
+//! | `native-calls` | lets the host hash, encrypt and parse URLs forever, with the largest input that it takes |
 //! | `native-input` | asks the host to hash almost a mebibyte in one call |
 //! | `hashers` | starts five million hashes in the host |
 //! | `timers` | creates five million timers, each of which takes memory of the host |

@@ -2,7 +2,9 @@
 
 use std::hint::black_box;
 
+use crate::bindings::pumphouse::native::aes::{self, Mode};
 use crate::bindings::pumphouse::native::hashes::{Algorithm, Hasher, digest};
+use crate::bindings::pumphouse::native::key_derivation::{pbkdf2_rounds, scrypt_mix};
 use crate::bindings::pumphouse::native::urls::parse;
 
 pub(crate) fn call_forever() {
@@ -11,6 +13,11 @@ pub(crate) fn call_forever() {
     let international: String = ('\u{4e00}'..).take(10_000).collect();
     loop {
         drop(black_box(digest(Algorithm::Sha512, Some(&data), &data)));
+        drop(black_box(pbkdf2_rounds(Algorithm::Sha512, &data, &data, &data, u8::MAX)));
+        black_box(scrypt_mix(&data, &data));
+        if let Ok(cipher) = aes::start(Mode::Gcm, true, &[0; 32], &data, &data) {
+            drop(black_box(aes::update(&cipher, &data)));
+        }
         black_box(parse(&nested, None));
         black_box(parse(&format!("http://{international}"), None));
     }

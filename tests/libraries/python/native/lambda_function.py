@@ -19,6 +19,7 @@ import pydantic
 import pydantic.v1
 from aws_lambda_powertools.utilities.parser import envelopes, event_parser
 from aws_lambda_powertools.utilities.parser.models import SqsModel
+from cryptography.fernet import Fernet
 
 raises = TestCase().assertRaisesRegex
 
@@ -103,6 +104,14 @@ def use_jsonschema(event, context):
     jsonschema.validate([1, 2], schema)
     with raises(jsonschema.ValidationError, "0 is less than the minimum"):
         jsonschema.validate([1, 0], schema)
+
+
+def use_cryptography(event, context):
+    fernet = Fernet(Fernet.generate_key())
+    assert fernet.decrypt(fernet.encrypt(b"order 7")) == b"order 7"
+    # Other libraries take their fallbacks because of this.
+    with raises(ImportError, ""):
+        import cryptography.hazmat.primitives.serialization  # noqa: F401
 
 
 def use_pyjwt_crypto(event, context):

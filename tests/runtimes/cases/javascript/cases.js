@@ -1,5 +1,7 @@
+export * as async from "./cases/async.js";
 export * as concurrency from "./cases/concurrency.js";
 export * as cryptography from "./cases/cryptography.js";
+export * as encryption from "./cases/encryption.js";
 export * as files from "./cases/files.js";
 export * as http from "./cases/http.js";
 export * as language from "./cases/language.js";

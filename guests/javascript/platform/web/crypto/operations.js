@@ -1,5 +1,4 @@
-// Signatures and encryption, for both node:crypto and crypto.subtle.
-import aes from "pumphouse:native/aes-gcm@1.0.0";
+// Signatures, for both node:crypto and crypto.subtle.
 import signatures from "pumphouse:native/signatures@1.0.0";
 
 import { throwIfBuilding } from "../../../engine/snapshot.js";
@@ -8,18 +7,16 @@ import { readSequence, withoutLeadingZeros, writeNumbers } from "./der.js";
 import { CURVES, privateBytes, publicBytes } from "./keys.js";
 
 const MAX_KEY_BYTES = 8 * 1024;
-/** AES-GCM appends a tag to the encrypted data, which proves that it wasn't changed. */
-export const TAG_BYTES = 16;
 
 /** Takes the same time wherever the bytes differ, so that an attacker can't guess a signature byte by byte. */
 export const areEqual = (a, b) =>
   a.length === b.length && a.reduce((difference, byte, at) => difference | (byte ^ b[at]), 0) === 0;
 
 /** For larger input, the host would end the instance. This throws an error that the handler can catch. */
-function checkSizes(max, ...inputs) {
+export function checkSizes(max, ...inputs) {
   throwIfBuilding();
   if (inputs.some((bytes) => bytes.length > max))
-    throw new RangeError(`signing and encrypting take at most ${max / 1024} KiB`);
+    throw new RangeError(`this input to a cryptographic function may have at most ${max / 1024} KiB`);
 }
 
 /** Returns the host's name, such as "rs256": "es" is ECDSA, "ps" is RSA with the padding PSS, and "rs" is plain RSA. */
@@ -69,15 +66,4 @@ function fromDerSignature(signature, size) {
   } catch {
     // It's malformed.
   }
-}
-
-export function encrypt(key, nonce, associated, data) {
-  // Leaves room for the tag, so that the result can be decrypted.
-  checkSizes(MAX_NATIVE_BYTES, key, nonce, associated, { length: data.length + TAG_BYTES });
-  return aes.encrypt(key, nonce, associated, data);
-}
-
-export function decrypt(key, nonce, associated, data) {
-  checkSizes(MAX_NATIVE_BYTES, key, nonce, associated, data);
-  return aes.decrypt(key, nonce, associated, data);
 }

@@ -1,20 +1,30 @@
-// crypto.subtle: hashes, HMAC, PBKDF2, signatures with RSA and ECDSA, and AES-GCM.
+// crypto.subtle: hashes, HMAC, PBKDF2, HKDF, signatures with RSA and ECDSA, and AES.
 import { fillRandom } from "../random.js";
-import { toBytes } from "../text.js";
+import { concat, toBytes } from "../text.js";
+import { Aes, BLOCK_BYTES } from "./aes.js";
 import { Hasher, hashName } from "./hash.js";
+import { hkdf, pbkdf2 } from "./key-derivation.js";
 import { createSecretKey, fromDer, fromJwk, fromPoint, numbersOf, publicBytes } from "./keys.js";
 import * as operations from "./operations.js";
-import { pbkdf2 } from "./passwords.js";
 
 /** The supported algorithms, with the kind of key that each needs. */
 const ALGORITHMS = {
   HMAC: "secret",
   PBKDF2: "secret",
+  HKDF: "secret",
+  "AES-CBC": "secret",
+  "AES-CTR": "secret",
   "AES-GCM": "secret",
   "RSASSA-PKCS1-v1_5": "rsa",
   "RSA-PSS": "rsa",
   ECDSA: "ec",
 };
+
+const AES_KEY_BYTES = [16, 24, 32];
+const TAG_BITS = [32, 64, 96, 104, 112, 120, 128];
+
+const isAes = (name) => name.startsWith("AES-");
+const derivesKeys = (name) => name === "PBKDF2" || name === "HKDF";
 
 function unsupported(what) {
   throw new DOMException(
@@ -40,13 +50,13 @@ export class CryptoKey {
     const fits =
       (key.asymmetricKeyType ?? "secret") === ALGORITHMS[name] &&
       key.curve === (name === "ECDSA" ? algorithm.namedCurve : undefined);
-    if (!fits || key.symmetricKeySize === 0) throw new DOMException(`the key isn't one for ${name}`, "DataError");
+    const hasValidSize = isAes(name) ? AES_KEY_BYTES.includes(key.symmetricKeySize) : key.symmetricKeySize !== 0;
+    if (!fits || !hasValidSize) throw new DOMException(`the key isn't one for ${name}`, "DataError");
 
     this.#key = key;
     Object.assign(this, { type: key.type, extractable, usages: [...usages], algorithm: { name } });
-    if (name === "PBKDF2") return;
-    if (name !== "AES-GCM" && name !== "ECDSA")
-      this.algorithm.hash = { name: hashOf(algorithm.hash).replace("sha", "SHA-") };
+    if (derivesKeys(name)) return;
+    if (!isAes(name) && name !== "ECDSA") this.algorithm.hash = { name: hashOf(algorithm.hash).replace("sha", "SHA-") };
     if (key.type === "secret") this.algorithm.length = key.symmetricKeySize * 8;
     else if (key.curve) this.algorithm.namedCurve = key.curve;
     else Object.assign(this.algorithm, key.asymmetricKeyDetails, { publicExponent: numbersOf(key).e.slice() });
@@ -67,7 +77,7 @@ export class CryptoKey {
  */
 function checkedKey(key, algorithm, usage) {
   const { name } = key.algorithm;
-  if (name !== findName(algorithm) || !key.usages.includes(usage) || (name === "AES-GCM") !== usage.endsWith("crypt")) {
+  if (name !== findName(algorithm) || !key.usages.includes(usage) || isAes(name) !== usage.endsWith("crypt")) {
     throw new DOMException(`the key can't ${usage} with ${nameOf(algorithm)}`, "InvalidAccessError");
   }
   return keyOf(key);
@@ -85,20 +95,51 @@ function signingOptions(algorithm, key) {
 
 function crypt(usage, algorithm, key, data) {
   const secret = numbersOf(checkedKey(key, algorithm, usage)).k;
-  if ((algorithm.tagLength ?? 128) !== 128) unsupported("a tag of less than 128 bits");
+  const mode = key.algorithm.name.slice("AES-".length).toLowerCase();
+  const [input, iv] = [toBytes(data), toBytes(mode === "ctr" ? algorithm.counter : algorithm.iv)];
+  const associated = mode === "gcm" ? toBytes(algorithm.additionalData ?? new Uint8Array()) : undefined;
+  if (mode === "ctr") checkCounter(iv, algorithm.length, input.length);
+
   try {
-    return toBuffer(
-      operations[usage](
-        secret,
-        toBytes(algorithm.iv),
-        toBytes(algorithm.additionalData ?? new Uint8Array()),
-        toBytes(data),
-      ),
-    );
+    // GCM's tag follows the encrypted data.
+    const tagBytes = mode === "gcm" ? tagBytesOf(algorithm) : 0;
+    const aes = new Aes(mode, usage === "encrypt", secret, iv, associated);
+    if (usage === "encrypt") return toBuffer(concat([aes.update(input), aes.finish(), aes.tag.subarray(0, tagBytes)]));
+
+    const end = input.length - tagBytes;
+    if (end < 0) throw new Error("the data is shorter than its tag");
+    return toBuffer(concat([aes.update(input.subarray(0, end)), aes.finish(input.subarray(end))]));
   } catch (error) {
-    throw error.payload ? new DOMException(error.payload, "OperationError") : error;
+    throw new DOMException(error.payload ?? error.message, "OperationError");
   }
 }
+
+function tagBytesOf({ tagLength = 128 }) {
+  if (!TAG_BITS.includes(tagLength)) throw new Error(`tagLength must be one of ${TAG_BITS.join(", ")}`);
+  return tagLength / 8;
+}
+
+/** Only the counter's lowest `bits` may change. The host counts with all, which is the same unless those overflow. */
+function checkCounter(counter, bits, dataLength) {
+  if (!(bits >= 1 && bits <= 128))
+    throw new DOMException("the counter's length must be from 1 to 128", "OperationError");
+  const first = BigInt.asUintN(bits, BigInt(`0x0${counter.toHex()}`));
+  const blocks = BigInt(Math.ceil(dataLength / BLOCK_BYTES));
+  if (bits < 128 && first + blocks > 1n << BigInt(bits)) unsupported("a counter that overflows");
+}
+
+function derive(usage, algorithm, key, bits) {
+  const name = findName(algorithm);
+  if (!derivesKeys(name)) unsupported(`${usage}() with ${name}`);
+  const secret = numbersOf(checkedKey(key, algorithm, usage)).k;
+  const [hash, salt] = [hashOf(algorithm.hash), toBytes(algorithm.salt)];
+  return name === "HKDF"
+    ? hkdf(hash, secret, salt, toBytes(algorithm.info), bits / 8)
+    : pbkdf2(hash, secret, salt, algorithm.iterations, bits / 8);
+}
+
+/** In bits. For HMAC, the default is the size of the blocks that the hash works on. */
+const keyLengthOf = (algorithm) => algorithm.length ?? (/384|512/.test(hashOf(algorithm.hash)) ? 1024 : 512);
 
 function readKey(format, data, algorithm) {
   if (format === "jwk") return fromJwk(data);
@@ -124,15 +165,15 @@ export const subtle = {
 
   async generateKey(algorithm, extractable, usages) {
     if (ALGORITHMS[findName(algorithm)] !== "secret") unsupported("generating a pair of keys");
-    // For HMAC, the default length is the size of the blocks that the hash works on.
-    const bits = algorithm.length ?? (/384|512/.test(hashOf(algorithm.hash)) ? 1024 : 512);
-    return new CryptoKey(createSecretKey(fillRandom(new Uint8Array(bits / 8))), algorithm, extractable, usages);
+    const bytes = fillRandom(new Uint8Array(keyLengthOf(algorithm) / 8));
+    return new CryptoKey(createSecretKey(bytes), algorithm, extractable, usages);
   },
 
-  async deriveBits(algorithm, key, bits) {
-    if (findName(algorithm) !== "PBKDF2") unsupported(`deriveBits() with ${nameOf(algorithm)}`);
-    const password = numbersOf(checkedKey(key, algorithm, "deriveBits")).k;
-    return toBuffer(pbkdf2(hashOf(algorithm.hash), password, toBytes(algorithm.salt), algorithm.iterations, bits / 8));
+  deriveBits: async (algorithm, key, bits) => toBuffer(derive("deriveBits", algorithm, key, bits)),
+
+  async deriveKey(algorithm, key, derivedAlgorithm, extractable, usages) {
+    const bytes = derive("deriveKey", algorithm, key, keyLengthOf(derivedAlgorithm));
+    return new CryptoKey(createSecretKey(bytes), derivedAlgorithm, extractable, usages);
   },
 
   async sign(algorithm, key, data) {
@@ -149,4 +190,4 @@ export const subtle = {
   },
 };
 
-for (const name of ["deriveKey", "wrapKey", "unwrapKey"]) subtle[name] = async () => unsupported(`${name}()`);
+for (const name of ["wrapKey", "unwrapKey"]) subtle[name] = async () => unsupported(`${name}()`);

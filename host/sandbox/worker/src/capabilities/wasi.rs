@@ -20,6 +20,9 @@ const MAX_RANDOM_BYTES: u64 = 64 * 1024;
 const WRITE_CHUNK: usize = 64 * 1024;
 /// A finer clock would let a guest time the processor's caches and spy on other guests.
 const CLOCK_RESOLUTION: Duration = Duration::from_millis(1);
+/// The monotonic clock of a new instance. A machine's clock counts from its boot, so code takes zero
+/// for "long ago". guests/python/engine/recorder.py has the same value.
+const CLOCK_START: Duration = Duration::from_hours(7 * 24);
 
 pub(super) const CAPABILITY: Capability = Capability {
     names: &["wasi:cli", "wasi:clocks", "wasi:io", "wasi:random", "wasi:sockets"],
@@ -130,9 +133,8 @@ impl HostMonotonicClock for CoarseClocks {
         as_nanos(CLOCK_RESOLUTION)
     }
 
-    /// Starts at 1 ms: Go's runtime exits if the clock reads zero.
     fn now(&self) -> u64 {
-        as_nanos(truncate_to_millis(self.started.elapsed()) + CLOCK_RESOLUTION)
+        as_nanos(truncate_to_millis(self.started.elapsed()) + CLOCK_START)
     }
 }
 

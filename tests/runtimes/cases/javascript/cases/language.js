@@ -2,39 +2,7 @@
 import assert from "node:assert";
 import util from "node:util";
 
-import { collect, errorCodeOf, sleep } from "./helpers.js";
-
-export function sharesAsyncGenerator() {
-  async function* count() {
-    for (const number of [1, 2, 3, 4]) yield await sleep(1, number);
-  }
-  const numbers = count();
-  return Promise.all([collect(numbers), collect(numbers)]);
-}
-
-export async function awaitsInFinallyOfAsyncGenerator() {
-  const steps = [];
-  async function* readRows() {
-    try {
-      yield* ["first", "second"];
-    } finally {
-      steps.push("closing");
-      await sleep(1);
-      steps.push("closed");
-    }
-  }
-
-  for await (const row of readRows()) {
-    steps.push(row);
-    break;
-  }
-  return [...steps, "done"];
-}
-
-export function recognizesAsyncFunction() {
-  async function save() {}
-  return [save.constructor.name, save[Symbol.toStringTag], util.types.isAsyncFunction(save)];
-}
+import { errorCodeOf } from "./helpers.js";
 
 class OrderPlaced {
   static version = 2;
@@ -53,6 +21,25 @@ export const namesClassThatMentionsItself = () => OrderPlaced.create().type;
 export const readsLegacyRegExpGroup = () => (/order-(\d+)/.test("order-42") ? RegExp.$1 : "no match");
 
 export const sortsWithInconsistentComparator = () => [5, 3, 9, 1, 7, 2, 8, 4, 6].sort((a, b) => (a < b ? -1 : 0));
+
+export function sortsTiesWithInconsistentComparator() {
+  const orders = Array.from({ length: 200 }, (_, id) => ({ id, day: (id * 7) % 5 }));
+  const comparators = [(a, b) => (a.day > b.day ? 1 : -1), (a, b) => a.day > b.day, (a, b) => b.day - a.day];
+  return comparators.map((compare) => String(orders.toSorted(compare).map(({ id }) => id)));
+}
+
+export function sortsMissingItemsLast() {
+  const items = Object.assign([3, undefined, 1], { 5: 2 }).sort((a, b) => a - b);
+  return [Object.entries(items), items.length, [...Int8Array.of(2, -1, 3).sort((a, b) => b - a)]];
+}
+
+export function readsCallSites() {
+  const original = Error.prepareStackTrace;
+  Error.prepareStackTrace = (_, callSites) => callSites;
+  const [site] = new Error().stack;
+  Error.prepareStackTrace = original;
+  return [site.isEval(), typeof site.getLineNumber(), String(site).includes(site.getFileName())];
+}
 
 /** The text looks like code, and no build step may rewrite it. */
 export const keepsTemplateLiteral = () => `

@@ -100,3 +100,22 @@ export function decodesBase64Payload() {
   const encoded = btoa(encodeURIComponent(JSON.stringify({ city: "Zürich", note: "50% off" })));
   return [encoded, JSON.parse(decodeURIComponent(atob(encoded)))];
 }
+
+export function decodesOtherEncodingsInParts() {
+  const samples = { shift_jis: "93fa967b", "utf-16le": "fffe61003dd800de", "iso-8859-2": "b3f364bc" };
+  return Object.entries(samples).map(([label, hex]) => {
+    const decoder = new TextDecoder(label);
+    const parts = Array.from(Buffer.from(hex, "hex"), (byte) => decoder.decode(Buffer.of(byte), { stream: true }));
+    return [decoder.encoding, parts.join("") + decoder.decode()];
+  });
+}
+
+export function decodesLargeFileInOtherEncoding() {
+  const text = `a${"😀".repeat(100_000)}`;
+  return new TextDecoder("utf-16le").decode(Buffer.from(text, "utf16le")) === text;
+}
+
+export async function reportsInvalidBytesOfOtherEncoding() {
+  const decodeStrictly = () => new TextDecoder("utf-16le", { fatal: true }).decode(Buffer.of(1));
+  return [await errorNameOf(decodeStrictly), new TextDecoder("utf-16le").decode(Buffer.of(1))];
+}

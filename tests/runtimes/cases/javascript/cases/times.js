@@ -21,6 +21,32 @@ export function parsesHeaderDates() {
 
 export const parsesAmericanDates = () => ["03/29/2026", "March 29, 2026 3:15 PM"].map((input) => new Date(input));
 
+export function parsesDatesOfOtherSystems() {
+  const inputs = [
+    "2026-03-29 10:00:00.123456+00",
+    "2026-03-29 10:00:00 +0530",
+    "2026-03-29 10:00:00 UTC",
+    "2026/03/29 10:00",
+    "29-Mar-26",
+    "29/Mar/2026 10:00:00 -0500",
+    "Sun Mar 29 2026 10:00:00 GMT+0200 (Central European Summer Time)",
+    "Sun Mar 29 10:00:00 EDT 2026",
+    "3/29/26, 12:05 AM",
+    "0026-03-29T24:00:00Z",
+    "2026-03-29T10:00:00+05",
+    "2026-03-29 10:00:00 CET",
+    "20260329",
+    "order 7",
+  ];
+  return inputs.map((input) => String(Date.parse(input)));
+}
+
+export function createsDatesFromOtherValues() {
+  class Deadline extends Date {}
+  const values = [new Date(5), 5, new String("2026-03-29 10:00-0500"), ["2026-03-29"], { valueOf: () => 7 }, null];
+  return [values.map((value) => new Date(value)), new Deadline(5) instanceof Deadline, typeof Date(), Date.name];
+}
+
 export function detectsInvalidDates() {
   return ["", "soon", "2026-13-01", "29.03.2026", "2026-02-30"].map((input) => Number.isNaN(Date.parse(input)));
 }

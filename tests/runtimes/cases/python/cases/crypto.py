@@ -12,6 +12,10 @@ def derives_key_with_pbkdf2(message):
     return hashlib.pbkdf2_hmac("sha256", b"correct horse", b"salt of the user", 1000).hex()
 
 
+def derives_long_key_with_many_rounds(message):
+    return hashlib.pbkdf2_hmac("SHA1", bytearray(b"password"), b"salt", 2500, dklen=50).hex()
+
+
 def derives_key_with_scrypt(message):
     return hashlib.scrypt(b"correct horse", salt=b"salt of the user", n=1024, r=8, p=1, dklen=32).hex()
 

@@ -25,6 +25,12 @@ def adds_audit_handler_with_basic_config(message):
     return output.getvalue().splitlines()
 
 
+def sets_level_with_basic_config_only_once(message):
+    logging.basicConfig(level=logging.DEBUG)
+    logging.basicConfig(level=logging.ERROR)
+    return logging.root.level, len(logging.root.handlers)
+
+
 def drops_info_by_default(message):
     logger = logging.getLogger("orders")
     output = _capture(logger, logging.Formatter("%(levelname)s %(message)s"))

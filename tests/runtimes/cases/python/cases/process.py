@@ -2,9 +2,11 @@
 
 import locale
 import os
+import platform
 import socket
 import sys
 from functools import cache
+from pathlib import Path
 from urllib.request import urlopen
 
 
@@ -29,6 +31,20 @@ def rejects_missing_locale(message):
     except locale.Error:
         return "not installed"
     return "installed"
+
+
+def restores_locale(message):
+    previous = locale.setlocale(locale.LC_ALL)
+    locale.setlocale(locale.LC_ALL, "C")
+    return locale.setlocale(locale.LC_ALL, previous) == previous
+
+
+def has_one_host_name(message):
+    return socket.gethostname() == platform.node() == os.uname().nodename
+
+
+def looks_for_settings_in_home_folder(message):
+    return (Path.home() / ".orders.toml").exists(), Path("~/.orders.toml").expanduser().parent == Path.home()
 
 
 def recurses_through_cache(message):

@@ -12,6 +12,11 @@ def formats_hour_without_zero(message):
     return datetime(2026, 3, 29, 15, 4).strftime("%l:%M %p")
 
 
+def formats_with_flags_of_linux(message):
+    formats = ["%k|%P|%-d|%_m|%-l|%e", "%^a %^B %#p", "%10Y|%5d|%-5d|%8b", "%Q|100%%|%Ey|%Od", "%-H:%M:%S.%f"]
+    return [datetime(2026, 3, 9, 5, 4).strftime(text) for text in formats]
+
+
 def refreshes_first_time_by_monotonic_clock(message):
     """The clock starts when the machine boots. The interval is short, so that a new machine has passed it too."""
     last_refresh = 0

@@ -8,17 +8,23 @@ use super::wit::hashes::{Algorithm, Host, HostHasher};
 use super::{Hasher, MAX_INPUT_BYTES, check_sizes};
 use crate::guest::Guest;
 
+pub(super) fn hmac_algorithm(algorithm: Algorithm) -> Result<hmac::Algorithm, String> {
+    Ok(match algorithm {
+        Algorithm::Md5 => return Err("HMAC with MD5 isn't supported".into()),
+        Algorithm::Sha1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+        Algorithm::Sha256 => hmac::HMAC_SHA256,
+        Algorithm::Sha384 => hmac::HMAC_SHA384,
+        Algorithm::Sha512 => hmac::HMAC_SHA512,
+    })
+}
+
 impl Hasher {
     fn new(algorithm: Algorithm, key: Option<&[u8]>) -> Result<Self, String> {
-        let algorithm = match algorithm {
-            Algorithm::Md5 if key.is_some() => return Err("HMAC with MD5 isn't supported".into()),
-            Algorithm::Md5 => return Ok(Self::Md5(Md5::new())),
-            Algorithm::Sha1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
-            Algorithm::Sha256 => hmac::HMAC_SHA256,
-            Algorithm::Sha384 => hmac::HMAC_SHA384,
-            Algorithm::Sha512 => hmac::HMAC_SHA512,
-        };
+        if algorithm == Algorithm::Md5 && key.is_none() {
+            return Ok(Self::Md5(Md5::new()));
+        }
 
+        let algorithm = hmac_algorithm(algorithm)?;
         Ok(match key {
             Some(key) => {
                 Self::Hmac(hmac::Context::with_key(&hmac::Key::new(algorithm, key)).into())

@@ -1,9 +1,10 @@
-//! Work that is too slow in an interpreter: text, URLs, hashes, signatures and encryption.
+//! Work that is too slow in an interpreter: text, URLs, hashes, keys, signatures and encryption.
 //!
 //! A tick can't interrupt these functions, so each one limits the size of its input.
 
-mod aes_gcm;
+mod aes;
 mod hashes;
+mod key_derivation;
 mod signatures;
 mod text;
 mod urls;
@@ -56,4 +57,11 @@ fn check_sizes(inputs: &[&[u8]], max: usize) -> wasmtime::Result<()> {
         return Err(InputTooLarge { max_kib: max / 1024 }.into());
     }
     Ok(())
+}
+
+/// Changes as many bytes as both have.
+fn xor(target: &mut [u8], other: &[u8]) {
+    for (byte, other) in target.iter_mut().zip(other) {
+        *byte ^= other;
+    }
 }

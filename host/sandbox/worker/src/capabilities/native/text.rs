@@ -1,4 +1,6 @@
-//! UTF-8. The component model does most of the work, when it passes a string.
+//! Text encodings. For UTF-8, the component model does most of the work, when it passes a string.
+
+use encoding_rs::{DecoderResult, Encoding, ISO_2022_JP};
 
 use super::{MAX_INPUT_BYTES, check_sizes, wit};
 use crate::guest::Guest;
@@ -16,5 +18,71 @@ impl wit::text::Host for Guest {
             Err(_) if strict => None,
             Err(error) => Some(String::from_utf8_lossy(error.as_bytes()).into_owned()),
         })
+    }
+
+    fn find_encoding(&mut self, label: String) -> wasmtime::Result<Option<String>> {
+        check_sizes(&[label.as_bytes()], MAX_INPUT_BYTES)?;
+        Ok(find_encoding(&label).map(|encoding| encoding.name().to_ascii_lowercase()))
+    }
+
+    fn decode_part(
+        &mut self,
+        encoding: String,
+        bytes: Vec<u8>,
+        strict: bool,
+        is_last: bool,
+    ) -> wasmtime::Result<Option<(String, u8)>> {
+        check_sizes(&[encoding.as_bytes(), &bytes], MAX_INPUT_BYTES)?;
+        Ok(find_encoding(&encoding).and_then(|it| decode_part(it, &bytes, strict, is_last)))
+    }
+}
+
+fn find_encoding(label: &str) -> Option<&'static Encoding> {
+    Encoding::for_label_no_replacement(label.as_bytes()).filter(|it| *it != ISO_2022_JP)
+}
+
+fn decode_part(
+    encoding: &'static Encoding,
+    bytes: &[u8],
+    is_strict: bool,
+    is_last: bool,
+) -> Option<(String, u8)> {
+    let mut decoder = encoding.new_decoder_without_bom_handling();
+    let mut text = String::with_capacity(decoder.max_utf8_buffer_length(bytes.len())?);
+    let (_, _, has_errors) = decoder.decode_to_string(bytes, &mut text, is_last);
+    if is_strict && has_errors {
+        return None;
+    }
+    if is_last {
+        return Some((text, 0));
+    }
+
+    // At the end of its input, the decoder reports the bytes that it still holds as malformed.
+    text.reserve(decoder.max_utf8_buffer_length(0)?);
+    match decoder.decode_to_string_without_replacement(&[], &mut text, true) {
+        (DecoderResult::Malformed(length, after), _) => Some((text, length + after)),
+        _ => Some((text, 0)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_may_end_within_any_character() {
+        let text = "a日本😀b";
+        let utf_16 = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+        let gb_18030 = encoding_rs::GB18030.encode(text).0.into_owned();
+
+        for (label, bytes) in [("utf-16le", utf_16), ("gb18030", gb_18030)] {
+            let encoding = find_encoding(label).unwrap();
+            for end in 0..bytes.len() {
+                let (first, held) = decode_part(encoding, &bytes[..end], true, false).unwrap();
+                let rest = &bytes[end - usize::from(held)..];
+                let (second, _) = decode_part(encoding, rest, true, true).unwrap();
+                assert_eq!(first + &second, text, "{label}, split at {end}");
+            }
+        }
     }
 }

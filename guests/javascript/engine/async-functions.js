@@ -1,0 +1,92 @@
+// The build turns `async` functions into plain ones (see ../build/lowering.js). This file hides that from code that
+// asks for a function's kind, and refuses the `async` functions that the build never saw.
+//
+// Libraries such as `async` ask before they decide whether to pass a callback or to await the result.
+
+// The build doesn't rewrite code in a string, so these are the engine's prototypes of such functions.
+const NATIVE_ASYNC_FUNCTION = Object.getPrototypeOf((0, eval)("(async function () {})"));
+export const NATIVE_ASYNC_GENERATOR = Object.getPrototypeOf((0, eval)("(async function* () {})"));
+
+const { bind, toString } = Function.prototype;
+
+/** We look for a function's first statement only this far into its text. */
+const MAX_HEAD_LENGTH = 1000;
+const STRINGS = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g;
+const INNERMOST_BRACKETS = /\([^()]*\)|\[[^[\]]*\]/g;
+/** A function's text up to its only expression, without strings and brackets: `function save { return` or `=>`. */
+const ONLY_HEAD = /^[^{}(=]*(?:=>|\{[\s;]*return)\s*$/;
+
+/** Caches the results of `readKind`, because getting a function's text copies all of it. */
+const kinds = new WeakMap();
+
+/** Returns the prototype that a function would have had without the build's rewriting. */
+function kindOf(value) {
+  if (typeof value !== "function") return Function.prototype;
+  if (!kinds.has(value)) kinds.set(value, readKind(toString.call(value)));
+  return kinds.get(value);
+}
+
+/** A rewritten function does nothing but call `__async` or `__asyncGenerator`. */
+function readKind(text) {
+  const end = text.indexOf("__async");
+  if (end < 0 || end > MAX_HEAD_LENGTH) return Function.prototype;
+
+  let head = text.slice(0, end).replace(STRINGS, "");
+  while (head.search(INNERMOST_BRACKETS) >= 0) head = head.replace(INNERMOST_BRACKETS, "");
+  if (!ONLY_HEAD.test(head)) return Function.prototype;
+
+  if (text.startsWith("__async(", end)) return NATIVE_ASYNC_FUNCTION;
+  return text.startsWith("__asyncGenerator(", end) ? NATIVE_ASYNC_GENERATOR : Function.prototype;
+}
+
+/** Lets every function inherit a property that depends on its kind. */
+function defineByKind(key) {
+  const plainValue = Function.prototype[key];
+  Object.defineProperty(Function.prototype, key, {
+    configurable: true,
+    get() {
+      const kind = kindOf(this);
+      return kind === Function.prototype ? plainValue : kind[key];
+    },
+    set(value) {
+      Object.defineProperty(this, key, { value, writable: true, configurable: true });
+    },
+  });
+}
+
+export function imitateAsyncFunctions() {
+  defineByKind("constructor");
+  defineByKind(Symbol.toStringTag);
+
+  // A bound function has no text, so it gets the prototype itself, as in Node.
+  Function.prototype.bind = function (...values) {
+    const [bound, kind] = [Reflect.apply(bind, this, values), kindOf(this)];
+    return kind === Function.prototype ? bound : Object.setPrototypeOf(bound, kind);
+  };
+}
+
+function refuseNativeAsync() {
+  throw new TypeError(
+    "async code from eval() or new Function() isn't supported; put it in a file, or make it synchronous",
+  );
+}
+
+/** The engine's promises never call back during a call from the host. Waiting for one would last until the deadline. */
+export function refuseNativePromises(NativePromise) {
+  NativePromise.prototype.then = refuseNativeAsync;
+
+  for (const kind of [NATIVE_ASYNC_FUNCTION, NATIVE_ASYNC_GENERATOR]) {
+    const isInstance = (value) => kindOf(value) === kind || Object.prototype.isPrototypeOf.call(kind, value);
+    const constructor = Object.defineProperties(
+      function () {
+        refuseNativeAsync();
+      },
+      {
+        name: { value: kind[Symbol.toStringTag] },
+        prototype: { value: kind },
+        [Symbol.hasInstance]: { value: isInstance },
+      },
+    );
+    Object.defineProperty(kind, "constructor", { value: constructor });
+  }
+}

@@ -1,0 +1,169 @@
+// Runs `async` generators. The build has turned each into a plain generator (see ../build/lowering.js), which yields:
+//
+//   an `Await`      for `await`; esbuild defines that class in each bundle, with the awaited value at index 0
+//   a `Delegation`  for `yield*` with an async iterable
+//   anything else   for `yield`
+import { NATIVE_ASYNC_GENERATOR } from "./async-functions.js";
+import { Promise, fail, fulfill, pending } from "./promise.js";
+
+/** Whether the body of an async generator is on the stack. */
+let isInBody = false;
+
+/**
+ * `yield*` reads this iterator in place of an async one. Its first result is the object itself, which `yield*` passes
+ * on to our `AsyncGenerator`. That class reads the async iterator, and then ends the `yield*` with a second call.
+ */
+class Delegation {
+  done = false;
+  #hasStarted = false;
+
+  constructor(iterator) {
+    this.iterator = iterator;
+  }
+
+  /** Only the reader of a plain generator asks for this. */
+  get value() {
+    throw new TypeError("only an async generator can use yield* with an async iterable");
+  }
+
+  next(value) {
+    if (this.#hasStarted) return { value, done: true };
+    this.#hasStarted = true;
+    return this;
+  }
+
+  throw(error) {
+    throw error;
+  }
+
+  return(value) {
+    return { value, done: true };
+  }
+
+  [Symbol.iterator]() {
+    return this;
+  }
+}
+
+/** esbuild passes the operand of every `yield*` through this function, also in plain generators. */
+export function delegate(source) {
+  if (!isInBody) return source;
+  if (source[Symbol.asyncIterator] != null) return new Delegation(source[Symbol.asyncIterator]());
+  // If an item is a rejected promise, `yield*` must throw its error. An array's iterator has no `throw` for that.
+  return Array.isArray(source) ? yieldEach(source) : source;
+}
+
+function* yieldEach(items) {
+  for (const item of items) yield item;
+}
+
+class AsyncGenerator {
+  #generator;
+  #Await;
+  /** The calls of `next`, `throw` and `return` that have no result yet. Only the first is in progress. */
+  #requests = [];
+  /** The async iterator of the current `yield*`. */
+  #inner;
+
+  constructor(generator, Await) {
+    this.#generator = generator;
+    this.#Await = Await;
+  }
+
+  next(value) {
+    return this.#request("next", value);
+  }
+
+  throw(error) {
+    return this.#request("throw", error);
+  }
+
+  return(value) {
+    return this.#request("return", value);
+  }
+
+  async [Symbol.asyncDispose]() {
+    await this.return();
+  }
+
+  #request(method, input) {
+    const promise = pending();
+    if (this.#requests.push({ method, input, promise }) === 1) this.#startRequest();
+    return promise;
+  }
+
+  #startRequest() {
+    const { method, input } = this.#requests[0];
+    if (method === "return") this.#await(input, (value) => this.#resume("return", value));
+    else this.#resume(method, input);
+  }
+
+  #finishRequest(settle, result) {
+    settle(this.#requests.shift().promise, result);
+    if (this.#requests.length > 0) this.#startRequest();
+  }
+
+  /** An error continues the generator by throwing in it. */
+  #await(value, onValue) {
+    Promise.resolve(value).then(onValue, (error) => this.#resume("throw", error));
+  }
+
+  #resume(method, input) {
+    if (this.#inner) return this.#resumeInner(method, input);
+
+    let step;
+    try {
+      step = runBody(this.#generator, method, input);
+    } catch (error) {
+      return this.#finishRequest(fail, error);
+    }
+
+    if (step instanceof Delegation) {
+      this.#inner = step.iterator;
+      return this.#resumeInner("next", undefined);
+    }
+    const { value, done } = step;
+    if (value instanceof this.#Await) this.#await(value[0], (result) => this.#resume("next", result));
+    else if (done && value === undefined) this.#finishRequest(fulfill, step);
+    else this.#await(value, (value) => this.#finishRequest(fulfill, { value, done }));
+  }
+
+  /** Passes a request to the iterator of `yield*`. Our own generator continues when that one has ended. */
+  async #resumeInner(method, input) {
+    const inner = this.#inner;
+    let done, value;
+    try {
+      if (method === "throw" && inner.throw == null) {
+        await inner.return?.();
+        throw new TypeError("the iterator has no method throw()");
+      }
+      const step =
+        method === "return" && inner.return == null ? { done: true, value: input } : await inner[method](input);
+      if (Object(step) !== step) throw new TypeError("an iterator's result must be an object");
+      ({ done, value } = step);
+    } catch (error) {
+      this.#inner = undefined;
+      return this.#resume("throw", error);
+    }
+
+    if (!done) return this.#finishRequest(fulfill, { value, done: false });
+    this.#inner = undefined;
+    this.#resume(method === "return" ? "return" : "next", value);
+  }
+}
+// We inherit `Symbol.asyncIterator` and `Symbol.toStringTag` from the engine's class.
+Object.setPrototypeOf(AsyncGenerator.prototype, NATIVE_ASYNC_GENERATOR.prototype);
+
+function runBody(generator, method, input) {
+  const wasInBody = isInBody;
+  isInBody = true;
+  try {
+    return generator[method](input);
+  } finally {
+    isInBody = wasInBody;
+  }
+}
+
+/** Calls an `async` generator function. The first three arguments are those of `runAsync` in promise.js. */
+export const runAsyncGenerator = (receiver, values, body, Await) =>
+  new AsyncGenerator(body.apply(receiver, values), Await);

@@ -1,0 +1,30 @@
+// Adds the parts of V8's errors that libraries rely on. engine/stack.js translates the text of `error.stack`.
+
+// With `Error.prepareStackTrace`, code gets the stack as objects (https://v8.dev/docs/stack-trace-api). QuickJS has
+// their function and place, but not these methods. Express reads them while it loads, for its deprecation warnings.
+Error.prepareStackTrace = (_, callSites) => callSites;
+const callSite = Object.getPrototypeOf(new Error().stack[0]);
+Error.prepareStackTrace = undefined;
+
+Object.assign(callSite, {
+  getEvalOrigin: () => undefined,
+  getMethodName: () => null,
+  getThis: () => undefined,
+  getTypeName: () => null,
+  isAsync: () => false,
+  isConstructor: () => false,
+  isEval: () => false,
+  isToplevel: () => true,
+  toString() {
+    const place = `${this.getFileName()}:${this.getLineNumber()}:${this.getColumnNumber()}`;
+    return `${this.getFunctionName() ?? "<anonymous>"} (${place})`;
+  },
+});
+
+// In QuickJS, an error inherits `stack`. Loggers that serialize an error's own properties would leave it out.
+const { getOwnPropertyNames } = Object;
+Object.getOwnPropertyNames = function (object) {
+  if (Error.isError(object) && !Object.hasOwn(object, "stack"))
+    Reflect.defineProperty(object, "stack", { value: object.stack, writable: true, configurable: true });
+  return getOwnPropertyNames(object);
+};
