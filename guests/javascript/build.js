@@ -8,6 +8,8 @@
 //
 // So a change to the handler's own code needs no new snapshot. engine/main.js describes what runs in the component.
 //
+// The command lists the project's files that it will add in WORK/own-files.txt, and reads WORK/package-sizes.json.
+//
 // The steps are in build/:
 //
 //   install.js   installs our tools and the project's packages
@@ -15,11 +17,14 @@
 //   handler.js   bundles the project's own code with esbuild; refusals.js names the imports that can't work
 //   snapshot.js  bundles the runtime and the libraries, and lets componentize-qjs make the snapshot
 //   sharing.js   changes the snapshot with wasm.js, so that instances can share its memory
+//   loadable.js  adds the files that code may read, or load by a computed name
+//   intl.js      adds the code and the data for `Intl`
 //
-// Both bundling steps use lowering.js, which replaces `async`, places.js, which writes tables for stack traces, and
-// unusable.js and optional.js, which let some imports fail only when they run. libraries.js reads the entries in
-// libraries/, patches.js applies their patches, and patch-check.js fails if a needed one doesn't fit. umd.js handles
-// an old module format.
+// Both bundling steps use lowering.js, which replaces `async`, scope.js, which gives each file its own `require` and
+// `__dirname`, places.js, which writes tables for stack traces, and unusable.js and optional.js, which let some imports
+// fail only when they run. libraries.js reads the entries in libraries/, patches.js applies their patches, and
+// patch-check.js fails if a needed one doesn't fit. umd.js handles an old module format, and decorators.js an option
+// of TypeScript.
 import { BuildError } from "./build/errors.js";
 import {
   installDependencies,
@@ -39,11 +44,17 @@ try {
 
   // These import esbuild, so they can't be loaded before `installTools` has run.
   const { findEntry } = await import("./build/entry.js");
-  const { bundleHandler } = await import("./build/handler.js");
+  const { bundleHandler, writeHandler } = await import("./build/handler.js");
+  const { updateIntl } = await import("./build/intl.js");
   const { updateSnapshot } = await import("./build/snapshot.js");
 
   const found = await findEntry(project, entry);
-  const bundle = async () => updateSnapshot(project, work, await bundleHandler(project, work, found));
+  async function bundle() {
+    const handler = await bundleHandler(project, work, found);
+    const libraries = await updateSnapshot(project, work, handler);
+    const intlUse = await writeHandler(project, work, found, handler, libraries);
+    await updateIntl(work, [intlUse, libraries.intlUse]);
+  }
   await bundle().catch((error) => {
     // Projects that bundle their code may list all packages in `devDependencies`.
     if (!error.unresolved?.some((name) => isMissingDevDependency(project, name))) throw error;

@@ -48,6 +48,9 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
         "signature_type": code.signature_type,
         "own_modules": sorted(code.own_modules),
     }
+    # Libraries such as dynaconf look for settings next to the first file on the stack, which is one of the runtime's.
+    (files / "1/pumphouse_runtime/engine").mkdir(parents=True, exist_ok=True)
+    (files / "1/pumphouse_runtime/engine/.keep").touch()
     (files / ".entry.json").write_text(json.dumps(entry_file))
 
     # The project's copy of the package `pumphouse` is only for its tests and its editor.

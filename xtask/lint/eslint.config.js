@@ -9,7 +9,7 @@ export default [
   { files: ["host/admin/ui/**", "tests/browser/**"], languageOptions: { globals: globals.browser } },
   {
     files: ["guests/javascript/**"],
-    languageOptions: { globals: { __cqjs: "readonly", __require_external: "readonly" } },
+    languageOptions: { globals: { __cqjs: "readonly", __require_external: "readonly", __require_in: "readonly" } },
   },
   // The number of a function's parameters decides how the runtime calls it, so some must stay although they are unused.
   { rules: { "no-unused-vars": ["error", { argsIgnorePattern: "^_" }] } },

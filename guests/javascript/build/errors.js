@@ -4,6 +4,8 @@
 export class BuildError extends Error {
   /** The imports that weren't found, if that is the problem. */
   unresolved = [];
+  /** The `file` and `line` of each of esbuild's errors. */
+  locations = [];
 }
 
 /** Returns the import that an error of esbuild is about, if it wasn't found. */
@@ -26,5 +28,6 @@ export function explainFailure(failure) {
 
   const errors = failure.errors.filter((error, at, all) => all.findIndex(({ text }) => text === error.text) === at);
   const unresolved = errors.map(unresolvedName).filter(Boolean);
-  throw Object.assign(new BuildError(errors.map(advise).join("\n")), { unresolved });
+  const locations = failure.errors.flatMap(({ location }) => location ?? []);
+  throw Object.assign(new BuildError(errors.map(advise).join("\n")), { unresolved, locations });
 }

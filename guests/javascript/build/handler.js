@@ -3,16 +3,24 @@ import fs from "node:fs";
 import { SourceMap, isBuiltin } from "node:module";
 import path from "node:path";
 
-import { transform } from "esbuild";
+import { build, transform } from "esbuild";
 
+import { compileDecorators } from "./decorators.js";
 import { describe, explainFailure } from "./errors.js";
-import { installProvided, providedModules, readTsconfig } from "./install.js";
+import { installProvided, providedModules } from "./install.js";
+import { findIntlUse } from "./intl.js";
 import { isReplaced } from "./libraries.js";
-import { LOWERING, finishLowering } from "./lowering.js";
-import { buildWithComputedImports, readSource } from "./optional.js";
+import { copyPath, copyProjectModules, findNames, isCode, listDependencies } from "./loadable.js";
+import { LOWERING, finishLowering, registerModules } from "./lowering.js";
 import { writePlaces } from "./places.js";
 import { refuseModule, refusePackage } from "./refusals.js";
+import { createScopes, instancePath } from "./scope.js";
 import { failing, failingImports, isGuarded } from "./unusable.js";
+
+const USE_STRICT = /^(#!.*)?(\s|\/\*[^]*?\*\/|\/\/.*\n)*["']use strict["']/;
+
+/** The name of the module that `projectLoaders` generates. */
+const LOADERS = "generated:loaders";
 
 /** Options that let esbuild resolve imports as Node does. */
 export const likeNode = (project, work) => ({
@@ -24,13 +32,21 @@ export const likeNode = (project, work) => ({
   // Functions share code through a folder outside of theirs. Their zip files put it next to each function's packages,
   // so it expects to find those.
   nodePaths: [path.join(project, "node_modules"), providedModules(work)],
+  // esbuild renames classes and functions whose names collide. Code uses those names, as in `this.constructor.name`.
+  keepNames: true,
   metafile: true,
   sourcesContent: false,
   write: false,
   logLevel: "silent",
 });
 
-/** Writes the bundle. Returns a map from each library's file, relative to the project, to the code's imports of it. */
+/**
+ * Bundles the code, to find out what it needs. Returns:
+ *
+ * - `requests`, a map from each library's file, relative to the project, to the code's imports of it;
+ * - `names`, the dependencies that it may load by computed names;
+ * - `bundled`, esbuild's result, for `writeHandler`.
+ */
 export async function bundleHandler(project, work, entry) {
   let imports = { libraries: new Map(), missing: new Set() };
   let bundled = await bundle(project, work, entry, imports);
@@ -42,28 +58,88 @@ export async function bundleHandler(project, work, entry) {
     bundled = await bundle(project, work, entry, imports);
   }
   for (const warning of bundled.warnings) console.error(`warning: ${describe(warning)}`);
-  // Without the types, NestJS would silently pass `undefined` to constructors.
-  if (/"emitDecoratorMetadata"\s*:\s*true/.test(readTsconfig(project)))
-    console.error("warning: the build ignores `emitDecoratorMetadata`; name each type, as in `@Inject(Prices)`");
+
+  const { locating, loading } = bundled.scopes;
+  const naming = loading.size > 0 ? [...loading, ...listProjectModules(project, work)] : [...locating];
+  return { requests: imports.libraries, names: findNames(naming, listDependencies(project)), bundled };
+}
+
+function listProjectFiles(project, work) {
+  const files = fs.readFileSync(path.join(work, "own-files.txt"), "utf8").split("\n");
+  return files.map((file) => path.join(project, file));
+}
+
+const listProjectModules = (project, work) => listProjectFiles(project, work).filter(isCode);
+
+/**
+ * Whether a folder has only files that the component may contain. `require("./config/" + name)` must not bundle an
+ * ignored file with passwords. Outside of the project, we can only recognize hidden files and links.
+ */
+function hasOnlyPublicFiles(project, work, folder) {
+  const own = new Set(listProjectFiles(project, work));
+  return fs.readdirSync(folder, { withFileTypes: true }).every((entry) => {
+    const file = path.join(folder, entry.name);
+    if (entry.isDirectory()) return !entry.name.startsWith(".") && hasOnlyPublicFiles(project, work, file);
+    return file.startsWith(`${project}/`) ? own.has(file) : entry.isFile() && !entry.name.startsWith(".");
+  });
+}
+
+/** Returns the code that replaces a file in the bundle, and runs its copy. esbuild still resolves its `imports`. */
+function runSeparately(project, { file, imports }) {
+  const quote = JSON.stringify;
+  const names = imports.filter((it) => it.kind === "require-call" && !it.external).flatMap((it) => it.original ?? []);
+  const rows = [...new Set(names)].map((name) => `${quote(name)}: () => require(${quote(name)})`);
+  const options = `{ copy: ${quote(copyPath(project, file))}, imports: { ${rows} } }`;
+  return `__run_module(${quote(instancePath(project, file))}, module, ${options});`;
+}
+
+/** Writes the bundle, and the modules that it may load later. Returns how all of them use `Intl`. */
+export async function writeHandler(project, work, entry, { bundled }, libraries) {
+  const inputs = Object.entries(bundled.metafile.inputs)
+    .map(([file, input]) => ({ ...input, file: path.resolve(project, file) }))
+    .filter(({ file }) => fs.existsSync(file));
+  const files = inputs.map(({ file }) => file);
+
+  // A bundle is strict as a whole, or not at all. If ES modules need that, other files without "use strict" run separately.
+  const isStrict = inputs.some(({ format }) => format === "esm");
+  const isSloppy = ({ file, format }) => format === "cjs" && !USE_STRICT.test(fs.readFileSync(file, "utf8"));
+  const separate = isStrict ? inputs.filter(isSloppy) : [];
+
+  const isLoading = separate.length > 0 || bundled.scopes.loading.size > 0 || libraries.isLoading;
+  const unbundled = isLoading ? listProjectModules(project, work).filter((file) => !files.includes(file)) : [];
+  await copyProjectModules(project, work, [...separate.map(({ file }) => file), ...unbundled]);
+  const replaced = new Map(separate.map((input) => [input.file, runSeparately(project, input)]));
+  if (isLoading) bundled = await bundleWithLoaders(project, work, entry, files, replaced);
 
   // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has
   // wrapped all code in one.
-  //
-  // ES modules expect strict mode, but CommonJS files may break in it, and a bundle has only one mode.
-  const isCommonJs = ([file, { format }]) => format === "cjs" && !file.startsWith("external:");
-  const banner = Object.entries(bundled.metafile.inputs).some(isCommonJs) ? "" : '"use strict";';
   const { code, map } = await transform(bundled.outputFiles[0].text, {
     ...LOWERING,
-    banner,
+    banner: isStrict ? '"use strict";' : "",
     sourcemap: true,
     sourcesContent: false,
   });
 
   const folder = path.join(work, "files", ".pumphouse");
   fs.mkdirSync(folder, { recursive: true });
-  fs.writeFileSync(path.join(folder, "handler.js"), finishLowering(markDestructuring(code, map)));
+  fs.writeFileSync(path.join(folder, "handler.js"), registerModules(finishLowering(markDestructuring(code, map))));
   writePlaces(path.join(folder, "handler"), map);
-  return imports.libraries;
+
+  const sources = [...files, ...unbundled].map((file) => fs.readFileSync(file, "utf8"));
+  return findIntlUse(sources.join("\n"), { isLibrary: false });
+}
+
+/** Bundles again, so that a computed name finds the bundled `files`. `replaced` has other code for some of them. */
+async function bundleWithLoaders(project, work, entry, files, replaced) {
+  try {
+    return await bundle(project, work, entry, { libraries: new Map() }, { files, replaced });
+  } catch (error) {
+    // `require` can't load a module that awaits at its top level. We leave out the loaders that esbuild has refused.
+    const lines = error.locations?.filter(({ file }) => file === LOADERS).map(({ line }) => line) ?? [];
+    if (lines.length === 0) throw error;
+    const others = files.filter((_, index) => !lines.includes(index + 1));
+    return bundleWithLoaders(project, work, entry, others, replaced);
+  }
 }
 
 /**
@@ -89,13 +165,17 @@ function markDestructuring(code, sourceMap) {
  * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in engine/main.js
  * calls that function, which runs the project's modules and passes the handler to `__export_handler`.
  */
-function bundle(project, work, { file, name, signature }, imports) {
+async function bundle(project, work, { file, name, signature }, imports, loadable) {
   // With `entry.default` instead of `Reflect.get`, esbuild would warn about an ES module that has no default export.
-  const contents = `import * as entry from ${JSON.stringify(`./${file}`)};
+  const contents = `${loadable ? `import "${LOADERS}";` : ""}
+    import * as entry from ${JSON.stringify(`./${file}`)};
     const name = ${JSON.stringify(name)};
     __export_handler(entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
 
-  return buildWithComputedImports({
+  const change = (code, file) => loadable?.replaced.get(file) ?? compileDecorators(project, file, code);
+  const scopes = createScopes(project, change, (folder) => hasOnlyPublicFiles(project, work, folder));
+
+  const bundled = await build({
     ...likeNode(project, work),
     stdin: { contents, resolveDir: project },
     outfile: "handler.js",
@@ -103,9 +183,29 @@ function bundle(project, work, { file, name, signature }, imports) {
     sourcemap: "inline",
     banner: { js: "__define_handler(async function (require, __export_handler) {" },
     footer: { js: `}, ${JSON.stringify({ name, signature })});` },
-    plugins: [failingImports(), externalImports(project, imports), filePaths(project)],
+    plugins: [
+      projectLoaders(project, loadable?.files),
+      failingImports(),
+      externalImports(project, imports),
+      scopes.plugin,
+    ],
   }).catch(explainFailure);
+  return { ...bundled, scopes };
 }
+
+/** A plugin that generates a module with one line for each file. It gives ../engine/modules.js that file's loader. */
+const projectLoaders = (project, files) => ({
+  name: "loaders",
+  setup(builder) {
+    const quote = JSON.stringify;
+    const toLine = (file) => `__add_loaders({ ${quote(instancePath(project, file))}: () => require(${quote(file)}) });`;
+    builder.onResolve({ filter: new RegExp(`^${LOADERS}$`) }, () => ({ path: "loaders", namespace: "generated" }));
+    builder.onLoad({ filter: /./, namespace: "generated" }, () => ({
+      contents: files.map(toLine).join("\n"),
+      resolveDir: project,
+    }));
+  },
+});
 
 /**
  * A plugin that leaves libraries and Node's modules out of the bundle, because the snapshot has them. It adds the names
@@ -163,31 +263,5 @@ const externalImports = (project, { libraries, missing }) => ({
         const all = __require_external(${name});
         export default all?.__esModule && "default" in all ? all.default : all;`,
     }));
-  },
-});
-
-/**
- * A plugin that gives each file its own `__dirname`, `__filename` and `import.meta`. A bundle has none of them, so code
- * couldn't find the data files next to it. In an instance, the project's folder is `/`.
- */
-const filePaths = (project) => ({
-  name: "paths",
-  setup(builder) {
-    builder.onLoad({ filter: /\.[cm]?[jt]s$/, namespace: "file" }, async ({ path: file }) => {
-      const text = readSource(file);
-      if (!/__dirname|__filename|import\.meta/.test(text)) return undefined;
-
-      const filename = path.join("/", path.relative(project, file));
-      const dirname = path.dirname(filename);
-      const values = {
-        __filename: filename,
-        __dirname: dirname,
-        "import.meta": { url: `file://${encodeURI(filename)}`, filename, dirname },
-      };
-      const define = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, JSON.stringify(value)]));
-      const loader = file.endsWith("ts") ? "ts" : "js";
-      const { code } = await transform(text, { define, loader, sourcefile: path.basename(file), sourcemap: "inline" });
-      return { contents: code, loader: "js" };
-    });
   },
 });

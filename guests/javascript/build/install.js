@@ -43,18 +43,30 @@ function install(folder, root, ...values) {
   }
 }
 
-/** Installs our own packages once for all projects, and links them into the builder's folder. */
-export function installTools(tools) {
-  const lock = fs.readFileSync(path.join(BUILDER, "package-lock.json"));
-  const folder = path.join(tools, `javascript-${createHash("sha256").update(lock).digest("hex").slice(0, 16)}`);
+/** The folder that all projects share. `installTools` sets it. */
+let tools;
+
+/** Installs our own packages, and links them into the builder's folder. */
+export function installTools(folder) {
+  tools = folder;
+  const packages = installPackages(BUILDER, "javascript", "the compiler for JavaScript");
+  const link = path.join(BUILDER, "node_modules");
+  fs.rmSync(link, { force: true });
+  fs.symlinkSync(packages, link);
+}
+
+/** Installs what the lock file in `source` lists, once for all projects. Returns the folder `node_modules`. */
+export function installPackages(source, name, description) {
+  const lock = fs.readFileSync(path.join(source, "package-lock.json"));
+  const folder = path.join(tools, `${name}-${createHash("sha256").update(lock).digest("hex").slice(0, 16)}`);
 
   if (!fs.existsSync(folder)) {
-    console.error("installing the compiler for JavaScript (once)");
+    console.error(`installing ${description} (once)`);
     // Concurrent builds each fill a folder, and the first complete one gets the name.
     const draft = fs.mkdtempSync(`${folder}-`);
     try {
-      for (const name of ["package.json", "package-lock.json"])
-        fs.copyFileSync(path.join(BUILDER, name), path.join(draft, name));
+      for (const file of ["package.json", "package-lock.json"])
+        fs.copyFileSync(path.join(source, file), path.join(draft, file));
       npm(draft, "ci");
       fs.renameSync(draft, folder);
     } catch (error) {
@@ -63,10 +75,7 @@ export function installTools(tools) {
       fs.rmSync(draft, { recursive: true, force: true });
     }
   }
-
-  const link = path.join(BUILDER, "node_modules");
-  fs.rmSync(link, { force: true });
-  fs.symlinkSync(path.join(folder, "node_modules"), link);
+  return path.join(folder, "node_modules");
 }
 
 export function readManifest(folder) {
@@ -79,12 +88,18 @@ export function readManifest(folder) {
 }
 
 /** Returns the text without comments. It may still have trailing commas, which JSON doesn't allow. */
-export function readTsconfig(project) {
+function readTsconfig(project) {
   const file = path.join(project, "tsconfig.json");
   if (!fs.existsSync(file)) return "";
   // Strings match first and stay, because a pattern for files can look like a comment.
   return fs.readFileSync(file, "utf8").replace(/("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g, "$1");
 }
+
+/** Returns the nearest tsconfig.json, which is the one that esbuild uses for this file. */
+export const findTsconfig = (file) =>
+  parents(path.dirname(file))
+    .map((folder) => path.join(folder, "tsconfig.json"))
+    .find(fs.existsSync);
 
 /** In a workspace, packages and lock files are in a parent folder. */
 const existsAround = (project, name) => parents(project).some((folder) => fs.existsSync(path.join(folder, name)));

@@ -3,7 +3,9 @@
 // QuickJS never runs their callbacks during a call from the host, so a handler would stop at its first `await`.
 // Instead, each `async` function becomes a generator, which uses the class in engine/promise.js.
 // engine/async-generator.js and engine/async-functions.js complete the imitation. If the engine ever runs its own
-// promises, these four files can go.
+// promises, those three files and most of this one can go.
+import { parseExpressionAt } from "acorn";
+import { recursive } from "acorn-walk";
 
 const FEATURES = ["async-await", "async-generator", "for-await", "dynamic-import", "using"];
 
@@ -52,14 +54,59 @@ const requireComputed = (loaders) => (name) => {
   throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });
 };
 
+/** esbuild has the same helper for `import("./config/" + name)`, which must reject instead of throwing. */
+const importComputed = (find) => (loaders) => (name) => {
+  try {
+    return find(loaders)(name);
+  } catch (error) {
+    return Promise.reject(Object.assign(error, { code: "ERR_MODULE_NOT_FOUND" }));
+  }
+};
+
+const toOneLine = (helper) => String(helper).replace(/\s+/g, " ");
+
+/** Lets ../engine/modules.js know a bundle's CommonJS modules, so that a computed name finds the same ones. */
+export const registerModules = (code) => replaceHelper(code, ["__commonJS", "__define_commonjs"]);
+
 /** Adjusts esbuild's output. No line may move, or the source map would be wrong. */
 export function finishLowering(code) {
   const end = code.search(FIRST_MODULE);
   const helpers = Object.entries(HELPERS).reduce(replaceHelper, code.slice(0, end));
-  return replaceHelper(helpers + code.slice(end), ["__glob", String(requireComputed).replace(/\s+/g, " ")]).replace(
+  const modules = awaitReturns(code.slice(end)).replace(
+    /(?<=\bglobImport\w*\s*=\s*)__glob(?=\()/g,
+    () => `(${toOneLine(importComputed)})(__glob)`,
+  );
+  return replaceHelper(helpers + modules, ["__glob", toOneLine(requireComputed)]).replace(
     EMPTY_ASYNC_FUNCTION,
     (found) => `async function${found.includes("__asyncGenerator") ? "*" : ""}(){${found.replace(/[^\n]/g, "")}}`,
   );
+}
+
+/**
+ * In an async generator, `return promise` awaits before the `catch` and `finally` blocks run. esbuild leaves that
+ * `await` out, so a `finally` could release a connection that is still in use.
+ */
+function awaitReturns(code) {
+  const options = { ecmaVersion: "latest", allowSuperOutsideMethod: true, checkPrivateFields: false };
+  // Pairs of a position and the text to insert there.
+  const insertions = [];
+  const visitors = {
+    Function() {},
+    ReturnStatement({ argument }) {
+      if (argument) insertions.push([argument.start, " yield new __await(("], [argument.end, "))"]);
+    },
+  };
+
+  for (const found of code.matchAll(/\b__asyncGenerator\([^()]*?(?=function\s*\*)/g)) {
+    try {
+      recursive(parseExpressionAt(code, found.index + found[0].length, options).body, undefined, visitors);
+    } catch (error) {
+      // Then the text was in a string or a comment.
+      if (!(error instanceof SyntaxError)) throw error;
+    }
+  }
+  insertions.sort(([first], [second]) => second - first);
+  return insertions.reduce((text, [at, inserted]) => text.slice(0, at) + inserted + text.slice(at), code);
 }
 
 /** Matches only the start of the helper's definition. The rest stays in the code, assigned to `__unused`. */

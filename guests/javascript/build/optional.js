@@ -1,43 +1,13 @@
 // Keeps optional imports from stopping the build. esbuild refuses a file that it can't bundle, even if that never runs.
 // So we build again, with code that fails only when it runs, as in Node.
-import fs from "node:fs";
 import path from "node:path";
 
 import { build } from "esbuild";
 
-import { advise, explainFailure, missingFolder, unresolvedName } from "./errors.js";
+import { advise, explainFailure, unresolvedName } from "./errors.js";
 import { isMissingDevDependency } from "./install.js";
+import { nameOfPackage } from "./refusals.js";
 import { failingImports, failingModule, isGuarded } from "./unusable.js";
-
-/** The code of the files that `hideComputedImport` has changed. */
-const changedSources = new Map();
-
-/** Plugins that load any file must read it with this. */
-export const readSource = (file) => changedSources.get(file) ?? fs.readFileSync(file, "utf8");
-
-/** Like esbuild's `build`, but accepts `require("./build/" + name)` if that folder doesn't exist. */
-export async function buildWithComputedImports(options) {
-  const changed = replaceFiles(changedSources);
-  try {
-    return await build({ ...options, plugins: [...options.plugins, changed] });
-  } catch (failure) {
-    const hidden = failure.errors?.filter((error) => hideComputedImport(options.absWorkingDir, error));
-    if (!hidden?.length) throw failure;
-    return buildWithComputedImports(options);
-  }
-}
-
-/** esbuild ignores a name that doesn't start with a literal. Returns whether the file has changed. */
-function hideComputedImport(project, error) {
-  const folder = missingFolder(error);
-  if (!folder) return false;
-
-  const file = path.resolve(project, error.location.file);
-  const code = readSource(file);
-  const hide = (all, call, literal) => (literal.startsWith(folder, 1) ? `${call}String()+${literal}` : all);
-  changedSources.set(file, code.replace(/\b((?:require|import)\s*\(\s*)(["'`][^"'`]*)/g, hide));
-  return readSource(file) !== code;
-}
 
 /** A plugin. `sources` has the new code for each file. */
 const replaceFiles = (sources) => ({
@@ -51,10 +21,11 @@ const replaceFiles = (sources) => ({
   },
 });
 
-/** Bundles the libraries. `requests` has the handler's imports of each. */
+/** Bundles the libraries. `requests` has the handler's imports of each. The result's `notes` are for the user. */
 export async function buildLibraries(options, requests) {
   const project = options.absWorkingDir;
-  const missing = new Set();
+  // The importer of each name that can't be resolved.
+  const missing = new Map();
   // The error of each file that can't be bundled.
   const broken = new Map();
 
@@ -63,7 +34,7 @@ export async function buildLibraries(options, requests) {
     const failing = [...broken].map(([file, error]) => [path.resolve(project, file), failingModule(advise(error))]);
     const plugins = [replaceFiles(new Map(failing)), ...options.plugins, failingImports(missing)];
     try {
-      built = await buildWithComputedImports({ ...options, plugins });
+      built = await build({ ...options, plugins });
     } catch (failure) {
       if (!noteErrors(project, failure.errors ?? [], missing, broken)) explainFailure(failure);
     }
@@ -73,12 +44,16 @@ export async function buildLibraries(options, requests) {
     const errors = (await listRequired(built.metafile, requests)).flatMap((file) => broken.get(file) ?? []);
     if (errors.length > 0) explainFailure({ errors });
   }
-  for (const error of broken.values()) console.error(`warning: a part of a library can't load: ${advise(error)}`);
-  if (missing.size > 0) {
-    const names = [...missing].join(", ");
-    console.error(`warning: libraries import ${names}, which the project lacks; some features will fail`);
-  }
-  return built;
+  const notes = [...broken.values()].map((error) => `a part of a library can't load: ${advise(error)}`);
+  for (const [importer, rows] of groupByValue(missing))
+    notes.push(`${importer} imports ${rows.join(", ")}, which the project lacks; some features will fail`);
+  return { ...built, notes };
+}
+
+function groupByValue(map) {
+  const groups = new Map();
+  for (const [key, value] of map) groups.set(value, [...(groups.get(value) ?? []), key]);
+  return groups;
 }
 
 /** Adds to `missing` and `broken`. Returns whether another attempt may succeed. */
@@ -86,7 +61,8 @@ function noteErrors(project, errors, missing, broken) {
   const names = errors.map(unresolvedName).filter((name) => name && !missing.has(name));
   // ../build.js installs a missing one of the `devDependencies`.
   if (names.some((name) => isMissingDevDependency(project, name))) return false;
-  for (const name of names) missing.add(name);
+  for (const error of errors.filter((error) => names.includes(unresolvedName(error))))
+    missing.set(unresolvedName(error), nameOfPackage(error.location?.file) ?? "a library");
   if (names.length > 0) return true;
 
   const before = broken.size;

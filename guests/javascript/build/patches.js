@@ -2,12 +2,11 @@
 import { transform } from "esbuild";
 
 import { LIBRARIES } from "./libraries.js";
-import { readSource } from "./optional.js";
 import { checkPatches } from "./patch-check.js";
 
 /**
- * Returns a `plugin` for esbuild, and a `check` that takes the metafile of the finished bundle. `imported` has the
- * files that the handler imports from packages.
+ * Returns `apply`, which takes a file's code and path, and a `check` that takes the metafile of the finished bundle.
+ * `imported` has the files that the handler imports from packages.
  */
 export function createPatcher(project, imported) {
   const isWanted = ({ onlyWith }) => !onlyWith || imported.some((file) => onlyWith.test(file));
@@ -16,26 +15,18 @@ export function createPatcher(project, imported) {
   /** For each loaded file, the patches that didn't fit. */
   const misses = new Map();
 
-  async function load({ path }) {
-    const original = readSource(path);
-    let contents = original;
-    misses.set(path, []);
-    for (const patch of patches.filter(({ file }) => file.test(path))) {
-      const patched = await applyPatch(contents, patch);
+  async function apply(code, path) {
+    const matching = patches.filter(({ file }) => file.test(path));
+    if (matching.length > 0) misses.set(path, []);
+    for (const patch of matching) {
+      const patched = await applyPatch(code, patch);
       if (patched === undefined) misses.get(path).push(patch);
-      else contents = patched;
+      else code = patched;
     }
-    return contents === original ? undefined : { contents };
+    return code;
   }
 
-  function setup(builder) {
-    for (const { file: filter } of patches) builder.onLoad({ filter, namespace: "file" }, load);
-  }
-
-  return {
-    plugin: { name: "patches", setup },
-    check: (metafile) => checkPatches(project, metafile, libraries, misses),
-  };
+  return { apply, check: (metafile) => checkPatches(project, metafile, libraries, misses) };
 }
 
 /** Replaces the first match that is code, and not a comment. Returns undefined if there is none. */

@@ -29,12 +29,21 @@ export function refusePackage(file) {
   return isNative && `${name} is a native addon; use a package that is written in JavaScript`;
 }
 
-/** A library may import a refused package without using it, so this only warns. `files` are those of the bundle. */
-export function warnAboutIndirectImports(files) {
-  for (const { refuses } of LIBRARIES.filter((library) => library.warnsIfIndirect)) {
-    for (const [name, reason] of Object.entries(refuses)) {
-      if (files.some((file) => file.includes(`node_modules/${name}/`)))
-        console.error(`warning: a library imports ${name}, which ${reason}`);
+/** Returns the name of the package that has this file. */
+export const nameOfPackage = (file) => /^(?:.*\/)?node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];
+
+/** A library may import a refused package or a native addon without using it. So these are only warnings. */
+export function listIndirectRefusals({ inputs }) {
+  const refused = Object.assign({}, ...LIBRARIES.filter((it) => it.warnsIfIndirect).map(({ refuses }) => refuses));
+  const warnings = new Set();
+  for (const [file, { imports }] of Object.entries(inputs)) {
+    const importer = nameOfPackage(file);
+    for (const name of imports.map((imported) => nameOfPackage(imported.path))) {
+      if (importer && name !== importer && Object.hasOwn(refused, name))
+        warnings.add(`${importer} imports ${name}, which ${refused[name]}`);
     }
+    if (importer && imports.some((imported) => imported.path.endsWith(".node")))
+      warnings.add(`${importer} has a native addon, which can't run; the features that need it will fail`);
   }
+  return [...warnings];
 }

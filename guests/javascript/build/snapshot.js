@@ -8,14 +8,17 @@ import { build } from "esbuild";
 import { BuildError, explainFailure } from "./errors.js";
 import { likeNode } from "./handler.js";
 import { BUILDER, lockFiles } from "./install.js";
+import { findIntlUse } from "./intl.js";
 import { LIBRARIES, PROVIDED_MODULES, RUNTIME_ENTRY } from "./libraries.js";
-import { LOWERING, finishLowering } from "./lowering.js";
+import { LoadablePackages, listDependencies } from "./loadable.js";
+import { LOWERING, finishLowering, registerModules } from "./lowering.js";
 import { buildLibraries } from "./optional.js";
 import { createPatcher } from "./patches.js";
 import { writePlaces } from "./places.js";
-import { warnAboutIndirectImports } from "./refusals.js";
+import { listIndirectRefusals, nameOfPackage } from "./refusals.js";
+import { createScopes, instancePath } from "./scope.js";
 import { share } from "./sharing.js";
-import { umdImports } from "./umd.js";
+import { revealUmdImports } from "./umd.js";
 
 /**
  * Options for esbuild that make the snapshot smaller. QuickJS keeps each function's source text in memory. That text
@@ -23,20 +26,26 @@ import { umdImports } from "./umd.js";
  */
 const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" };
 
+const quote = JSON.stringify;
+
 /** The module that componentize-qjs runs before it takes the snapshot. It has the exports of wit/javascript.wit. */
 const MAIN = `import { checkLoad, createHandler, runLastCall } from "./runtime.js";
-import libraries from "./libraries.js";
-export const incomingHandler = createHandler(libraries);
+import libraries, { index } from "./libraries.js";
+export const incomingHandler = createHandler(libraries, index);
 export const loader = { load: checkLoad };
 export const lastCall = { run: runLastCall };
 // The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.
 __cqjs.runGc();`;
 
-export async function updateSnapshot(project, work, requests) {
-  const libraries = [...requests.keys()].sort();
+/**
+ * `handler` is the result of `bundleHandler`. Returns whether a library `isLoading` modules by computed names, and the
+ * libraries' `intlUse`.
+ */
+export async function updateSnapshot(project, work, handler) {
+  const wanted = [listImports(handler.requests), handler.names, listDependencies(project)];
   const [record, component] = [path.join(work, "snapshot.json"), path.join(work, "component.wasm")];
   const previous = fs.existsSync(record) && fs.existsSync(component) && JSON.parse(fs.readFileSync(record, "utf8"));
-  if (previous && previous.fingerprint === fingerprint(project, libraries, previous.inputs)) return;
+  if (previous && previous.fingerprint === fingerprint(project, wanted, previous.inputs)) return previous;
 
   console.error("building the runtime and the libraries (again only when they change)");
   fs.rmSync(record, { force: true });
@@ -44,8 +53,7 @@ export async function updateSnapshot(project, work, requests) {
   fs.mkdirSync(modules, { recursive: true });
   fs.writeFileSync(path.join(modules, "main.js"), MAIN);
   fs.writeFileSync(path.join(modules, "runtime.js"), await bundleRuntime());
-  const { code, inputs } = await bundleLibraries(project, work, libraries, requests);
-  warnAboutIndirectImports(inputs);
+  const { code, inputs, isLoading } = await bundleLibraries(project, work, handler);
   fs.writeFileSync(path.join(modules, "libraries.js"), code);
 
   const { componentize } = await import("componentize-qjs");
@@ -60,13 +68,22 @@ export async function updateSnapshot(project, work, requests) {
     throw new BuildError(`can't load the libraries: ${error.message.split("\n").slice(0, 8).join("\n")}`);
   });
   fs.writeFileSync(component, share(built.component));
-  fs.writeFileSync(record, JSON.stringify({ inputs, fingerprint: fingerprint(project, libraries, inputs) }));
+
+  const result = { isLoading, intlUse: findIntlUse(code, { isLibrary: true }) };
+  fs.writeFileSync(record, JSON.stringify({ ...result, inputs, fingerprint: fingerprint(project, wanted, inputs) }));
+  return result;
 }
 
-/** A digest of all that affects the snapshot. `inputs` are the files that went into the libraries' bundle. */
-function fingerprint(project, libraries, inputs) {
+/** Returns pairs of a name that the handler imports, and the library's file. */
+function listImports(requests) {
+  const pairs = [...requests].flatMap(([file, imports]) => imports.map(({ path: name }) => `${name}\n${file}`));
+  return [...new Set(pairs)].sort().map((pair) => pair.split("\n"));
+}
+
+/** A digest of all that affects the snapshot. `inputs` are the libraries' files that the component has. */
+function fingerprint(project, wanted, inputs) {
   const hash = createHash("sha256")
-    .update(JSON.stringify(libraries))
+    .update(JSON.stringify(wanted))
     .update(fs.readFileSync(path.join(BUILDER, "package-lock.json")));
   for (const folder of ["build", "engine", "libraries", "platform", "sdk", "triggers", "wit"]) {
     const files = fs
@@ -125,13 +142,26 @@ const ownModules = {
   },
 };
 
+/** A plugin that leaves native addons to the runtime, which refuses them. A name such as "Arrow.node" may be JavaScript. */
+const nativeAddons = {
+  name: "native addons",
+  setup(builder) {
+    builder.onResolve({ filter: /\.node$/ }, async ({ path: name, kind, resolveDir, pluginData }) => {
+      if (pluginData === "inner") return undefined;
+      const found = await builder.resolve(name, { kind, resolveDir, pluginData: "inner" });
+      return found.path && !found.path.endsWith(".node") ? undefined : { path: name, external: true };
+    });
+  },
+};
+
 /**
  * The bundle is a function that returns a loader for each library. Each call starts with nothing loaded, which lets
  * engine/libraries.js discard libraries and load them again.
  */
-async function bundleLibraries(project, work, libraries, requests) {
+async function bundleLibraries(project, work, { requests, names }) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
+  fs.mkdirSync(files, { recursive: true });
 
   /** Returns the path at which an instance can read the file. */
   function writeDataFile(name, text) {
@@ -140,31 +170,57 @@ async function bundleLibraries(project, work, libraries, requests) {
     return `/.pumphouse/data/${name}`;
   }
 
+  const imported = [...requests.keys()].sort();
   const plugins = LIBRARIES.flatMap((library) => library.plugins?.({ writeDataFile }) ?? []);
-  const patcher = createPatcher(project, libraries);
-  const rows = libraries.map((file) => JSON.stringify(file)).map((file) => `${file}: () => require(${file})`);
+  const patcher = createPatcher(project, imported);
+  const scopes = createScopes(project, async (code, file) => revealUmdImports(await patcher.apply(code, file)));
   const options = {
     ...likeNode(project, work),
     ...LOWERING,
     ...COMPACT,
-    stdin: { contents: `module.exports = { ${rows.join(",\n")} };`, resolveDir: project },
     outfile: "libraries.js",
     format: "cjs",
     sourcemap: "external",
     banner: { js: "export default function (require, module) {" },
     footer: { js: "return module.exports; }" },
-    define: {
-      __dirname: '"/node_modules"',
-      __filename: '"/node_modules/index.js"',
-      "import.meta.url": '"file:///node_modules/index.js"',
-    },
-    external: ["*.node", "pumphouse", ...PROVIDED_MODULES],
-    plugins: [patcher.plugin, ...plugins, umdImports],
+    external: ["pumphouse", ...PROVIDED_MODULES],
+    plugins: [...plugins, nativeAddons, scopes.plugin],
   };
-  const { outputFiles, metafile } = await buildLibraries(options, requests);
+
+  const loadable = new LoadablePackages(project, likeNode(project, work), listImports(requests));
+  await loadable.addNames(project, names);
+  let built;
+  // A package that a string names may load by computed names too.
+  do {
+    const rows = (files, toKey) => files.map((file) => `${quote(toKey(file))}: () => require(${quote(file)})`);
+    const contents = `module.exports = {
+      imported: { ${rows(imported, (file) => file)} },
+      byPath: { ${rows(loadable.listFiles(), (file) => instancePath(project, file))} },
+    };`;
+    built = await buildLibraries({ ...options, stdin: { contents, resolveDir: project } }, requests);
+  } while (await loadable.searchPackages(built.metafile, scopes.loading));
+
+  const { outputFiles, metafile, notes } = built;
   patcher.check(metafile);
+  for (const note of [...notes, ...listIndirectRefusals(metafile)]) console.error(`warning: ${note}`);
+  fs.writeFileSync(path.join(work, "package-sizes.json"), quote(measurePackages(metafile)));
+  const copied = await loadable.copyFiles(work, metafile, scopes.locating);
 
   const output = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
   writePlaces(path.join(files, "libraries"), output(".map"));
-  return { code: finishLowering(output(".js")), inputs: Object.keys(metafile.inputs) };
+  return {
+    code: `${registerModules(finishLowering(output(".js")))}\nexport const index = ${quote(loadable.createIndex())};`,
+    inputs: [...Object.keys(metafile.inputs), ...copied],
+    isLoading: loadable.hasLoadingPackage,
+  };
+}
+
+/** Returns the bytes that each package has in the bundle, by its name. */
+function measurePackages({ outputs }) {
+  const sizes = Object.create(null);
+  for (const [file, { bytesInOutput }] of Object.values(outputs).flatMap(({ inputs }) => Object.entries(inputs))) {
+    const name = nameOfPackage(file);
+    if (name) sizes[name] = (sizes[name] ?? 0) + bytesInOutput;
+  }
+  return sizes;
 }

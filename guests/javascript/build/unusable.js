@@ -22,7 +22,7 @@ export function failingModule(message) {
 }
 
 /** A plugin that `failing` needs. It also lets guarded imports of unsupported modules and those of `missing` fail. */
-export const failingImports = (missing = new Set()) => ({
+export const failingImports = (missing = new Map()) => ({
   name: "failing imports",
   setup(builder) {
     builder.onResolve({ filter: /^failing:/ }, ({ path }) => failing(path.slice("failing:".length)));

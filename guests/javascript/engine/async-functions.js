@@ -13,7 +13,7 @@ const { bind, toString } = Function.prototype;
 const MAX_HEAD_LENGTH = 1000;
 const STRINGS = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g;
 const INNERMOST_BRACKETS = /\([^()]*\)|\[[^[\]]*\]/g;
-/** A function's text up to its only expression, without strings and brackets: `function save { return` or `=>`. */
+/** The text before that call if nothing else runs first, such as `function save { return`. The parameters are removed. */
 const ONLY_HEAD = /^[^{}(=]*(?:=>|\{[\s;]*return)\s*$/;
 
 /** Caches the results of `readKind`, because getting a function's text copies all of it. */
@@ -28,15 +28,14 @@ function kindOf(value) {
 
 /** A rewritten function does nothing but call `__async` or `__asyncGenerator`. */
 function readKind(text) {
-  const end = text.indexOf("__async");
+  const end = text.search(/\b__async(Generator)?\(/);
   if (end < 0 || end > MAX_HEAD_LENGTH) return Function.prototype;
 
   let head = text.slice(0, end).replace(STRINGS, "");
   while (head.search(INNERMOST_BRACKETS) >= 0) head = head.replace(INNERMOST_BRACKETS, "");
   if (!ONLY_HEAD.test(head)) return Function.prototype;
 
-  if (text.startsWith("__async(", end)) return NATIVE_ASYNC_FUNCTION;
-  return text.startsWith("__asyncGenerator(", end) ? NATIVE_ASYNC_GENERATOR : Function.prototype;
+  return text.startsWith("__async(", end) ? NATIVE_ASYNC_FUNCTION : NATIVE_ASYNC_GENERATOR;
 }
 
 /** Lets every function inherit a property that depends on its kind. */
@@ -61,7 +60,9 @@ export function imitateAsyncFunctions() {
   // A bound function has no text, so it gets the prototype itself, as in Node.
   Function.prototype.bind = function (...values) {
     const [bound, kind] = [Reflect.apply(bind, this, values), kindOf(this)];
-    return kind === Function.prototype ? bound : Object.setPrototypeOf(bound, kind);
+    if (kind === Function.prototype) return bound;
+    kinds.set(bound, kind);
+    return Object.setPrototypeOf(bound, kind);
   };
 }
 

@@ -4,14 +4,17 @@
 //   a `Delegation`  for `yield*` with an async iterable
 //   anything else   for `yield`
 import { NATIVE_ASYNC_GENERATOR } from "./async-functions.js";
-import { Promise, fail, fulfill, pending } from "./promise.js";
+import { Promise, fail, fulfill, pending, queueMicrotask } from "./promise.js";
 
 /** Whether the body of an async generator is on the stack. */
 let isInBody = false;
 
 /**
- * `yield*` reads this iterator in place of an async one. Its first result is the object itself, which `yield*` passes
- * on to our `AsyncGenerator`. That class reads the async iterator, and then ends the `yield*` with a second call.
+ * The engine's `yield*` can't read an async iterator, so it gets this one instead, in three steps:
+ *
+ * 1. The first `next` returns the `Delegation` itself. The engine yields that to our `AsyncGenerator`.
+ * 2. `AsyncGenerator` reads the async iterator to its end.
+ * 3. It resumes the generator with the final value. So the second `next` returns that, and the `yield*` ends.
  */
 class Delegation {
   done = false;
@@ -49,8 +52,8 @@ class Delegation {
 export function delegate(source) {
   if (!isInBody) return source;
   if (source[Symbol.asyncIterator] != null) return new Delegation(source[Symbol.asyncIterator]());
-  // If an item is a rejected promise, `yield*` must throw its error. An array's iterator has no `throw` for that.
-  return Array.isArray(source) ? yieldEach(source) : source;
+  // If an item is a rejected promise, `yield*` must throw its error. Only generators have a `throw` for that.
+  return source.throw ? source : yieldEach(source);
 }
 
 function* yieldEach(items) {
@@ -100,7 +103,8 @@ class AsyncGenerator {
 
   #finishRequest(settle, result) {
     settle(this.#requests.shift().promise, result);
-    if (this.#requests.length > 0) this.#startRequest();
+    // A finished generator answers immediately. With hundreds of readers, a direct call would overflow the stack.
+    if (this.#requests.length > 0) queueMicrotask(() => this.#startRequest());
   }
 
   /** An error continues the generator by throwing in it. */

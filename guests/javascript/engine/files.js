@@ -1,6 +1,7 @@
 // The handler's files, through wasi:filesystem. Errors have the codes that Node's have.
 import preopens from "wasi:filesystem/preopens@0.2.12";
 
+import { MODULE_MARK, PACKAGES_FOLDER } from "./module-files.js";
 import { throwIfBuilding } from "./snapshot.js";
 
 const CHUNK = 64 * 1024;
@@ -35,9 +36,12 @@ let folders;
 export function withFolder(path, action) {
   throwIfBuilding();
   folders ??= preopens.getDirectories().sort(([, a], [, b]) => b.length - a.length);
-  const [folder, name] = folders.find(([, name]) => name === "/" || path === name || path.startsWith(`${name}/`));
-  return withNodeErrors(path, () => action(folder, path.slice(name.length).replace(/^\//, "").toWellFormed() || "."));
+  const stored = isInPackage(path) ? PACKAGES_FOLDER + path : path;
+  const [folder, name] = folders.find(([, name]) => name === "/" || stored === name || stored.startsWith(`${name}/`));
+  return withNodeErrors(path, () => action(folder, stored.slice(name.length).replace(/^\//, "").toWellFormed() || "."));
 }
+
+const isInPackage = (path) => /\/node_modules(\/|$)/.test(path) && !path.startsWith("/tmp/");
 
 /** Runs `action`, and turns the host's errors into Node's. */
 export function withNodeErrors(path, action) {
@@ -77,7 +81,31 @@ export function writeAt(file, bytes, position) {
     done += Number(file.write(bytes.subarray(done, done + CHUNK), BigInt(position + done)));
 }
 
+export function isFile(path) {
+  try {
+    return withFolder(path, (folder, name) => folder.statAt({}, name)).type === "regular-file";
+  } catch (error) {
+    if (error.code === "ENOENT" || error.code === "ENOTDIR") return false;
+    throw error;
+  }
+}
+
+/** Throws if the component has only the name of this file, or a changed copy of its code. */
+export function throwIfLeftOut(path) {
+  if (!isInPackage(path) || !isFile(path)) return;
+
+  const start = new Uint8Array(MODULE_MARK.length);
+  withFile(path, {}, { read: true }, (file) => readAt(file, start, 0));
+  if (String.fromCharCode(...start) === MODULE_MARK)
+    throw new Error(`the build left out ${path}, because it is code or too large; copy it into your project`);
+}
+
 export function readFile(path) {
+  throwIfLeftOut(path);
+  return readStoredFile(path);
+}
+
+export function readStoredFile(path) {
   return withFile(path, {}, { read: true }, (file) => {
     const { type, size } = file.stat();
     if (type === "directory") throw fileError("is-directory", path);

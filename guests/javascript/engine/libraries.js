@@ -9,6 +9,7 @@
 //   has this variable loads all libraries again.
 import { requireBuiltin } from "../platform/node/modules.js";
 import { hooks } from "./hooks.js";
+import { addLoaders, forgetPackages } from "./modules.js";
 import { runMicrotasks, unhandled } from "./promise.js";
 import { snapshot, throwIfBuilding } from "./snapshot.js";
 
@@ -19,7 +20,7 @@ let loaders;
 /** The names of the globals from before any library was loaded. */
 let baseGlobals;
 
-/** The `require` of the handler and the libraries. `name` is a library's file, or one of Node's modules. */
+/** The `require` for the imports that the build has resolved. `name` is a library's file, or one of Node's modules. */
 export function require(name) {
   // Not `unloadLibraries`: the handler's code is already running, and would lose its globals too.
   if (snapshot.isOutdated) forgetLoaded();
@@ -28,13 +29,6 @@ export function require(name) {
   const all = Object.keys(loaders);
   return hooks.exportWrappers.reduce((exported, wrap) => wrap(exported, name, all), loaders[name]());
 }
-Object.assign(require, {
-  cache: {},
-  resolve: (name) => {
-    requireBuiltin(name); // throws if there is no such module
-    return name;
-  },
-});
 
 /** Forgets all loaded libraries, and deletes their globals, where a reloaded library would find its old state. */
 export function unloadLibraries() {
@@ -43,7 +37,10 @@ export function unloadLibraries() {
 }
 
 function forgetLoaded() {
-  loaders = bundle(require, {});
+  forgetPackages();
+  const { imported, byPath } = bundle(require, {});
+  loaders = imported;
+  addLoaders(byPath);
   snapshot.variables.clear();
   snapshot.isOutdated = false;
 }

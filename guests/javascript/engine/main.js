@@ -12,6 +12,7 @@
 //
 //   engine/     this file, and:
 //                 the snapshot  libraries.js, snapshot.js, files.js
+//                 modules       modules.js, module-files.js
 //                 waiting       life-cycle.js, event-loop.js, timers.js, owners.js, publishes.js
 //                 `async`       promise.js, async-generator.js, async-functions.js
 //                 errors        stack.js, advice.js
@@ -49,10 +50,12 @@ import { Exit, openResources, runUntil } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
 import { endCall, finishTimers, finishWork, runDueWork, runExitHook, startLoading } from "./life-cycle.js";
+import { addLoaders, defineCommonJs, forgetProject, importIn, requireIn, runModule, setIndex } from "./modules.js";
 import { enterMessage } from "./owners.js";
 import { Promise } from "./promise.js";
 import { finishPublishes, publishes } from "./publishes.js";
 import { snapshot } from "./snapshot.js";
+import { evaluate } from "./stack.js";
 
 const MAX_LATER_ERRORS = 100;
 
@@ -64,10 +67,14 @@ let runModules;
 let entry;
 
 /** Called during the build. */
-export function createHandler(libraries) {
+export function createHandler(libraries, index) {
   const define = (...values) => ([runModules, entry] = values);
   // The handler's bundle calls these.
   Object.assign(globalThis, { __require_external: require, __define_handler: define });
+  // Both bundles call these: see ../build/scope.js and ../build/lowering.js.
+  Object.assign(globalThis, { __require_in: requireIn, __import_in: importIn, __define_commonjs: defineCommonJs });
+  Object.assign(globalThis, { __add_loaders: addLoaders, __run_module: runModule });
+  setIndex(index);
   preloadLibraries(libraries);
   return { handle };
 }
@@ -163,14 +170,15 @@ function load() {
   // Reload the libraries if an earlier try may have left state in them. Also reload them if they read a variable during
   // the build, when it was undefined, and this instance has a value for it.
   if (!isFirstTry || variables.some((name) => snapshot.variables.has(name))) unloadLibraries();
+  forgetProject();
   startLoading();
   registered.clear();
   publishes.clear();
 
   let handler;
   try {
-    // Sets `runModules`. Calling `eval` indirectly runs the code in the global scope, where it can't see our variables.
-    (0, eval)(decode(readFile("/.pumphouse/handler.js")));
+    // Sets `runModules`.
+    evaluate(decode(readFile("/.pumphouse/handler.js")));
     if (entry.signature) setVariables(entry);
     const exportHandler = (exported) => (handler = exported);
     wait(runModules(require, exportHandler));

@@ -5,7 +5,7 @@ import { snapshot } from "./snapshot.js";
 
 /**
  * A line of the engine's stack trace. For `at price (libraries.js:12:34)`, the groups are the function, the script, the
- * line and the column. `<input>` is the engine's name for code from `eval`, which is the handler's bundle. Lines
+ * line and the column. `<input>` is the engine's name for code from `eval`, such as the handler's bundle. Lines
  * without a place, such as `at map (native)`, match without groups.
  */
 const FRAME =
@@ -18,16 +18,49 @@ const [LINE, COLUMN, SOURCE_FILE, SOURCE_LINE] = [0, 1, 2, 3];
 /** The table of each bundle, "handler" or "libraries". Each is read when it is first needed. */
 const tables = {};
 
+/** The scripts that `evaluate` has run, each with its `firstLine`. */
+const scripts = [];
+let nextLine = 1;
+
+/**
+ * Runs the handler's bundle, or a module. For a module, `source` has its `file`, and the original `lines` of its code.
+ *
+ * The engine gives all code from `eval` the same name. So each script starts after as many empty lines as the earlier
+ * ones had, and a line's number tells them apart.
+ */
+export function evaluate(code, source) {
+  if (!source) [scripts.length, nextLine] = [0, 1];
+  const firstLine = nextLine;
+  scripts.push({ firstLine, ...source });
+  for (let at = 0; at >= 0; at = code.indexOf("\n", at + 1)) nextLine++;
+
+  // Calling `eval` indirectly runs the code in the global scope, where it can't see our variables.
+  return (0, eval)("\n".repeat(firstLine - 1) + code);
+}
+
+/** Returns a place such as `handler.js:17`, unless the position is in the runtime or in generated code. */
+export function translatePlace(script, line, column) {
+  if (snapshot.isBuilding) return undefined;
+
+  const module = script === "<input>" && scripts.findLast(({ firstLine }) => firstLine <= line);
+  if (module?.file) {
+    const sourceLine = module.lines[line - module.firstLine];
+    return sourceLine ? `${module.file}:${sourceLine}` : undefined;
+  }
+  const bundle = script === "<input>" ? "handler" : script?.endsWith("libraries.js") && "libraries";
+  return bundle ? findPlace((tables[bundle] ??= readTable(bundle)), line, column) : undefined;
+}
+
 /** Also removes the frames of the engine and of this runtime. */
 export function translateStack(text) {
   if (snapshot.isBuilding || !text.includes("    at ")) return text;
 
   return text.replace(FRAME, (_, caller, script, line, column) => {
-    const bundle = script === "<input>" ? "handler" : script?.endsWith("libraries.js") && "libraries";
-    const place = bundle && findPlace((tables[bundle] ??= readTable(bundle)), Number(line), Number(column));
+    const place = translatePlace(script, Number(line), Number(column));
     if (!place) return "";
     // esbuild wraps a module in a function that is named after its path. That name would only repeat the place.
-    return `\n    at ${caller === "<anonymous>" || caller.includes("/") ? place : `${caller} (${place})`}`;
+    const isNamed = caller !== "<anonymous>" && !/\/|\.[cm]?[jt]s$/.test(caller);
+    return `\n    at ${isNamed ? `${caller} (${place})` : place}`;
   });
 }
 
@@ -36,7 +69,6 @@ function readTable(bundle) {
   return { files, rows: new Uint32Array(readFile(`/.pumphouse/${bundle}.places`).buffer) };
 }
 
-/** Returns a place such as `handler.js:17`, unless the position is in code that the build has generated. */
 function findPlace({ files, rows }, line, column) {
   const cell = (row, field) => rows[row * ROW_LENGTH + field];
 
@@ -52,7 +84,7 @@ function findPlace({ files, rows }, line, column) {
   // Use the last row at or before the position. If that row is for an earlier line, use this line's first row.
   const row = [low - 1, low].find((row) => cell(row, LINE) === line);
   const file = files[cell(row, SOURCE_FILE)];
-  return file && !/^(<stdin>|external[:-])/.test(file) && `${file}:${cell(row, SOURCE_LINE)}`;
+  return file && !/^(<stdin>|%3Cstdin%3E|external[:-]|generated:)/.test(file) && `${file}:${cell(row, SOURCE_LINE)}`;
 }
 
 /**

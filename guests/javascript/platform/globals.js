@@ -1,9 +1,9 @@
 // Adds the globals that Node has and QuickJS lacks. language/ changes those that behave differently in the two.
 import "./language/date.js";
+import "./intl/index.js";
 import "./language/errors.js";
 import "./language/regexp.js";
 import "./language/sort.js";
-import "./web/locale.js";
 
 import { imitateAsyncFunctions, refuseNativePromises } from "../engine/async-functions.js";
 import { delegate, runAsyncGenerator } from "../engine/async-generator.js";
@@ -11,6 +11,7 @@ import { Promise, queueMicrotask, runAsync } from "../engine/promise.js";
 import { trackProxies } from "../engine/proxies.js";
 import { translateStackProperty } from "../engine/stack.js";
 import { clearTimeout, setImmediate, setInterval, setTimeout } from "../engine/timers.js";
+import { defineLazily } from "./lazy.js";
 import { Buffer } from "./node/buffer.js";
 import { performance, process } from "./node/process.js";
 import { structuredClone } from "./web/clone.js";
@@ -70,6 +71,9 @@ defineLazily(
   () => require("./web/streams.js"),
 );
 
+// Code that is turned into text and back may still call this helper of esbuild.
+globalThis.__name = (target, value) => Object.defineProperty(target, "name", { value, configurable: true });
+
 Math.random = random;
 Error.stackTraceLimit = 40;
 translateStackProperty();
@@ -85,14 +89,3 @@ Array.fromAsync = async (items, map = (item) => item) => {
     all.push(await map(item, all.length));
   return all;
 };
-
-/** Defines properties that call `load` when they are first read, and are ordinary properties from then on. */
-function defineLazily(object, names, load) {
-  for (const name of names) {
-    const set = (value) => {
-      Object.defineProperty(object, name, { value, writable: true, configurable: true });
-      return value;
-    };
-    Object.defineProperty(object, name, { get: () => set(load()[name]), set, configurable: true });
-  }
-}

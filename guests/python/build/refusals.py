@@ -10,13 +10,18 @@ from . import BuildError, say
 from .sources import Import
 
 REFUSED = {module: text for library in ALL_LIBRARIES for module, text in library.refused.items()}
+ALLOWED = tuple(f"{module}." for library in ALL_LIBRARIES for module in library.allowed_modules)
+
+
+def is_allowed(it: Import) -> bool:
+    return f"{it.statement.split()[1]}.".startswith(ALLOWED)
 
 
 def check(imports: list[Import]):
     """Reports each package once. An import in a function, `try` or `if` may never be needed, so it gets a warning."""
     errors, warnings = {}, {}
     for it in imports:
-        if text := REFUSED.get(it.package):
+        if (text := REFUSED.get(it.package)) and not is_allowed(it):
             lines = errors if it.is_early and not it.is_optional else warnings
             lines.setdefault(it.package, f"{it.place}: {it.package} {text}")
 

@@ -108,6 +108,8 @@ def load(module: str, name: str, signature_type: str | None):
     owners.enter_modules()
     if signature_type:
         cloud_run.set_variables(name, signature_type)
+    elif name != "handle":
+        host.log_as_on_lambda()
     try:
         function = getattr(importlib.import_module(module), name)
     except Exception:

@@ -131,6 +131,11 @@ def install():
     logging.basicConfig = basic_config
 
 
+def log_as_on_lambda():
+    """There, `basicConfig` does nothing. A forgotten `level=DEBUG` would otherwise log botocore's requests."""
+    logging.basicConfig = original_basic_config
+
+
 def connect():
     """Allows calls to the host. During the build there is none."""
     exchange.is_host_available = True

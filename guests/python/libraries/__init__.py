@@ -73,6 +73,8 @@ class Library:
 
     #: Top-level modules that import, but can't work. The build refuses each with a text that follows its name.
     refused: dict[str, str] = field(default_factory=dict)
+    #: Parts of a refused module that do work.
+    allowed_modules: Sequence[str] = ()
     #: For a package that can't work without its native code, what to use instead.
     native_advice: dict[str, str] = field(default_factory=dict)
     #: For a module that a handler doesn't find, what to do instead of installing it.

@@ -1,9 +1,11 @@
-"""Corrects what the C library for WebAssembly gets wrong or leaves out: the host's name, the home folder, locales and
-`strftime`.
+"""Corrects what the C library for WebAssembly gets wrong or leaves out: the host's name, the home folder, locales,
+`strftime`, the process's time, and reading a file that is open for appending.
 """
 
 import _locale
+import builtins
 import functools
+import io
 import locale
 import os
 import platform
@@ -13,12 +15,13 @@ import socket
 import time
 
 from ..engine import imports
+from ..engine.recorder import CLOCK_START_SECONDS
 
 #: The same as in JavaScript.
 HOME = "/"
 
 #: The C library accepts every locale's name, but behaves the same in all.
-AVAILABLE_LOCALES = {"", "C", "C.UTF-8", "C.utf8", "POSIX"}
+AVAILABLE_LOCALES = {"", "C", "C.UTF-8", "C.utf8", "C.utf-8", "POSIX"}
 
 #: Its groups are the flags, the width and the letter. `E` and `O` choose a locale's other digits, which we never have.
 DIRECTIVE = re.compile(r"%([-_0^#]*)(\d*)[EO]?(.?)", re.DOTALL)
@@ -29,7 +32,7 @@ ADDED_LETTERS = {"k": "H", "l": "I", "P": "p"}
 NUMBER_LETTERS = set("CdegGHIjklmMsSuUVwWyY")
 
 original_expanduser, original_setlocale = posixpath.expanduser, _locale.setlocale
-original_strftime, original_uname = time.strftime, os.uname
+original_strftime, original_uname, original_open = time.strftime, os.uname, io.open
 
 #: As in containers, all instances have the same process id, and their names tell them apart. `resume` chooses it.
 host_name = "pumphouse"
@@ -41,7 +44,8 @@ def gethostname() -> str:
 
 
 def uname():
-    # Many libraries call this while they are imported, but for the other fields. So they may stay in the snapshot.
+    # Many libraries call this while they are imported, to learn the system and not the name. Unlike `gethostname`, it
+    # doesn't keep them out of the snapshot.
     system, _name, *rest = original_uname()
     return os.uname_result((system, host_name, *rest))
 
@@ -95,7 +99,41 @@ def format_directive(directive: re.Match, moment) -> str:
     return text.rjust(width, "0" if padding == ["0"] else " ")
 
 
+def process_time() -> float:
+    """The host doesn't tell an instance its processor time. This is the time since its start, which is never less."""
+    return time.monotonic() - CLOCK_START_SECONDS
+
+
+class AppendingFile(io.FileIO):
+    """With `O_APPEND`, the C library would also move to the end before it reads."""
+
+    def __init__(self, file, closefd: bool, opener):
+        open_descriptor = opener or (lambda path, flags: os.open(path, flags, 0o666))
+        super().__init__(file, "a+", closefd, lambda path, flags: open_descriptor(path, flags & ~os.O_APPEND))
+
+    def write(self, data):
+        self.seek(0, os.SEEK_END)
+        return super().write(data)
+
+
+@functools.wraps(original_open)
+def open_file(file, mode="r", buffering=-1, encoding=None, errors=None, newline=None, closefd=True, opener=None):
+    if "a" not in mode or "+" not in mode:
+        return original_open(file, mode, buffering, encoding, errors, newline, closefd, opener)
+
+    raw = AppendingFile(file, closefd, opener)
+    if "b" in mode:
+        return raw if buffering == 0 else io.BufferedRandom(raw)
+    text = io.TextIOWrapper(io.BufferedRandom(raw), encoding, errors, newline, line_buffering=buffering == 1)
+    text.mode = mode
+    return text
+
+
 def install():
+    # Like the original, it must not become a method if a class keeps it.
+    builtins.open = io.open = staticmethod(open_file)
+    time.process_time, time.process_time_ns = process_time, lambda: int(process_time() * 1e9)
+    os.times = lambda: os.times_result((process_time(), 0.0, 0.0, 0.0, time.monotonic()))
     socket.gethostname = platform.node = gethostname
     os.uname = uname
     posixpath.expanduser = expanduser

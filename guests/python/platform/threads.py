@@ -7,6 +7,7 @@ A deferred task runs on top of the code that waits, so that code can't continue 
 needs it to continue, the call fails. Other uses of threads raise an error that says what to do.
 """
 
+import _threading_local
 import asyncio
 import contextlib
 import contextvars
@@ -39,6 +40,17 @@ original_shutdown = ThreadPoolExecutor.shutdown
 
 
 class DeferredFuture(Future):
+    #: When a thread would have finished the task, on the monotonic clock.
+    would_end = -math.inf
+
+    def result(self, timeout=None):
+        # The task runs to its end while we wait. The caller must still learn that it took too long.
+        end = math.inf if timeout is None else time.monotonic() + timeout
+        self.exception(timeout)
+        if self.would_end > end:
+            raise TimeoutError
+        return super().result()
+
     def done(self):
         # The caller may ask in a loop.
         if not super().done():
@@ -53,6 +65,7 @@ class Task:
         self.executor, self.future = executor, DeferredFuture()
         self._call = function, args, kwargs
         self._owner = owners.owner.get()
+        self._submitted = time.monotonic()
 
     def __call__(self):
         if not self.future.set_running_or_notify_cancel():
@@ -69,7 +82,7 @@ class Task:
         try:
             context = context_for_task(self.executor)
             context.run(owners.owner.set, self._owner)
-            with yielding(True):
+            with yielding(True), self._timed():
                 result = context.run(function, *args, **kwargs)
             self.future.set_result(result)
         except BaseException as error:
@@ -79,6 +92,14 @@ class Task:
             asyncio._set_running_loop(loop)
             if loop:
                 asyncio.tasks._swap_current_task(loop, task)
+
+    @contextlib.contextmanager
+    def _timed(self):
+        delay = time.monotonic() - self._submitted
+        try:
+            yield
+        finally:
+            self.future.would_end = time.monotonic() - delay
 
 
 def submit(self, function, /, *args, **kwargs):
@@ -250,5 +271,8 @@ def install():
     threading.Condition.wait = wait
     # Like the original, it must not become a method if a class keeps it.
     time.sleep = staticmethod(sleep)
+    # The native `local` would have the same values in a task as in its caller. With this one, each pool is a thread.
+    _threading_local.current_thread = lambda: _running[-1] if _running else threading.main_thread()
+    threading.local = _threading_local.local
     # The native class doesn't wait in a `Condition`.
     queue.SimpleQueue = queue._PySimpleQueue

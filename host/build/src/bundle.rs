@@ -36,6 +36,18 @@ impl Bundle {
         self.0.remove(path);
     }
 
+    /// Adds up the sizes of the files in each direct entry of a folder.
+    pub(crate) fn sizes_in(&self, folder: &Path) -> Result<BTreeMap<String, u64>> {
+        let mut sizes = BTreeMap::new();
+        for (path, source) in &self.0 {
+            if let Some(name) = path.strip_prefix(folder).ok().and_then(|it| it.iter().next()) {
+                *sizes.entry(name.to_string_lossy().into()).or_default() +=
+                    source.metadata()?.len();
+            }
+        }
+        Ok(sizes)
+    }
+
     /// Stores the files in a component. The same files always give the same bytes.
     pub(crate) fn append_to(&self, component: &mut Vec<u8>) -> Result<()> {
         if self.0.is_empty() {
@@ -62,9 +74,15 @@ impl Bundle {
 pub(crate) struct Built {
     pub(crate) component: Vec<u8>,
     pub(crate) files: Bundle,
+    /// The bytes of each package's code. Empty for compiled languages.
+    pub(crate) package_sizes: BTreeMap<String, u64>,
 }
 
 impl Built {
+    pub(crate) fn new(component: Vec<u8>, files: Bundle) -> Self {
+        Self { component, files, package_sizes: BTreeMap::new() }
+    }
+
     /// Bundles the project's folder `assets`. Compiled code needs no other files.
     pub(crate) fn with_assets(component: Vec<u8>, project: &Project) -> Result<Self> {
         let mut files = Bundle::default();
@@ -73,6 +91,6 @@ impl Built {
             let own = project.own_files()?.into_iter();
             files.add(&project.folder, own.filter(|path| path.starts_with("assets")));
         }
-        Ok(Self { component, files })
+        Ok(Self::new(component, files))
     }
 }

@@ -1,5 +1,7 @@
 //! Builds projects in JavaScript and TypeScript. The script `guests/javascript/build.js` does the work.
 
+use std::fs;
+
 use anyhow::Result;
 
 use crate::bundle::Built;
@@ -10,7 +12,11 @@ use crate::script;
 pub(crate) fn build(project: &Project) -> Result<Built> {
     let files: Vec<_> =
         JAVASCRIPT_BUILDER.iter().map(|&(path, text)| (installed_path(path), text)).collect();
-    script::build(project, "node", "build.js", &files)
+    let mut built = script::build(project, "node", "build.js", &files)?;
+
+    let sizes = fs::read(project.work_folder()?.join("package-sizes.json"))?;
+    built.package_sizes = serde_json::from_slice(&sizes)?;
+    Ok(built)
 }
 
 /// Projects refer to these two files, and expect them directly in `.pumphouse/sdk`.

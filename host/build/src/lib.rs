@@ -23,9 +23,11 @@ mod tool;
 mod wit;
 mod wrap;
 
+use std::cmp::Reverse;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
+use wasmparser::{Parser, Payload};
 
 use crate::bundle::Built;
 pub use crate::entry::{read_entry, save_entry};
@@ -43,6 +45,10 @@ pub struct Output {
     pub path: PathBuf,
     /// Its size in bytes.
     pub size: usize,
+    /// The bytes of memory with which an instance starts.
+    pub initial_memory: u64,
+    /// The name and the bytes of code of each package, largest first. Empty for compiled languages.
+    pub packages: Vec<(String, u64)>,
 }
 
 /// Builds the project in the current folder. `entry` is `MODULE.FUNCTION`, for Python and
@@ -56,7 +62,7 @@ pub fn build(entry: Option<String>, output: Option<PathBuf>) -> Result<Output> {
     let _lock = project.lock()?;
     project.refuse_links()?;
 
-    let Built { mut component, files } = match project.language {
+    let Built { mut component, files, package_sizes } = match project.language {
         Language::Python => python::build(&project),
         Language::JavaScript => javascript::build(&project),
         Language::Rust => rust::build(&project),
@@ -68,5 +74,19 @@ pub fn build(entry: Option<String>, output: Option<PathBuf>) -> Result<Output> {
     let path = output.unwrap_or_else(|| format!("{}.wasm", project.name).into());
     replace(&path, &component, NEW_FILE_MODE)
         .with_context(|| format!("can't write {}", path.display()))?;
-    Ok(Output { path, size: component.len() })
+
+    let mut packages = Vec::from_iter(package_sizes);
+    packages.sort_by_key(|(_, size)| Reverse(*size));
+    Ok(Output { path, size: component.len(), initial_memory: initial_memory(&component), packages })
+}
+
+fn initial_memory(component: &[u8]) -> u64 {
+    const PAGE_BYTES: u64 = 64 * 1024;
+    let pages = Parser::new(0).parse_all(component).filter_map(|payload| match payload {
+        Ok(Payload::MemorySection(memories)) => {
+            memories.into_iter().flatten().map(|memory| memory.initial).max()
+        }
+        _ => None,
+    });
+    pages.max().unwrap_or(0).saturating_mul(PAGE_BYTES)
 }

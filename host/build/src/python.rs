@@ -10,17 +10,16 @@ use crate::guests::PYTHON_BUILDER;
 use crate::project::Project;
 use crate::script;
 
-pub(crate) fn build(project: &Project) -> Result<Built> {
-    // The script reports imports of other files, which the handler wouldn't find.
-    let own_files = project.own_files()?;
-    let lines: Vec<_> = own_files.iter().map(|path| path.to_string_lossy()).collect();
-    fs::write(project.work_folder()?.join("own-files.txt"), lines.join("\n"))?;
+/// Where the component has the installed packages.
+const LIBRARIES_FOLDER: &str = "0";
 
+pub(crate) fn build(project: &Project) -> Result<Built> {
     let mut built = script::build(project, "python3", "build.py", PYTHON_BUILDER)?;
 
     // Packages that were installed into the project's folder are now among the libraries.
     let left_out = fs::read_to_string(project.work_folder()?.join("left-out.txt"))?;
     left_out.lines().for_each(|path| built.files.remove(Path::new(path)));
+    built.package_sizes = built.files.sizes_in(LIBRARIES_FOLDER.as_ref())?;
     Ok(built)
 }
 

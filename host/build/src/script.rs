@@ -1,8 +1,9 @@
 //! Builds projects in Python and JavaScript, with a script in the same language.
 //!
 //! The script gets the folders of the project, of the intermediate results and of the tools, and
-//! the entry if there is one. It writes `component.wasm` among the intermediate results, and puts
-//! the files that its runtime needs into `files` next to it. It explains its own errors.
+//! the entry if there is one. Among the intermediate results, `own-files.txt` lists the
+//! project's files that the component gets. The script writes `component.wasm` there, and puts the
+//! files that its runtime needs into `files` next to it. It explains its own errors.
 
 use std::fs;
 use std::path::Path;
@@ -21,15 +22,19 @@ pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files)
     replace_files(&work.join("sdk"), sdk)?;
     write_files(&work.join("sdk/wit/deps"), &wit::packages())?;
 
+    let own_files = project.own_files()?;
+    let names = Vec::from_iter(own_files.iter().map(|path| path.to_string_lossy()));
+    fs::write(work.join("own-files.txt"), names.join("\n"))?;
+
     let mut command = Command::new(program);
     command.arg(work.join("sdk").join(script));
     command.args([&project.folder, &work, &project.tools_folder()?]).args(&project.entry);
     tool::run(command.stdout(Stdio::inherit()))?;
 
     let mut files = Bundle::default();
-    files.add(&project.folder, project.own_files()?);
+    files.add(&project.folder, own_files);
     files.add_all(&work.join("files"))?;
-    Ok(Built { component: fs::read(work.join("component.wasm"))?, files })
+    Ok(Built::new(fs::read(work.join("component.wasm"))?, files))
 }
 
 /// A file that only an earlier release had would otherwise stay, and could hide one of this release.

@@ -30,9 +30,12 @@ function formatElement(value) {
   return Array.isArray(value) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
 }
 
-/** PostgreSQL's years have no sign, and its year before 1 is 1 BC. */
+/** In local time, which a column without a zone keeps. PostgreSQL's years have no sign, and its year before 1 is 1 BC. */
 function formatDate(date) {
-  const afterYear = date.toISOString().slice(-"-01-01T00:00:00.000Z".length, -1);
-  const year = date.getUTCFullYear();
-  return `${String(year < 1 ? 1 - year : year).padStart(4, "0")}${afterYear}+00:00${year < 1 ? " BC" : ""}`;
+  const minutesWest = date.getTimezoneOffset();
+  const local = new Date(date.getTime() - minutesWest * 60_000);
+  const afterYear = local.toISOString().slice(-"-01-01T00:00:00.000Z".length, -1);
+  const offset = (minutesWest > 0 ? "-" : "+") + new Date(Math.abs(minutesWest) * 60_000).toISOString().slice(11, 16);
+  const year = local.getUTCFullYear();
+  return `${String(year < 1 ? 1 - year : year).padStart(4, "0")}${afterYear}${offset}${year < 1 ? " BC" : ""}`;
 }

@@ -1,5 +1,6 @@
 // Converts results from PostgreSQL's text format, as the package pg does. This module is its export `types`.
 import { asBuffer } from "../../platform/node/buffer.js";
+import { localTime } from "../../platform/language/date-parser.js";
 
 const asText = (text) => text;
 
@@ -116,7 +117,7 @@ function parseArray(text, parseElement) {
 /** For example, `2024-01-31 12:30:00.123456+05:30`. Everything after the day is optional. */
 const DATE = /^(\d+)-(\d\d)-(\d\d)(?: (\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:([+-])([\d:]+))?)?( BC)?$/;
 
-/** Cuts off microseconds. A value without a time zone is in UTC, which is a handler's local time. */
+/** Cuts off microseconds. A value without a time zone is in local time, as in pg. */
 function parseDate(text) {
   if (text.endsWith("infinity")) return text[0] === "-" ? -Infinity : Infinity;
   const found = DATE.exec(text);
@@ -130,7 +131,7 @@ function parseDate(text) {
   const date = new Date(0);
   date.setUTCFullYear(isBC ? 1 - year : year, month - 1, day);
   date.setUTCHours(hour, minute, second - offset, fraction.padEnd(3, "0").slice(0, 3));
-  return date;
+  return sign ? date : new Date(localTime.toUtc(date.getTime()));
 }
 
 function parsePoint(text) {

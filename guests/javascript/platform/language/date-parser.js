@@ -27,6 +27,9 @@ const MAX_TIME = 8.64e15;
 
 const { UTC } = Date;
 
+/** time-zone.js replaces this function. It takes the time that the local fields would have in UTC. */
+export const localTime = { toUtc: (time) => time };
+
 const isNumber = (token) => token >= "0" && token < ":";
 const isSign = (token) => token === "+" || token === "-";
 const isDay = (number) => number >= 1 && number <= 31;
@@ -39,10 +42,12 @@ export function parseDate(text) {
 
   const [, year, month = 1, day = 1, hour = 0, minute = 0, second = 0, fraction = "", sign, hours, minutes] = iso;
   const offset = sign ? Number(`${sign}1`) * (hours * 60 + Number(minutes)) : 0;
-  return toTime(+year, +month, +day, [+hour, +minute, +second, toMilliseconds(fraction)], offset);
+  // A day without a time is in UTC.
+  const isLocal = !sign && /T.*\d$/i.test(text);
+  return toTime(+year, +month, +day, [+hour, +minute, +second, toMilliseconds(fraction)], isLocal ? undefined : offset);
 }
 
-/** `offset` is in minutes. As in Node, the 30th of February is a day in March. */
+/** `offset` is in minutes, or undefined for a local time. As in Node, the 30th of February is a day in March. */
 function toTime(year, month, day, [hour = 0, minute = 0, second = 0, milliseconds = 0], offset) {
   const isEndOfDay = hour === 24 && minute + second + milliseconds === 0;
   if (month < 1 || month > 12 || !isDay(day) || (hour > 23 && !isEndOfDay) || minute > 59 || second > 59) return NaN;
@@ -50,7 +55,8 @@ function toTime(year, month, day, [hour = 0, minute = 0, second = 0, millisecond
   // `UTC` would take the year 26 for 1926.
   const midnight =
     year >= 0 && year < 100 ? UTC(year + 400, month - 1, day) - FOUR_CENTURIES : UTC(year, month - 1, day);
-  const time = midnight + (hour * 60 + minute - offset) * MINUTE + second * 1000 + milliseconds;
+  const local = midnight + (hour * 60 + minute) * MINUTE + second * 1000 + milliseconds;
+  const time = offset === undefined ? localTime.toUtc(local) : local - offset * MINUTE;
   return Math.abs(time) <= MAX_TIME ? time : NaN;
 }
 
@@ -88,7 +94,7 @@ class LenientParser {
     const [year, month, day] = this.#orderDate();
     const century = year < 0 || year >= 100 ? 0 : year < 50 ? 2000 : 1900;
     const { sign = 1, hours = 0, minutes = 0 } = this.#zone ?? {};
-    return toTime(century + year, month, day, this.#clock, sign * (hours * 60 + minutes));
+    return toTime(century + year, month, day, this.#clock, this.#zone && sign * (hours * 60 + minutes));
   }
 
   /** Returns the year, month and day. The month comes before the day, as in the USA. */

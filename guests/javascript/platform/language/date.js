@@ -1,6 +1,6 @@
 // Replaces the global `Date` with one that reads and prints text as Node does.
 import { throwIfBuilding } from "../../engine/snapshot.js";
-import { parseDate } from "./date-parser.js";
+import { localTime, parseDate } from "./date-parser.js";
 
 const NativeDate = globalThis.Date;
 
@@ -13,6 +13,7 @@ function Date(...values) {
     const value = toPrimitive(values[0]);
     values[0] = typeof value === "string" ? parseDate(value) : value;
   }
+  if (values.length > 1) values = [localTime.toUtc(NativeDate.UTC(...values))];
   return Reflect.construct(NativeDate, values, new.target);
 }
 

@@ -1,4 +1,5 @@
 // Adds the parts of V8's errors that libraries rely on. engine/stack.js translates the text of `error.stack`.
+import { translatePlace } from "../../engine/stack.js";
 
 // With `Error.prepareStackTrace`, code gets the stack as objects (https://v8.dev/docs/stack-trace-api). QuickJS has
 // their function and place, but not these methods. Express reads them while it loads, for its deprecation warnings.
@@ -6,7 +7,21 @@ Error.prepareStackTrace = (_, callSites) => callSites;
 const callSite = Object.getPrototypeOf(new Error().stack[0]);
 Error.prepareStackTrace = undefined;
 
+const { getFileName, getLineNumber } = callSite;
+/** Returns the file and the line in the source, or else those in the bundle. */
+function placeOf(site) {
+  const [script, line] = [getFileName.call(site), getLineNumber.call(site)];
+  const place = /^(.*):(\d+)$/.exec(translatePlace(script, line, site.getColumnNumber()) ?? "");
+  return place ? [`/${place[1]}`, Number(place[2])] : [script, line];
+}
+
 Object.assign(callSite, {
+  getFileName() {
+    return placeOf(this)[0];
+  },
+  getLineNumber() {
+    return placeOf(this)[1];
+  },
   getEvalOrigin: () => undefined,
   getMethodName: () => null,
   getThis: () => undefined,

@@ -1,44 +1,61 @@
-// Sorts as Node does, also if the comparator breaks the rules.
+// Sorts as Node does for the usual comparators that break the rules.
 //
-// Much code has comparators such as `a < b ? -1 : 0` or `a > b ? 1 : -1`, and the language leaves their results open.
-// Node only ever asks whether a later item is less than an earlier one. So we ask the same question, and only that.
+// Much code has comparators such as `a < b ? -1 : 0`, or one that returns NaN for a missing field. The language leaves
+// their results open. For a short array, we make the same comparisons as Node, so every comparator gives its result.
 
-const { sort: sortArray } = Array.prototype;
+const { sort, toSorted } = Array.prototype;
 
-/** Returns a sorted copy of an array. */
-function sortCopy(items, compare) {
-  const byIndex = (a, b) => {
-    if (a > b) return compare(items[a], items[b]) < 0 ? -1 : 1;
-    return compare(items[b], items[a]) < 0 ? 1 : -1;
-  };
-  return sortArray.call([...items.keys()], byIndex).map((index) => items[index]);
-}
+/** From this length on, Node merges sorted parts. */
+const MIN_MERGED_LENGTH = 64;
 
-function replaceSort(prototype) {
-  const { sort, toSorted } = prototype;
+/** Finds the items at the start that are in order, or in the opposite one. Then inserts the others one by one. */
+function sortShort(items, compare) {
+  if (items.length < 2) return items;
 
-  prototype.sort = function (compare) {
-    if (typeof compare !== "function") return sort.call(this, compare);
+  const isDescending = compare(items[1], items[0]) < 0;
+  let end = 2;
+  while (end < items.length && compare(items[end], items[end - 1]) < 0 === isDescending) end++;
+  const sorted = items.slice(0, end);
+  if (isDescending) sorted.reverse();
 
-    // The comparator never sees `undefined`. Those items come last, and only the gaps of a sparse array follow them.
-    const [items, { length }] = [[], this];
-    let count = 0;
-    for (let at = 0; at < length; at++) {
-      if (this[at] !== undefined) items.push(this[at]);
-      if (at in this) count++;
+  for (const item of items.slice(end)) {
+    let [low, high] = [0, sorted.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compare(item, sorted[middle]) < 0) high = middle;
+      else low = middle + 1;
     }
-
-    const sorted = sortCopy(items, compare);
-    for (let at = 0; at < count; at++) this[at] = sorted[at];
-    for (let at = count; at < length; at++) delete this[at];
-    return this;
-  };
-
-  prototype.toSorted = function (compare) {
-    if (typeof compare !== "function") return toSorted.call(this, compare);
-    return (prototype === Array.prototype ? Array.from(this) : this.slice()).sort(compare);
-  };
+    sorted.splice(low, 0, item);
+  }
+  return sorted;
 }
 
-replaceSort(Array.prototype);
-replaceSort(Object.getPrototypeOf(Uint8Array.prototype));
+/** Node only ever asks whether a later item is less than an earlier one. So we ask the same question, and only that. */
+function sortLong(items, compare) {
+  const compareAt = (first, second) => {
+    if (first > second) return compare(items[first], items[second]) < 0 ? -1 : 1;
+    return compare(items[second], items[first]) < 0 ? 1 : -1;
+  };
+  return sort.call([...items.keys()], compareAt).map((index) => items[index]);
+}
+
+Array.prototype.sort = function (compare) {
+  if (typeof compare !== "function") return sort.call(this, compare);
+
+  // The comparator never sees `undefined`. Those items come last, and only the gaps of a sparse array follow them.
+  const [items, { length }] = [[], this];
+  let count = 0;
+  for (let at = 0; at < length; at++) {
+    if (this[at] !== undefined) items.push(this[at]);
+    if (at in this) count++;
+  }
+
+  const sorted = (items.length < MIN_MERGED_LENGTH ? sortShort : sortLong)(items, compare);
+  for (let at = 0; at < count; at++) this[at] = sorted[at];
+  for (let at = count; at < length; at++) delete this[at];
+  return this;
+};
+
+Array.prototype.toSorted = function (compare) {
+  return typeof compare === "function" ? Array.from(this).sort(compare) : toSorted.call(this, compare);
+};

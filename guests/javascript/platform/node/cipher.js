@@ -86,6 +86,8 @@ export class Cipher extends Stream.Transform {
 
   update(data, inputEncoding, outputEncoding) {
     if (this.#isFinished) throw invalidState("update");
+    if (inputEncoding === "hex" && typeof data === "string" && data.length % 2 === 1)
+      throw invalid(TypeError, "ERR_INVALID_ARG_VALUE", "text in hex must have an even length");
     this.#hasData = true;
     return this.#convert(this.#aes.update(bytesOf(data, inputEncoding)), outputEncoding);
   }
@@ -114,7 +116,9 @@ export class Cipher extends Stream.Transform {
     if (!encoding || encoding === "buffer") return buffer;
 
     const isForUrls = encoding === "base64url";
-    this.#decoder ??= new StringDecoder(isForUrls ? "base64" : encoding);
+    const decoder = new StringDecoder(isForUrls ? "base64" : encoding);
+    this.#decoder ??= decoder;
+    if (this.#decoder.encoding !== decoder.encoding) throw new Error("Cannot change encoding");
     const text = this.#decoder.write(buffer) + (this.#isFinished ? this.#decoder.end() : "");
     return isForUrls ? text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "") : text;
   }

@@ -1,13 +1,21 @@
 // The functions of node:fs that return their result. fs.js derives the others from them.
-import { fileError, readAt, readFile, withFile, withFolder, withNodeErrors, writeAt } from "../../engine/files.js";
+import {
+  fileError,
+  readAt,
+  readFile,
+  throwIfLeftOut,
+  withFile,
+  withFolder,
+  withNodeErrors,
+  writeAt,
+} from "../../engine/files.js";
 import { randomUUID } from "../web/random.js";
 import { toBytes } from "../web/text.js";
 import { asBuffer } from "./buffer.js";
+import { constants } from "./fs-constants.js";
 import paths from "./path.js";
 
-// Bits of `mode`, as in `fs.constants`.
-const W_OK = 2;
-const COPYFILE_EXCL = 1;
+const { COPYFILE_EXCL, O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY, W_OK } = constants;
 
 const resolve = (path) =>
   paths.resolve(path instanceof URL ? decodeURIComponent(path.pathname) : path instanceof Buffer ? String(path) : path);
@@ -78,14 +86,22 @@ function withOpenFile(descriptor, action) {
   return withNodeErrors(open.path, () => action(open));
 }
 
+/** Turns a text such as "a+" into the bits of `fs.constants`. */
+function parseFlags(text) {
+  if (!/^[rwa]x?\+?$/.test(text)) throw new TypeError('unsupported flags; use a text such as "r", "w" or "a"');
+  const access = text.includes("+") ? O_RDWR : text[0] === "r" ? O_RDONLY : O_WRONLY;
+  return access | { r: 0, w: O_CREAT | O_TRUNC, a: O_CREAT | O_APPEND }[text[0]] | (text[1] === "x" ? O_EXCL : 0);
+}
+
 export function openSync(path, flags = "r") {
-  if (!/^[rwa]x?\+?$/.test(flags)) throw new TypeError('unsupported flags; use a text such as "r", "w" or "a"');
-  const has = (letter) => flags.includes(letter);
-  const how = { create: !has("r"), truncate: has("w"), exclusive: has("x") };
+  const bits = typeof flags === "number" ? flags : parseFlags(flags);
+  throwIfLeftOut(resolve(path));
+  const has = (flag) => (bits & flag) !== 0;
+  const how = { create: has(O_CREAT), truncate: has(O_TRUNC), exclusive: has(O_EXCL) };
   const file = withFolder(resolve(path), (folder, name) =>
-    folder.openAt({}, name, how, { read: has("r") || has("+"), write: flags !== "r" }),
+    folder.openAt({}, name, how, { read: !has(O_WRONLY), write: has(O_WRONLY | O_RDWR) }),
   );
-  openFiles.set(++lastDescriptor, { file, path, position: 0, appends: has("a") });
+  openFiles.set(++lastDescriptor, { file, path, position: 0, appends: has(O_APPEND) });
   return lastDescriptor;
 }
 
@@ -96,6 +112,10 @@ export function closeSync(descriptor) {
 
 export const fstatSync = (descriptor) => withOpenFile(descriptor, ({ file }) => toStatus(file.stat()));
 export const fsyncSync = () => {};
+
+// Files have no permissions, because only their instance can see them.
+export const chmodSync = (path) => void statSync(path);
+export const fchmodSync = (descriptor) => void fstatSync(descriptor);
 
 /** With null or -1, a read or write continues where the last one ended. */
 const isPosition = (position) => position != null && position >= 0;
@@ -168,6 +188,19 @@ export function writeFileSync(file, data, options) {
 export const appendFileSync = (path, data, options) => writeFileSync(path, data, { flag: "a", ...optionsOf(options) });
 export const copyFileSync = (from, to, mode) =>
   writeFileSync(to, readFileSync(from), { flag: mode & COPYFILE_EXCL ? "wx" : "w" });
+
+export function cpSync(from, to, options = {}) {
+  [from, to] = [resolve(from), resolve(to)];
+  if (options.filter) throw new TypeError("cp() with a filter isn't supported; use readdir() and copyFile()");
+
+  const isFolder = statSync(from).isDirectory();
+  if (isFolder && !options.recursive) throw fileError("is-directory", from);
+  mkdirSync(isFolder ? to : paths.dirname(to), { recursive: true });
+  if (isFolder) for (const name of readdirSync(from)) cpSync(`${from}/${name}`, `${to}/${name}`, options);
+  else if (options.force !== false || !existsSync(to)) copyFileSync(from, to);
+  else if (options.errorOnExist) throw fileError("exist", to);
+}
+
 export const unlinkSync = (path) => withFolder(resolve(path), (folder, name) => folder.unlinkFileAt(name));
 export const renameSync = (from, to) =>
   withFolder(resolve(from), (folder, name) => withFolder(resolve(to), (...target) => folder.renameAt(name, ...target)));

@@ -1,8 +1,8 @@
 // node:fs. Files are in memory, so the asynchronous functions do their work immediately and report it later.
+import { constants } from "./fs-constants.js";
 import * as sync from "./fs-sync.js";
 import Stream from "./stream.js";
 
-const constants = { F_OK: 0, X_OK: 1, W_OK: 2, R_OK: 4, COPYFILE_EXCL: 1 };
 const promises = { constants };
 const fs = { constants, promises };
 
@@ -47,6 +47,8 @@ for (const syncName of Object.keys(sync)) {
   };
 }
 
+fs.realpath.native = fs.realpath;
+fs.realpathSync.native = fs.realpathSync;
 fs.exists = (path, done) => process.nextTick(done, sync.existsSync(path));
 promises.open = async (path, flags) => new FileHandle(fs.openSync(path, flags));
 
@@ -103,15 +105,16 @@ function lifecycle(path, flags, descriptor) {
 
 const optionsOf = (options) => (typeof options === "string" ? { encoding: options } : (options ?? {}));
 
-fs.ReadStream = class ReadStream extends Stream.Readable {
-  bytesRead = 0;
+// The streams aren't classes, because graceful-fs and its many users call them without `new`.
+function ReadStream(path, options) {
+  if (!(this instanceof ReadStream)) return new ReadStream(path, options);
+  const { encoding, fd, start, end = Infinity, highWaterMark = 64 * 1024 } = optionsOf(options);
+  Stream.Readable.call(this, { encoding, highWaterMark, ...lifecycle(path, "r", fd) });
+  Object.assign(this, { path, start, end, bytesRead: 0 });
+}
 
-  constructor(path, options) {
-    const { encoding, fd, start, end = Infinity, highWaterMark = 64 * 1024 } = optionsOf(options);
-    super({ encoding, highWaterMark, ...lifecycle(path, "r", fd) });
-    Object.assign(this, { path, start, end });
-  }
-
+Object.setPrototypeOf(ReadStream, Stream.Readable);
+Object.assign(Object.setPrototypeOf(ReadStream.prototype, Stream.Readable.prototype), {
   _read(size) {
     const position = (this.start ?? 0) + this.bytesRead;
     const buffer = Buffer.alloc(Math.min(size, this.end + 1 - position));
@@ -120,33 +123,35 @@ fs.ReadStream = class ReadStream extends Stream.Readable {
       this.bytesRead += count;
       this.push(count > 0 ? buffer.subarray(0, count) : null);
     });
-  }
+  },
 
   close(done) {
     this.destroy(null, done);
-  }
-};
+  },
+});
 
-fs.WriteStream = class WriteStream extends Stream.Writable {
-  bytesWritten = 0;
+function WriteStream(path, options) {
+  if (!(this instanceof WriteStream)) return new WriteStream(path, options);
+  const { encoding, fd, start, flags = "w" } = optionsOf(options);
+  Stream.Writable.call(this, { defaultEncoding: encoding, ...lifecycle(path, flags, fd) });
+  Object.assign(this, { path, start, bytesWritten: 0 });
+}
 
-  constructor(path, options) {
-    const { encoding, fd, start, flags = "w" } = optionsOf(options);
-    super({ defaultEncoding: encoding, ...lifecycle(path, flags, fd) });
-    Object.assign(this, { path, start });
-  }
-
+Object.setPrototypeOf(WriteStream, Stream.Writable);
+Object.assign(Object.setPrototypeOf(WriteStream.prototype, Stream.Writable.prototype), {
   _write(chunk, _, done) {
     fs.write(this.fd, chunk, 0, chunk.length, this.start === undefined ? null : this.start + this.bytesWritten, done);
     this.bytesWritten += chunk.length;
-  }
+  },
 
   close(done) {
     this.end(done);
-  }
-};
+  },
+});
 
-fs.createReadStream = (path, options) => new fs.ReadStream(path, options);
-fs.createWriteStream = (path, options) => new fs.WriteStream(path, options);
-
-export default fs;
+export default Object.assign(fs, {
+  ReadStream,
+  WriteStream,
+  createReadStream: (path, options) => new ReadStream(path, options),
+  createWriteStream: (path, options) => new WriteStream(path, options),
+});

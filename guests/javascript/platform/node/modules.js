@@ -32,7 +32,7 @@ const MODULES = {
   http: () => require("./http.js").createModule("http:"),
   https: () => require("./http.js").createModule("https:"),
   module: () =>
-    refuseOthers("module", { createRequire: () => __require_external, builtinModules: Object.keys(MODULES) }),
+    refuseOthers("module", { createRequire: __require_in, isBuiltin, builtinModules: Object.keys(MODULES) }),
   net: () => refuseOthers("net", require("./net.js")),
   os: () => refuseOthers("os", require("./os.js")),
   path: () => require("./path.js").default,
@@ -82,17 +82,22 @@ const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
 
 const loaded = new Map();
 
+export function isBuiltin(specifier) {
+  const name = String(specifier).replace(/^node:/, "");
+  return Object.hasOwn(MODULES, name) || EMPTY_MODULES.includes(name);
+}
+
+export function moduleNotFound(name, advice) {
+  const reason = name.endsWith(".node") ? "native addons can't run" : advice;
+  return Object.assign(new Error(`Cannot find module '${name}': ${reason}`), { code: "MODULE_NOT_FOUND" });
+}
+
 export function requireBuiltin(specifier) {
   const name = specifier.replace(/^node:/, "");
   if (loaded.has(name)) return loaded.get(name);
+  if (!isBuiltin(name)) throw moduleNotFound(specifier, "the build didn't bundle it");
 
-  const isKnown = Object.hasOwn(MODULES, name);
-  if (!isKnown && !EMPTY_MODULES.includes(name)) {
-    const reason = name.endsWith(".node") ? "native addons can't run" : "the build didn't bundle it";
-    throw Object.assign(new Error(`Cannot find module '${specifier}': ${reason}`), { code: "MODULE_NOT_FOUND" });
-  }
-
-  const module = isKnown ? MODULES[name]() : refuseOthers(name);
+  const module = Object.hasOwn(MODULES, name) ? MODULES[name]() : refuseOthers(name);
   // Our files are ES modules, whose exports are read-only. With a plain copy, libraries can patch them, and
   // `import crypto from "crypto"` gets the whole module, as in Node.
   loaded.set(name, module.__esModule ? { ...module } : module);

@@ -41,22 +41,29 @@ const env = new Proxy(variables, {
   },
   set(_, name, value) {
     throwIfBuilding();
-    if (name === "TZ") requireUtc(value);
+    if (name === "TZ") useTimeZone(String(value));
     if (snapshot.variables.has(name)) snapshot.isOutdated = true;
     return Reflect.set(variables, name, String(value));
   },
+  deleteProperty(_, name) {
+    if (name === "TZ") useTimeZone("");
+    return Reflect.deleteProperty(variables, name);
+  },
 });
 
-function requireUtc(zone) {
-  if (zone && !/^:?(Etc\/)?(UTC|GMT)$/.test(zone))
-    throw new RangeError("the variable TZ is set, but handlers only know UTC; remove it");
+let timeZone = "UTC";
+
+function useTimeZone(value) {
+  const name = value.replace(/^:/, "").replace(/^((Etc\/)?(UTC|GMT))?$/i, "UTC");
+  if (name !== timeZone) require("../language/time-zone.js").setTimeZone(name);
+  timeZone = name;
 }
 
 /** Reads the instance's environment, and returns the names. */
 export function startProcess() {
   startedAt ??= now();
   for (const [name, value] of environment.getEnvironment()) variables[name] = value;
-  requireUtc(variables.TZ);
+  useTimeZone(variables.TZ ?? "");
   return Object.keys(variables);
 }
 

@@ -13,8 +13,8 @@ function formatter() {
   if (loaded) return loaded;
   // It reads all of the language's globals while it loads, and would throw because QuickJS lacks this one.
   globalThis.Atomics = {};
-  // It also keeps this function, with which it finds a value's class. It would skip the getter `constructor` that all
-  // functions inherit: see ../../engine/async-functions.js.
+  // The package finds a value's class with `getOwnPropertyDescriptor`, which it stores while it loads. It ignores
+  // getters, and the `constructor` of functions is one here: see ../../engine/async-functions.js.
   const describe = Object.getOwnPropertyDescriptor;
   Object.getOwnPropertyDescriptor = (object, key) =>
     object === Function.prototype && key === "constructor" ? { value: Function } : describe(object, key);

@@ -30,10 +30,10 @@ const bytesOf = (data) => (typeof data === "string" ? Buffer.from(data) : toByte
 
 /** Returns the functions `write` and `end`, which pass their output to `emit`. */
 function createCodec(isPacking, windowBits, options, emit) {
-  const { level = -1, dictionary, finishFlush, maxOutputLength = Infinity } = options ?? {};
+  const { level = -1, strategy = 0, dictionary, finishFlush, maxOutputLength = Infinity } = options ?? {};
   const pako = require("pako");
   const codec = isPacking
-    ? new pako.Deflate({ windowBits, level, dictionary })
+    ? new pako.Deflate({ windowBits, level, strategy, dictionary })
     : new pako.Inflate({ windowBits, ...(dictionary && { dictionary }) });
 
   let length = 0;

@@ -142,6 +142,11 @@ export class URLSearchParams {
       ]);
   }
 
+  [Symbol.for("nodejs.util.inspect.custom")](_, options, inspect) {
+    const pairs = this.#pairs.map((pair) => pair.map((text) => inspect(text, options)).join(" => "));
+    return `URLSearchParams {${pairs.length > 0 ? ` ${pairs.join(", ")} ` : ""}}`;
+  }
+
   static {
     attach = (parameters, url) => {
       parameters.#url = url;

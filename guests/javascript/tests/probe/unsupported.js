@@ -7,14 +7,11 @@ import tls from "node:tls";
 import { brotliCompressSync } from "node:zlib";
 
 import sockets, { loadOptional } from "imports-sockets";
-import { loadParts, loadStage } from "optional-parts";
+import { loadColumns, loadParts, loadStage } from "optional-parts";
 
 const uses = {
-  timeZone: () => new Date(0).toLocaleString("en-US", { timeZone: "Asia/Tokyo" }),
-  zoneCheck: () => new Intl.DateTimeFormat("en-US", { timeZone: "Nowhere" }),
-  locale: () => (1.5).toLocaleString("de-DE"),
-  collation: () => "ä".localeCompare("b"),
-  currency: () => new Intl.NumberFormat("en-US", { style: "currency", currency: "EUR" }).format(1),
+  calendar: () => new Date(0).toLocaleDateString("en-US", { calendar: "hebrew" }),
+  dateRange: () => new Intl.DateTimeFormat().formatRange(0, 1),
   authority: () => https.request("https://example.com", { agent: new https.Agent({ ca: "…" }) }),
   insecure: () => https.request("https://example.com", { rejectUnauthorized: false }),
   host: () => fetch("https://example.com", { headers: { host: "example.org" } }),
@@ -40,6 +37,7 @@ export function useUnsupported() {
   assert.deepEqual(loadParts(), Array(4).fill("MODULE_NOT_FOUND"));
   assert.deepEqual(["test", "test.js", "live"].map(loadStage), ["file", "file", "folder"]);
   assert.throws(() => loadStage("other"), { code: "MODULE_NOT_FOUND" });
+  assert.equal(loadColumns(), "JavaScript");
   const throws = (use) =>
     Promise.try(use).then(
       () => false,

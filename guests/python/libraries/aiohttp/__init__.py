@@ -9,7 +9,8 @@ LIBRARY = Library(
             Patch(
                 "patch_aiohttp",
                 ["aiohttp.connector"],
-                # Other libraries often install it without using it. Unpatched, it asks for `grants.tcp`.
+                # Other libraries often install it without using it, so a miss must not stop the build. A request then
+                # fails with a clear error, which asks for `grants.tcp`.
                 is_optional=True,
             )
         ]

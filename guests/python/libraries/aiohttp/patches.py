@@ -63,7 +63,7 @@ class Transport(asyncio.Transport):
                     await asyncio.get_running_loop().wait_for(connection.exchange)
                 else:
                     return
-        except OSError as error:
+        except Exception as error:
             self._close(error)
 
     def is_closing(self):
@@ -74,7 +74,7 @@ class Transport(asyncio.Transport):
 
     abort = close
 
-    def _close(self, error: OSError | None):
+    def _close(self, error: Exception | None):
         if self._is_closing:
             return
         self._is_closing = True
@@ -93,6 +93,11 @@ def patch_aiohttp(module):
             raise unsupported(NO_PROXIES)
         if connector._get_fingerprint(request):
             raise unsupported("a handler can't see the server's certificate, so it can't check a fingerprint")
+
+        # A resolver may guard against forged addresses. The host resolves names, and would silently bypass it.
+        resolvers = type(connector._resolver).resolve, type(connector)._resolve_host
+        if not all(resolve.__module__.startswith("aiohttp.") for resolve in resolvers):
+            raise unsupported("the host resolves names, so a resolver can't work; `grants.http` limits the servers")
 
         connection = Connection(request.url.raw_host, request.port, None)
         if request.is_ssl():

@@ -120,7 +120,7 @@ def large_holes():
 
 
 def clock():
-    instance_started = time.time() - time.monotonic()
+    instance_started = time.time() - time.process_time()
     assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1
 
 

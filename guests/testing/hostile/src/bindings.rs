@@ -587,6 +587,242 @@ pub mod pumphouse {
                 }
             }
         }
+        /// Compares texts as people sort them, by the Unicode Collation Algorithm.
+        #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
+        pub mod collation {
+            #[used]
+            #[doc(hidden)]
+            static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
+            use super::super::super::_rt;
+            /// Which differences count: only other letters, also accents, also the case, or both.
+            #[repr(u8)]
+            #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+            pub enum Sensitivity {
+                Base,
+                Accent,
+                Case,
+                Variant,
+            }
+            impl ::core::fmt::Debug for Sensitivity {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    match self {
+                        Sensitivity::Base => f.debug_tuple("Sensitivity::Base").finish(),
+                        Sensitivity::Accent => {
+                            f.debug_tuple("Sensitivity::Accent").finish()
+                        }
+                        Sensitivity::Case => f.debug_tuple("Sensitivity::Case").finish(),
+                        Sensitivity::Variant => {
+                            f.debug_tuple("Sensitivity::Variant").finish()
+                        }
+                    }
+                }
+            }
+            impl Sensitivity {
+                #[doc(hidden)]
+                pub unsafe fn _lift(val: u8) -> Sensitivity {
+                    if !cfg!(debug_assertions) {
+                        return unsafe { ::core::mem::transmute(val) };
+                    }
+                    match val {
+                        0 => Sensitivity::Base,
+                        1 => Sensitivity::Accent,
+                        2 => Sensitivity::Case,
+                        3 => Sensitivity::Variant,
+                        _ => panic!("invalid enum discriminant"),
+                    }
+                }
+            }
+            /// As for JavaScript's `Intl.Collator`. A missing option has the locale's default.
+            #[derive(Clone)]
+            pub struct Options {
+                /// A language tag of at most 100 bytes, such as "sv" or "de-u-co-phonebk".
+                pub locale: _rt::String,
+                pub sensitivity: Sensitivity,
+                pub upper_case_first: ::core::option::Option<bool>,
+                pub numeric: ::core::option::Option<bool>,
+                pub ignore_punctuation: ::core::option::Option<bool>,
+            }
+            impl ::core::fmt::Debug for Options {
+                fn fmt(
+                    &self,
+                    f: &mut ::core::fmt::Formatter<'_>,
+                ) -> ::core::fmt::Result {
+                    f.debug_struct("Options")
+                        .field("locale", &self.locale)
+                        .field("sensitivity", &self.sensitivity)
+                        .field("upper-case-first", &self.upper_case_first)
+                        .field("numeric", &self.numeric)
+                        .field("ignore-punctuation", &self.ignore_punctuation)
+                        .finish()
+                }
+            }
+            #[allow(unused_unsafe, clippy::all)]
+            /// Returns -1, 0 or 1. Fails for an invalid locale.
+            #[allow(async_fn_in_trait)]
+            pub fn compare(
+                options: &Options,
+                first: &str,
+                second: &str,
+            ) -> ::core::result::Result<i8, _rt::String> {
+                unsafe {
+                    #[cfg_attr(target_pointer_width = "64", repr(align(8)))]
+                    #[cfg_attr(target_pointer_width = "32", repr(align(4)))]
+                    struct RetArea(
+                        [::core::mem::MaybeUninit<
+                            u8,
+                        >; 3 * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let mut ret_area = RetArea(
+                        [::core::mem::MaybeUninit::uninit(); 3
+                            * ::core::mem::size_of::<*const u8>()],
+                    );
+                    let Options {
+                        locale: locale0,
+                        sensitivity: sensitivity0,
+                        upper_case_first: upper_case_first0,
+                        numeric: numeric0,
+                        ignore_punctuation: ignore_punctuation0,
+                    } = options;
+                    let vec1 = locale0;
+                    let ptr1 = vec1.as_ptr().cast::<u8>();
+                    let len1 = vec1.len();
+                    let (result2_0, result2_1) = match upper_case_first0 {
+                        Some(e) => {
+                            (
+                                1i32,
+                                match e {
+                                    true => 1,
+                                    false => 0,
+                                },
+                            )
+                        }
+                        None => (0i32, 0i32),
+                    };
+                    let (result3_0, result3_1) = match numeric0 {
+                        Some(e) => {
+                            (
+                                1i32,
+                                match e {
+                                    true => 1,
+                                    false => 0,
+                                },
+                            )
+                        }
+                        None => (0i32, 0i32),
+                    };
+                    let (result4_0, result4_1) = match ignore_punctuation0 {
+                        Some(e) => {
+                            (
+                                1i32,
+                                match e {
+                                    true => 1,
+                                    false => 0,
+                                },
+                            )
+                        }
+                        None => (0i32, 0i32),
+                    };
+                    let vec5 = first;
+                    let ptr5 = vec5.as_ptr().cast::<u8>();
+                    let len5 = vec5.len();
+                    let vec6 = second;
+                    let ptr6 = vec6.as_ptr().cast::<u8>();
+                    let len6 = vec6.len();
+                    let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
+                    #[cfg(target_arch = "wasm32")]
+                    #[link(wasm_import_module = "pumphouse:native/collation@1.0.0")]
+                    unsafe extern "C" {
+                        #[link_name = "compare"]
+                        fn wit_import8(
+                            _: *mut u8,
+                            _: usize,
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: i32,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                            _: usize,
+                            _: *mut u8,
+                        );
+                    }
+                    #[cfg(not(target_arch = "wasm32"))]
+                    unsafe extern "C" fn wit_import8(
+                        _: *mut u8,
+                        _: usize,
+                        _: i32,
+                        _: i32,
+                        _: i32,
+                        _: i32,
+                        _: i32,
+                        _: i32,
+                        _: i32,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                        _: usize,
+                        _: *mut u8,
+                    ) {
+                        unreachable!()
+                    }
+                    wit_import8(
+                        ptr1.cast_mut(),
+                        len1,
+                        sensitivity0.clone() as i32,
+                        result2_0,
+                        result2_1,
+                        result3_0,
+                        result3_1,
+                        result4_0,
+                        result4_1,
+                        ptr5.cast_mut(),
+                        len5,
+                        ptr6.cast_mut(),
+                        len6,
+                        ptr7,
+                    );
+                    let l9 = i32::from(*ptr7.add(0).cast::<u8>());
+                    let result14 = match l9 {
+                        0 => {
+                            let e = {
+                                let l10 = i32::from(
+                                    *ptr7.add(::core::mem::size_of::<*const u8>()).cast::<i8>(),
+                                );
+                                l10 as i8
+                            };
+                            Ok(e)
+                        }
+                        1 => {
+                            let e = {
+                                let l11 = *ptr7
+                                    .add(::core::mem::size_of::<*const u8>())
+                                    .cast::<*mut u8>();
+                                let l12 = *ptr7
+                                    .add(2 * ::core::mem::size_of::<*const u8>())
+                                    .cast::<usize>();
+                                let len13 = l12;
+                                let bytes13 = _rt::Vec::from_raw_parts(
+                                    l11.cast(),
+                                    len13,
+                                    len13,
+                                );
+                                _rt::string_lift(bytes13)
+                            };
+                            Err(e)
+                        }
+                        _ => _rt::invalid_enum_discriminant(),
+                    };
+                    result14
+                }
+            }
+        }
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod hashes {
             #[used]
@@ -2016,9 +2252,9 @@ mod _rt {
 )]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1656] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xfc\x0b\x01A\x02\x01\
-A\x10\x01B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 1875] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xd7\x0d\x01A\x02\x01\
+A\x12\x01B\x0a\x04\0\x08pollable\x03\x01\x01h\0\x01@\x01\x04self\x01\0\x7f\x04\0\
 \x16[method]pollable.ready\x01\x02\x01@\x01\x04self\x01\x01\0\x04\0\x16[method]p\
 ollable.block\x01\x03\x01p\x01\x01py\x01@\x01\x02in\x04\0\x05\x04\0\x04poll\x01\x06\
 \x03\0\x12wasi:io/poll@0.2.6\x05\0\x02\x03\0\0\x08pollable\x01B\x0f\x02\x03\x02\x01\
@@ -2035,27 +2271,31 @@ tial-block\x02\x04hash\x02\x11associated-lengthw\x06lengthw\x04\0\x06cipher\x03\
 v\x02\x0aassociated\x02\0\x05\x04\0\x05start\x01\x06\x01o\x02\x04\x02\x01j\x01\x07\
 \x01s\x01@\x02\x06cipher\x04\x04data\x02\0\x08\x04\0\x06update\x01\x09\x01j\x01\x02\
 \x01s\x01@\x01\x06cipher\x04\0\x0a\x04\0\x06finish\x01\x0b\x03\0\x1apumphouse:na\
-tive/aes@1.0.0\x05\x04\x01B\x15\x01m\x05\x03md5\x04sha1\x06sha256\x06sha384\x06s\
-ha512\x04\0\x09algorithm\x03\0\0\x04\0\x06hasher\x03\x01\x01p}\x01k\x03\x01i\x02\
-\x01j\x01\x05\x01s\x01@\x02\x09algorithm\x01\x03key\x04\0\x06\x04\0\x14[static]h\
-asher.start\x01\x07\x01h\x02\x01@\x02\x04self\x08\x04data\x03\x01\0\x04\0\x15[me\
-thod]hasher.update\x01\x09\x01@\x01\x04self\x08\0\x05\x04\0\x13[method]hasher.co\
-py\x01\x0a\x01@\x01\x04self\x08\0\x03\x04\0\x15[method]hasher.digest\x01\x0b\x01\
-j\x01\x03\x01s\x01@\x03\x09algorithm\x01\x03key\x04\x04data\x03\0\x0c\x04\0\x06d\
-igest\x01\x0d\x01@\x02\x08previousz\x04data\x03\0z\x04\0\x05crc32\x01\x0e\x03\0\x1d\
-pumphouse:native/hashes@1.0.0\x05\x05\x02\x03\0\x04\x09algorithm\x01B\x0c\x02\x03\
-\x02\x01\x06\x04\0\x09algorithm\x03\0\0\x01p}\x01o\x02\x02\x02\x01j\x01\x03\x01s\
-\x01@\x05\x09algorithm\x01\x08password\x02\x05input\x02\x03sum\x02\x06rounds}\0\x04\
-\x04\0\x0dpbkdf2-rounds\x01\x05\x01@\x02\x05block\x02\x05other\x02\0\x02\x04\0\x0a\
-scrypt-mix\x01\x06\x01j\x01\x02\x01s\x01@\x05\x09algorithm\x01\x06secret\x02\x04\
-salt\x02\x04info\x02\x06length{\0\x07\x04\0\x04hkdf\x01\x08\x03\0%pumphouse:nati\
-ve/key-derivation@1.0.0\x05\x07\x01B\x07\x01m\x09\x08protocol\x08username\x08pas\
-sword\x04host\x08hostname\x04port\x08pathname\x06search\x04hash\x04\0\x04part\x03\
-\0\0\x01ks\x01@\x02\x03urls\x04base\x02\0\x02\x04\0\x05parse\x01\x03\x01@\x03\x03\
-urls\x04part\x01\x05values\0\x02\x04\0\x03set\x01\x04\x03\0\x1bpumphouse:native/\
-urls@1.0.0\x05\x08\x04\0\x12hostile:wasi/calls\x04\0\x0b\x0b\x01\0\x05calls\x03\0\
-\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bi\
-ndgen-rust\x060.61.1";
+tive/aes@1.0.0\x05\x04\x01B\x08\x01m\x04\x04base\x06accent\x04case\x07variant\x04\
+\0\x0bsensitivity\x03\0\0\x01k\x7f\x01r\x05\x06locales\x0bsensitivity\x01\x10upp\
+er-case-first\x02\x07numeric\x02\x12ignore-punctuation\x02\x04\0\x07options\x03\0\
+\x03\x01j\x01~\x01s\x01@\x03\x07options\x04\x05firsts\x06seconds\0\x05\x04\0\x07\
+compare\x01\x06\x03\0\x20pumphouse:native/collation@1.0.0\x05\x05\x01B\x15\x01m\x05\
+\x03md5\x04sha1\x06sha256\x06sha384\x06sha512\x04\0\x09algorithm\x03\0\0\x04\0\x06\
+hasher\x03\x01\x01p}\x01k\x03\x01i\x02\x01j\x01\x05\x01s\x01@\x02\x09algorithm\x01\
+\x03key\x04\0\x06\x04\0\x14[static]hasher.start\x01\x07\x01h\x02\x01@\x02\x04sel\
+f\x08\x04data\x03\x01\0\x04\0\x15[method]hasher.update\x01\x09\x01@\x01\x04self\x08\
+\0\x05\x04\0\x13[method]hasher.copy\x01\x0a\x01@\x01\x04self\x08\0\x03\x04\0\x15\
+[method]hasher.digest\x01\x0b\x01j\x01\x03\x01s\x01@\x03\x09algorithm\x01\x03key\
+\x04\x04data\x03\0\x0c\x04\0\x06digest\x01\x0d\x01@\x02\x08previousz\x04data\x03\
+\0z\x04\0\x05crc32\x01\x0e\x03\0\x1dpumphouse:native/hashes@1.0.0\x05\x06\x02\x03\
+\0\x05\x09algorithm\x01B\x0c\x02\x03\x02\x01\x07\x04\0\x09algorithm\x03\0\0\x01p\
+}\x01o\x02\x02\x02\x01j\x01\x03\x01s\x01@\x05\x09algorithm\x01\x08password\x02\x05\
+input\x02\x03sum\x02\x06rounds}\0\x04\x04\0\x0dpbkdf2-rounds\x01\x05\x01@\x02\x05\
+block\x02\x05other\x02\0\x02\x04\0\x0ascrypt-mix\x01\x06\x01j\x01\x02\x01s\x01@\x05\
+\x09algorithm\x01\x06secret\x02\x04salt\x02\x04info\x02\x06length{\0\x07\x04\0\x04\
+hkdf\x01\x08\x03\0%pumphouse:native/key-derivation@1.0.0\x05\x08\x01B\x07\x01m\x09\
+\x08protocol\x08username\x08password\x04host\x08hostname\x04port\x08pathname\x06\
+search\x04hash\x04\0\x04part\x03\0\0\x01ks\x01@\x02\x03urls\x04base\x02\0\x02\x04\
+\0\x05parse\x01\x03\x01@\x03\x03urls\x04part\x01\x05values\0\x02\x04\0\x03set\x01\
+\x04\x03\0\x1bpumphouse:native/urls@1.0.0\x05\x09\x04\0\x12hostile:wasi/calls\x04\
+\0\x0b\x0b\x01\0\x05calls\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit\
+-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 #[inline(never)]
 #[doc(hidden)]
 pub fn __link_custom_section_describing_imports() {

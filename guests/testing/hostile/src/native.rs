@@ -3,6 +3,7 @@
 use std::hint::black_box;
 
 use crate::bindings::pumphouse::native::aes::{self, Mode};
+use crate::bindings::pumphouse::native::collation::{Options, Sensitivity, compare};
 use crate::bindings::pumphouse::native::hashes::{Algorithm, Hasher, digest};
 use crate::bindings::pumphouse::native::key_derivation::{pbkdf2_rounds, scrypt_mix};
 use crate::bindings::pumphouse::native::urls::parse;
@@ -11,7 +12,16 @@ pub(crate) fn call_forever() {
     let data = vec![0; 256 * 1024];
     let nested = format!("{}http://a", "blob:".repeat(6_000));
     let international: String = ('\u{4e00}'..).take(10_000).collect();
+    let accented = format!("a{}", "\u{301}\u{323}".repeat(15)).repeat(500);
+    let order = Options {
+        locale: "vi".to_owned(),
+        sensitivity: Sensitivity::Variant,
+        upper_case_first: None,
+        numeric: None,
+        ignore_punctuation: None,
+    };
     loop {
+        drop(black_box(compare(&order, &format!("a{accented}"), &format!("A{accented}"))));
         drop(black_box(digest(Algorithm::Sha512, Some(&data), &data)));
         drop(black_box(pbkdf2_rounds(Algorithm::Sha512, &data, &data, &data, u8::MAX)));
         black_box(scrypt_mix(&data, &data));

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use pumphouse_build::{Output, read_entry, save_entry, wrap_module};
-use pumphouse_sandbox::SandboxSettings;
+use pumphouse_sandbox::{Limits, SandboxSettings};
 
 use crate::args::{Build, CONFIG_FILE, Wrap};
 use crate::exit::{Exit, note, print};
@@ -49,25 +49,44 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let from = entry.as_ref().map(|entry| format!(" from {entry}")).unwrap_or_default();
 
     let progress = ProgressLines::start("building");
-    let Output { path, size } = pumphouse_build::build(entry, arguments.output.clone())?;
+    let output = pumphouse_build::build(entry, arguments.output.clone())?;
     drop(progress);
-    print(format!("created {} ({}){from}", path.display(), render::size(size as u64)));
-    if let Some(warning) = size_warning(size as u64) {
+    let size = render::size(output.size as u64);
+    print(format!("created {} ({size}){from}", output.path.display()));
+    if let Some(warning) = size_warning(&output) {
         note(warning);
     }
-    Ok(path)
+    Ok(output.path)
 }
 
-fn size_warning(size: u64) -> Option<String> {
-    let limit = SandboxSettings::default().max_component_bytes;
-    if size <= limit {
+/// A host would refuse the component, but can't know what makes it so large.
+fn size_warning(output: &Output) -> Option<String> {
+    const MAX_PACKAGES: usize = 5;
+    let max_size = SandboxSettings::default().max_component_bytes;
+    let max_memory = Limits::default().memory;
+
+    let problem = if output.size as u64 > max_size {
+        format!(
+            "a host refuses components above {}MiB; leave out files, dependencies or debugging \
+             information",
+            max_size >> 20
+        )
+    } else if output.initial_memory > max_memory {
+        format!(
+            "the handler needs {}MiB of memory to start, and `limits.memory` is {}MiB by default",
+            output.initial_memory.div_ceil(1 << 20),
+            max_memory >> 20
+        )
+    } else {
         return None;
-    }
-    Some(format!(
-        "warning: a host refuses components above {}MiB; leave out files, dependencies or \
-         debugging information",
-        limit >> 20
-    ))
+    };
+
+    let describe = |(name, size): &(String, u64)| format!("{name} ({})", render::size(*size));
+    let largest = Vec::from_iter(output.packages.iter().take(MAX_PACKAGES).map(describe));
+    Some(match largest.join(", ").as_str() {
+        "" => format!("warning: {problem}"),
+        names => format!("warning: {problem}\nthe packages with the most code are {names}"),
+    })
 }
 
 /// A function that misses a variable may use a default, and acknowledge without doing its work.
@@ -110,8 +129,15 @@ mod tests {
     }
 
     #[test]
-    fn only_a_component_above_the_limit_gets_a_warning() {
-        assert_eq!(size_warning(128 << 20), None);
-        assert!(size_warning((128 << 20) + 1).unwrap().contains("above 128MiB"));
+    fn only_a_component_above_a_limit_gets_a_warning_and_it_names_the_packages() {
+        let warning = |size, initial_memory| {
+            let packages = vec![("firebase-admin".to_owned(), 3 << 20)];
+            size_warning(&Output { path: PathBuf::new(), size, initial_memory, packages })
+        };
+
+        assert_eq!(warning(128 << 20, 64 << 20), None);
+        assert!(warning((128 << 20) + 1, 0).unwrap().contains("above 128MiB"));
+        let text = warning(0, 174 << 20).unwrap();
+        assert!(text.contains("174MiB") && text.contains("firebase-admin (3.0MiB)"), "{text}");
     }
 }

@@ -131,7 +131,7 @@ const jobs = {
   luxon() {
     const date = DateTime.fromISO("2024-01-31T10:00:00+09:00").plus({ months: 1 }).toUTC();
     assert.equal(date.toFormat("yyyy-MM-dd HH:mm"), "2024-02-29 01:00");
-    assert.equal(date.setZone("Asia/Tokyo").isValid, false);
+    assert.equal(date.setZone("Asia/Tokyo").toISO(), "2024-02-29T10:00:00.000+09:00");
   },
 
   async jose() {

@@ -119,7 +119,7 @@ function tagBytesOf({ tagLength = 128 }) {
   return tagLength / 8;
 }
 
-/** Only the counter's lowest `bits` may change. The host counts with all, which is the same unless those overflow. */
+/** Only the counter's lowest `bits` may change. The host counts with all 128, which differs only after an overflow. */
 function checkCounter(counter, bits, dataLength) {
   if (!(bits >= 1 && bits <= 128))
     throw new DOMException("the counter's length must be from 1 to 128", "OperationError");
@@ -169,7 +169,10 @@ export const subtle = {
     return new CryptoKey(createSecretKey(bytes), algorithm, extractable, usages);
   },
 
-  deriveBits: async (algorithm, key, bits) => toBuffer(derive("deriveBits", algorithm, key, bits)),
+  async deriveBits(algorithm, key, bits) {
+    if (bits == null) throw new DOMException("the length must be a number of bits", "OperationError");
+    return toBuffer(derive("deriveBits", algorithm, key, bits));
+  },
 
   async deriveKey(algorithm, key, derivedAlgorithm, extractable, usages) {
     const bytes = derive("deriveKey", algorithm, key, keyLengthOf(derivedAlgorithm));

@@ -95,6 +95,10 @@ export class Headers {
         this.append(names[at], headers[names[at]]);
   }
 
+  [Symbol.for("nodejs.util.inspect.custom")](_, options, inspect) {
+    return `Headers ${inspect(Object.fromEntries(this), options)}`;
+  }
+
   static {
     pairsOf = (headers) => headers.#pairs;
     receivedHeaders = (text) => {

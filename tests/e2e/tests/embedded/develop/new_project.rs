@@ -63,16 +63,34 @@ fn a_new_javascript_project_builds_and_runs() {
     assert!(printed.starts_with("created orders.wasm"), "{printed}");
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
-    for (options, is_set) in [
-        (r#""outDir": "a//b", "emitDecoratorMetadata": true"#, true),
-        (r#"/* "emitDecoratorMetadata": true */"#, false),
-    ] {
-        let tsconfig = format!(r#"{{"compilerOptions": {{{options}}}}}"#);
-        fs::write(env.path("orders/tsconfig.json"), tsconfig).unwrap();
-        let printed = rebuild("export const handler = async () => {};");
-        assert_eq!(printed.contains("ignores `emitDecoratorMetadata`"), is_set, "{printed}");
+    // A computed name finds a folder's files, but hidden ones stay out of the component.
+    fs::create_dir(env.path("orders/stages")).unwrap();
+    fs::write(env.path("orders/stages/live.json"), r#""public-value""#).unwrap();
+    fs::write(env.path("orders/stages/.local.json"), r#""hidden-password""#).unwrap();
+    let printed = rebuild(
+        "export const handler = async ({ stage = 'live' }) =>
+           console.log((await import(`./stages/${stage}.json`)).default);",
+    );
+    assert!(printed.contains("public-value"), "{printed}");
+    let component = fs::read(env.path("orders/orders.wasm")).unwrap();
+    assert!(!String::from_utf8_lossy(&component).contains("hidden-password"));
+
+    // NestJS finds the class that validates a message in the metadata of decorators.
+    let options = r#"{"experimentalDecorators": true, "emitDecoratorMetadata": true}"#;
+    fs::write(env.path("orders/tsconfig.json"), format!(r#"{{"compilerOptions": {options}}}"#))
+        .unwrap();
+    let consumer = "Reflect.metadata = (key, types) => () => console.log(key, types?.[0]?.name);
+        class Order {}
+        export class Consumer {
+          @Reflect.metadata('pattern')
+          consume(order: Order) {}
+        }";
+    fs::write(env.path("orders/consumer.ts"), consumer).unwrap();
+    let printed = rebuild("import './consumer.ts'; export const handler = async () => {};");
+    assert!(printed.contains("design:paramtypes Order"), "{printed}");
+    for name in ["orders/tsconfig.json", "orders/consumer.ts"] {
+        fs::remove_file(env.path(name)).unwrap();
     }
-    fs::remove_file(env.path("orders/tsconfig.json")).unwrap();
 
     // A Cloud Run function needs no entry point if it is the only one.
     for (code, expected) in [

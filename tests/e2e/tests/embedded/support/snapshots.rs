@@ -21,6 +21,7 @@ pub(crate) static PYTHON: Snapshot =
 pub(crate) static JAVASCRIPT: Snapshot = Snapshot::new(&[
     "component.wasm",
     "snapshot.json",
+    "package-sizes.json",
     "files/.pumphouse/libraries.files",
     "files/.pumphouse/libraries.places",
 ]);

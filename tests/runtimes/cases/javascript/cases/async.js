@@ -102,3 +102,25 @@ export function tellsKindsOfFunctionsApart() {
 }
 
 export const runsAsyncCodeFromText = () => new Function("return async () => await 7")()();
+
+export async function awaitsReturnedPromiseBeforeFinally() {
+  const steps = [];
+  async function* readReport() {
+    try {
+      yield "header";
+      return sleep(1).then(() => steps.push("read"));
+    } finally {
+      steps.push("released");
+    }
+  }
+  await Array.fromAsync(readReport());
+  return steps;
+}
+
+export async function sharesGeneratorAmongManyWorkers() {
+  const jobs = (async function* () {
+    yield* new Set([1, 2, 3]);
+  })();
+  const done = await Promise.all(Array.from({ length: 1000 }, () => Array.fromAsync(jobs)));
+  return done.flat();
+}

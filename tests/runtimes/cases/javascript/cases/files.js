@@ -122,3 +122,17 @@ export function archivesWithBrotli() {
     return zlib.brotliDecompressSync(fs.readFileSync(at("events.br"))).toString();
   });
 }
+
+/** graceful-fs, which many packages use, extends the streams like this. */
+export function extendsStreamWithoutClass() {
+  function PatientStream(...values) {
+    fs.WriteStream.apply(this, values);
+  }
+  Object.setPrototypeOf(PatientStream.prototype, fs.WriteStream.prototype);
+
+  return inNewFolder(async (at) => {
+    const flags = fs.constants.O_WRONLY | fs.constants.O_CREAT;
+    await new Promise((resolve) => new PatientStream(at("report.txt"), { flags }).end("done", resolve));
+    return fs.readFileSync(at("report.txt"), "utf8");
+  });
+}

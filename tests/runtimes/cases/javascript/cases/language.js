@@ -61,3 +61,7 @@ export function recognizesDatesAndProxies() {
   const values = [new Proxy({}, {}), Proxy.revocable(() => {}, {}).proxy, {}, 1, process.env, Date];
   return [util.types.isDate(new Date()), values.map(util.types.isProxy)];
 }
+
+export function sortsItemsWithMissingField() {
+  return [{ priority: 3 }, { priority: 1 }, {}, { priority: 2 }].sort((a, b) => a.priority - b.priority);
+}

@@ -4,6 +4,7 @@ import nodeModule from "node:module";
 import path from "node:path";
 import url from "node:url";
 
+import { registered } from "./fixtures/registry.js";
 import sloppy from "./fixtures/sloppy.cjs";
 
 export const readsFileNextToModule = () =>
@@ -35,3 +36,39 @@ export async function importsComputedPath({ event = "refunded" }) {
   const { describe } = await import(MODULE_BY_EVENT[event]);
   return describe("A-1");
 }
+
+/** Imports every file of a folder, as loaders of plugins and models do. */
+async function importPlugins() {
+  const folder = path.join(import.meta.dirname, "fixtures", "plugins");
+  const urls = fs.readdirSync(folder).map((name) => url.pathToFileURL(path.join(folder, name)));
+  return Promise.all(urls.map((file) => import(file)));
+}
+
+export async function sharesStateWithLoadedFolder() {
+  await importPlugins();
+  const [audit, billing] = await importPlugins();
+  return [registered, audit.default.name, billing.default];
+}
+
+export async function namesPlaceInLoadedModule() {
+  const [{ default: AuditPlugin }] = await importPlugins();
+  return new AuditPlugin().run().catch((error) => /audit\.js:\d+/.exec(error.stack)[0]);
+}
+
+export function reloadsModuleAfterClearingCache() {
+  const load = nodeModule.createRequire(import.meta.url);
+  const [first, second] = [load(MODULE_BY_EVENT.shipped), load(MODULE_BY_EVENT.shipped)];
+  delete load.cache[load.resolve(MODULE_BY_EVENT.shipped)];
+  return [first === second, first === load(MODULE_BY_EVENT.shipped)];
+}
+
+export function reportsMissingModule({ name = "./fixtures/cancelled.cjs" }) {
+  try {
+    return nodeModule.createRequire(import.meta.url)(name);
+  } catch (error) {
+    return error.code;
+  }
+}
+
+export const rejectsMissingPlugin = ({ name = "refunds" }) =>
+  import(`./fixtures/plugins/${name}.cjs`).catch((error) => error.code);

@@ -118,3 +118,5 @@ export async function tracesThroughChannel() {
   seen.push(await channel.tracePromise(() => Promise.reject("failed")).catch(String));
   return seen;
 }
+
+export const inspectsWebClasses = () => util.inspect([new URLSearchParams("a=1&b=2"), new Headers({ accept: "*/*" })]);

@@ -68,3 +68,8 @@ export function totalsPaymentsByCurrency() {
   const groups = Object.entries(Object.groupBy(payments, (payment) => payment.currency));
   return groups.map(([currency, group]) => [currency, group.reduce((sum, payment) => sum + payment.cents, 0)]);
 }
+
+export const namesCurrencyAndUnit = () => [
+  (12.5).toLocaleString("en-GB", { style: "currency", currency: "GBP", currencyDisplay: "name" }),
+  (12.5).toLocaleString("en-GB", { style: "unit", unit: "kilogram", unitDisplay: "long" }),
+];

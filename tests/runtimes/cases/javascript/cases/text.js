@@ -65,6 +65,14 @@ export function makesSlug() {
   return unaccented.toLowerCase().replace(/[^a-z0-9]+/g, "-");
 }
 
+export function sortsByLanguage() {
+  const names = ["Zorn", "Ärlig", "arnold", "Aron"];
+  const ignoresAccents = "resume".localeCompare("Résumé", undefined, { sensitivity: "base" });
+  return [...["de", "sv"].map((locale) => names.toSorted(Intl.Collator(locale).compare)), ignoresAccents];
+}
+
+export const namesCountry = () => new Intl.DisplayNames("de", { type: "region" }).of("FR");
+
 export const changesCase = () => ["Straße".toUpperCase(), "ΟΔΟΣ".toLowerCase(), "istanbul".toLocaleUpperCase("tr")];
 
 export function shortensWithoutSplittingEmoji() {

@@ -112,6 +112,26 @@ export function setsZoneThroughEnvironment() {
   return [date.getHours(), date.getTimezoneOffset()];
 }
 
+export function calculatesInZoneAroundClockChanges() {
+  process.env.TZ = "Europe/Berlin";
+  const nextDay = new Date("2026-03-28T12:00");
+  nextDay.setDate(nextDay.getDate() + 1);
+  // The first time doesn't exist, and the second exists twice.
+  const dates = [new Date(2026, 2, 29, 2, 30), new Date("October 25, 2026 02:30"), new Date("2026-07-01"), nextDay];
+  return dates.map((date) => [date.toISOString(), String(date), date.toLocaleString("de-DE")]);
+}
+
+export function rejectsUnknownZone() {
+  try {
+    return new Intl.DateTimeFormat("en-US", { timeZone: "Europe/Atlantis" }).format(0);
+  } catch (error) {
+    return error.name;
+  }
+}
+
+/** The build finds the locales in a handler's strings, so it can't know this one. */
+export const formatsDateForUnnamedLocale = () => new Date(PLACED_AT).toLocaleDateString("FI-FI".toLowerCase());
+
 export function measuresElapsedTime() {
   const start = process.hrtime.bigint();
   const elapsed = process.hrtime.bigint() - start;

@@ -3,6 +3,7 @@
 import asyncio
 import queue
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextvars import ContextVar
 from urllib.request import urlopen
@@ -129,3 +130,25 @@ async def keeps_context_per_task(message):
         return await asyncio.to_thread(tenant.get)
 
     return await asyncio.gather(process("north"), process("south"))
+
+
+def keeps_thread_locals_apart(message):
+    context = threading.local()
+    context.tenant = "caller"
+
+    def switch_tenant():
+        seen = getattr(context, "tenant", None)
+        context.tenant = "task"
+        return seen
+
+    with ThreadPoolExecutor(1) as pool:
+        return pool.submit(switch_tenant).result(), context.tenant
+
+
+def stops_waiting_for_slow_task(message):
+    with ThreadPoolExecutor(1) as pool:
+        future = pool.submit(lambda: time.sleep(0.5) or "late")
+        try:
+            return future.result(timeout=0.01)
+        except TimeoutError:
+            return "timed out", future.result(timeout=20)

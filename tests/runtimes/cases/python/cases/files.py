@@ -101,3 +101,14 @@ def pickles_order(message):
 
 def guesses_content_types(message):
     return [mimetypes.guess_type(name) for name in ["invoice.pdf", "photo.JPG", "export.json.gz"]]
+
+
+def reads_file_that_is_open_for_appending(message):
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder, "audit.log").write_text("received\n")
+        with open(Path(folder, "audit.log"), "a+") as log:
+            log.seek(0)
+            before = log.read()
+            log.seek(0)
+            log.write("shipped\n")
+        return before, Path(folder, "audit.log").read_text()

@@ -57,7 +57,7 @@ impl Host for Guest {
         iv: Vec<u8>,
         associated: Vec<u8>,
     ) -> wasmtime::Result<Result<Cipher, String>> {
-        check_sizes(&[&iv, &associated], MAX_INPUT_BYTES)?;
+        check_sizes(&[&key, &iv, &associated], MAX_INPUT_BYTES)?;
         Ok(Cipher::start(mode, is_encrypting, key, iv, &associated).map_err(String::from))
     }
 
@@ -66,17 +66,22 @@ impl Host for Guest {
         mut cipher: Cipher,
         data: Vec<u8>,
     ) -> wasmtime::Result<Result<(Cipher, Vec<u8>), String>> {
-        check_sizes(&[&cipher.partial_block, &cipher.hash, &data], MAX_INPUT_BYTES)?;
+        check_sizes(&cipher.lists(), MAX_INPUT_BYTES)?;
+        check_sizes(&[&data], MAX_INPUT_BYTES)?;
         Ok(cipher.update(data).map(|converted| (cipher, converted)).map_err(String::from))
     }
 
     fn finish(&mut self, cipher: Cipher) -> wasmtime::Result<Result<Vec<u8>, String>> {
-        check_sizes(&[&cipher.partial_block], MAX_INPUT_BYTES)?;
+        check_sizes(&cipher.lists(), MAX_INPUT_BYTES)?;
         Ok(cipher.finish().map_err(String::from))
     }
 }
 
 impl Cipher {
+    fn lists(&self) -> [&[u8]; 4] {
+        [&self.key, &self.iv, &self.partial_block, &self.hash]
+    }
+
     fn start(
         mode: Mode,
         is_encrypting: bool,
@@ -198,7 +203,8 @@ fn continue_hash(mut hasher: GHash, previous: &[u8], mut data: Vec<u8>) -> Vec<u
         return previous.to_vec();
     }
 
-    // Each step of the hash starts by adding its previous result to the next block.
+    // The hash XORs its previous result into each block. A new hasher starts with zeros, so we do
+    // that for the first block.
     data.resize(data.len().next_multiple_of(BLOCK_BYTES), 0);
     xor(&mut data, previous);
     hasher.update_padded(&data);

@@ -27,13 +27,13 @@ impl Host for Guest {
         sum: Vec<u8>,
         rounds: u8,
     ) -> wasmtime::Result<Result<(Vec<u8>, Vec<u8>), String>> {
-        check_sizes(&[&password, &input], MAX_INPUT_BYTES)?;
+        check_sizes(&[&password, &input, &sum], MAX_INPUT_BYTES)?;
         let key = hmac_algorithm(algorithm).map(|it| hmac::Key::new(it, &password));
         Ok(key.map(|key| pbkdf2_rounds(&key, input, sum, rounds)))
     }
 
     fn scrypt_mix(&mut self, mut block: Vec<u8>, other: Vec<u8>) -> wasmtime::Result<Vec<u8>> {
-        check_sizes(&[&block], MAX_INPUT_BYTES)?;
+        check_sizes(&[&block, &other], MAX_INPUT_BYTES)?;
         xor(&mut block, &other);
         block_mix(&block)
             .ok_or_else(|| wasmtime::format_err!("scrypt got a block of an invalid size"))

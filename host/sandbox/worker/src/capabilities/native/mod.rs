@@ -3,6 +3,7 @@
 //! A tick can't interrupt these functions, so each one limits the size of its input.
 
 mod aes;
+mod collation;
 mod hashes;
 mod key_derivation;
 mod signatures;

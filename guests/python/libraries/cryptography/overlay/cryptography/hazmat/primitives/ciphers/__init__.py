@@ -27,7 +27,8 @@ class Cipher:
 class CipherContext:
     def __init__(self, cipher: Cipher, is_encrypting: bool):
         self._mode = cipher.mode
-        self._settings = cipher.mode.name, is_encrypting, cipher.algorithm.key, cipher._iv
+        # Copies, because careful callers wipe a `bytearray` with a key as soon as they can.
+        self._settings = cipher.mode.name, is_encrypting, bytes(cipher.algorithm.key), bytes(cipher._iv)
         self._aes = Aes(*self._settings)
         self._has_data = False
         #: The result of `Aes.finish`.
@@ -71,9 +72,14 @@ class AEADDecryptionContext(AEADCipherContext):
     def finalize(self) -> bytes:
         if self._mode.tag is None:
             raise ValueError("Authentication tag must be provided when decrypting.")
-        return self.finalize_with_tag(self._mode.tag)
+        return self._finalize(self._mode.tag)
 
     def finalize_with_tag(self, tag: bytes) -> bytes:
+        if self._mode.tag is not None:
+            raise ValueError("Authentication tag must be provided only once.")
+        return self._finalize(tag)
+
+    def _finalize(self, tag: bytes) -> bytes:
         self._mode._check_tag(tag)
         super().finalize()
         if not hmac.compare_digest(self._computed_tag[: len(tag)], tag):

@@ -12,7 +12,7 @@ class AESGCM:
     """Appends the tag to the encrypted data."""
 
     def __init__(self, key: bytes):
-        self._algorithm = algorithms.AES(key)
+        self._algorithm = algorithms.AES(bytes(memoryview(key)))
 
     @classmethod
     def generate_key(cls, bit_length: int) -> bytes:

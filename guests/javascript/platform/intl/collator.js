@@ -1,0 +1,70 @@
+// `Intl.Collator` and `localeCompare`. FormatJS has no rules for sorting, so the host compares the texts.
+import collation from "pumphouse:native/collation@1.0.0";
+
+import { throwIfBuilding } from "../../engine/snapshot.js";
+import { listLocales } from "./locales.js";
+
+/** So that a text has at most the host's 32 KiB in UTF-8. */
+const MAX_LENGTH = 10_000;
+
+/** The values of each option, with the default first. */
+const CHOICES = {
+  usage: ["sort"],
+  sensitivity: ["variant", "base", "accent", "case"],
+  caseFirst: [undefined, "upper", "lower", "false"],
+};
+
+/** Returns the options as the host takes them. An undefined one has the locale's default. */
+function readOptions(locales, options = {}) {
+  const [locale = "en-US"] = listLocales(locales);
+  const [, sensitivity, caseFirst] = Object.entries(CHOICES).map(([name, choices]) => {
+    const value = options[name] === undefined ? choices[0] : String(options[name]);
+    // A search compares as a sort does, except for a few languages.
+    if (choices.includes(value) || (value === "search" && locale.startsWith("en"))) return value;
+    throw new RangeError(`the value "${value}" isn't supported for the option ${name}`);
+  });
+  const toFlag = (value) => (value === undefined ? undefined : Boolean(value));
+  return {
+    locale: options.collation ? `${locale.replace(/-u-.*/, "")}-u-co-${options.collation}` : locale,
+    sensitivity,
+    upperCaseFirst: caseFirst && caseFirst === "upper",
+    numeric: toFlag(options.numeric),
+    ignorePunctuation: toFlag(options.ignorePunctuation),
+  };
+}
+
+const DEFAULTS = readOptions();
+
+function compare(options, first, second) {
+  if (first === second) return 0;
+  if (first.length > MAX_LENGTH || second.length > MAX_LENGTH)
+    throw new RangeError(`can't compare texts with more than ${MAX_LENGTH} characters by locale; shorten them`);
+
+  throwIfBuilding();
+  try {
+    return collation.compare(options, first.toWellFormed(), second.toWellFormed());
+  } catch (error) {
+    throw typeof error.payload === "string" ? new RangeError(error.payload) : error;
+  }
+}
+
+export function localeCompare(text, other, locales, options) {
+  const resolved = locales === undefined && options === undefined ? DEFAULTS : readOptions(locales, options);
+  return compare(resolved, String(text), String(other));
+}
+
+/** It isn't a class, because it also works without `new`. */
+export function Collator(locales, options) {
+  if (!new.target) return new Collator(locales, options);
+
+  const resolved = readOptions(locales, options);
+  const { locale, sensitivity, ignorePunctuation = false, numeric = /-kn\b(?!-false)/.test(locale) } = resolved;
+  const { usage = "sort", caseFirst = "false", collation = /-co-(\w+)/.exec(locale)?.[1] ?? "default" } = options ?? {};
+  Object.defineProperties(this, {
+    compare: { value: (first, second) => compare(resolved, String(first), String(second)) },
+    resolvedOptions: {
+      value: () => ({ locale, usage, sensitivity, ignorePunctuation, collation, numeric, caseFirst }),
+    },
+  });
+}
+Collator.supportedLocalesOf = listLocales;
