@@ -72,11 +72,11 @@ export const registerModules = (code) => replaceHelper(code, ["__commonJS", "__d
 export function finishLowering(code) {
   const end = code.search(FIRST_MODULE);
   const helpers = Object.entries(HELPERS).reduce(replaceHelper, code.slice(0, end));
-  const modules = awaitReturns(code.slice(end)).replace(
+  const changed = awaitReturns(helpers + code.slice(end)).replace(
     /(?<=\bglobImport\w*\s*=\s*)__glob(?=\()/g,
     () => `(${toOneLine(importComputed)})(__glob)`,
   );
-  return replaceHelper(helpers + modules, ["__glob", toOneLine(requireComputed)]).replace(
+  return replaceHelper(changed, ["__glob", toOneLine(requireComputed)]).replace(
     EMPTY_ASYNC_FUNCTION,
     (found) => `async function${found.includes("__asyncGenerator") ? "*" : ""}(){${found.replace(/[^\n]/g, "")}}`,
   );

@@ -72,3 +72,8 @@ export function reportsMissingModule({ name = "./fixtures/cancelled.cjs" }) {
 
 export const rejectsMissingPlugin = ({ name = "refunds" }) =>
   import(`./fixtures/plugins/${name}.cjs`).catch((error) => error.code);
+
+export async function runsAsyncGeneratorOfLoadedModule() {
+  const [[{ readEntries }], steps] = [await importPlugins(), []];
+  return [await Array.fromAsync(readEntries(steps)), steps];
+}
