@@ -660,7 +660,7 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Returns -1, 0 or 1. Fails for an invalid locale.
+            /// Returns -1, 0 or 1. Fails for an invalid locale, or more than 30 accents on a letter. A text may have 32 KiB.
             #[allow(async_fn_in_trait)]
             pub fn compare(
                 options: &Options,
