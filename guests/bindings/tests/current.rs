@@ -28,6 +28,19 @@ fn the_bindings_of_the_sdk_are_current() {
     ];
     check("rust/src/wit/bindings.rs", &generate(&paths, "base", options));
 
+    // The first bindings have the types of messages.
+    let mut options = Opts {
+        pub_export_macro: true,
+        export_macro_name: Some("export_batch_handler".to_owned()),
+        ..Opts::default()
+    };
+    for name in ["types", "publisher"] {
+        let module = format!("crate::wit::bindings::pumphouse::handler::{name}");
+        options.with.push((format!("pumphouse:handler/{name}@1.0.0"), WithOption::Path(module)));
+    }
+    let paths = ["../wit", "bindings/batch.wit"];
+    check("rust/src/wit/batch/bindings.rs", &generate(&paths, "batch", options));
+
     let paths = ["../wit", "bindings/tcp.wit"];
     check("rust/src/tcp/bindings.rs", &generate(&paths, "tcp", Opts::default()));
 }

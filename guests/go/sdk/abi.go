@@ -13,8 +13,8 @@ import (
 	"unsafe"
 )
 
-// This file implements the component model's canonical ABI for pumphouse:handler@1.0.0. Addresses are numbers in it,
-// because they have 32 bits and Go's pointers have 64.
+// This file implements the component model's canonical ABI for pumphouse:handler@1.0.0 and pumphouse:batch@1.0.0.
+// Addresses are numbers in it, because they have 32 bits and Go's pointers have 64.
 
 type abiText struct {
 	data uint32
@@ -208,10 +208,10 @@ func (m *abiMessage) message() *Message {
 	return made
 }
 
-// abiResult has room for an abiDeferral, an abiRejection or the abiText of an error.
+// abiResult has room for an outcome, or the abiText of an error.
 type abiResult struct {
 	failed  uint8
-	payload [3]uint64
+	payload abiOutcome
 }
 
 // answer is the memory that the host reads the answer from after the call.
@@ -246,36 +246,90 @@ func checkOwner(action string) error {
 	return Errorf("can't %s in background work; do that in the handler, or in a goroutine that it starts", action)
 }
 
-//go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
-func handle(from unsafe.Pointer) unsafe.Pointer {
-	message := (*abiMessage)(from).message()
+// run calls the handler with messages that were copied from the host's memory.
+func run(messages []*Message) (Results, error) {
 	release()
 	hasHadMessage = true
 	if onCallStart != nil {
 		onCallStart()
 	}
-	outcome := decide(call(message))
-	answer = abiResult{}
-	payload := unsafe.Pointer(&answer.payload)
-	switch outcome.kind {
-	case failed:
-		answer.failed = 1
-		*(*abiText)(payload) = textOf(outcome.description)
-	case rejected:
+	return call(messages)
+}
+
+// abiOutcome has room for an abiDeferral or an abiRejection.
+type abiOutcome [3]uint64
+
+func (to *abiOutcome) set(outcome outcome) {
+	if outcome.kind == rejected {
 		description := textOf(outcome.description)
-		*(*abiRejection)(payload) = abiRejection{kind: rejected, reason: uint8(outcome.reason), description: description}
-	default:
-		deferral := (*abiDeferral)(payload)
-		deferral.kind = outcome.kind
-		if outcome.hasDelay {
-			deferral.delay = abiOptionalNumber{1, outcome.delayMillis}
-		}
+		*(*abiRejection)(unsafe.Pointer(to)) = abiRejection{kind: rejected, reason: uint8(outcome.reason), description: description}
+		return
+	}
+
+	deferral := (*abiDeferral)(unsafe.Pointer(to))
+	deferral.kind = outcome.kind
+	if outcome.hasDelay {
+		deferral.delay = abiOptionalNumber{1, outcome.delayMillis}
+	}
+}
+
+//go:wasmexport pumphouse:handler/incoming-handler@1.0.0#handle
+func handle(from unsafe.Pointer) unsafe.Pointer {
+	results, err := run([]*Message{(*abiMessage)(from).message()})
+	answer = abiResult{}
+	if err != nil {
+		answer.failed = 1
+		*(*abiText)(unsafe.Pointer(&answer.payload)) = textOf(describe(err))
+	} else {
+		answer.payload.set(decide(results[0]))
 	}
 	return unsafe.Pointer(&answer)
 }
 
 //go:wasmexport cabi_post_pumphouse:handler/incoming-handler@1.0.0#handle
 func post(unsafe.Pointer) { kept = nil }
+
+// batchAnswer is the memory that the host reads the answer to a batch from.
+var batchAnswer struct {
+	failed uint8
+	// The text of an error, or the address and the length of outcomes.
+	payload  abiText
+	outcomes []abiOutcome
+}
+
+//go:wasmexport pumphouse:batch/batch-handler@1.0.0#handle-batch
+func handleBatch(from, count uint32) unsafe.Pointer {
+	var messages []*Message
+	received := abiList[abiMessage]{from, count}.items()
+	for at := range received {
+		messages = append(messages, received[at].message())
+	}
+
+	// An empty batch asks whether the program takes batches.
+	var results Results
+	var err error
+	if count > 0 {
+		results, err = run(messages)
+	} else if batchHandler == nil {
+		err = errNoBatches
+	}
+
+	if err != nil {
+		batchAnswer.failed, batchAnswer.payload = 1, textOf(describe(err))
+		return unsafe.Pointer(&batchAnswer)
+	}
+	// One more keeps the address aligned if the list is empty.
+	outcomes := make([]abiOutcome, len(results)+1)
+	for at, result := range results {
+		outcomes[at].set(decide(result))
+	}
+	batchAnswer.failed, batchAnswer.outcomes = 0, outcomes
+	batchAnswer.payload = abiText{uint32(uintptr(unsafe.Pointer(&outcomes[0]))), uint32(len(results))}
+	return unsafe.Pointer(&batchAnswer)
+}
+
+//go:wasmexport cabi_post_pumphouse:batch/batch-handler@1.0.0#handle-batch
+func postBatch(unsafe.Pointer) { kept, batchAnswer.outcomes = nil, nil }
 
 //go:wasmimport wasi:logging/logging@0.1.0-draft log
 func abiLog(level, context, contextLen, text, len uint32)

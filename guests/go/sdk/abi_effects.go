@@ -4,6 +4,7 @@ package pumphouse
 
 import (
 	"runtime"
+	"slices"
 	"time"
 	"unsafe"
 )
@@ -33,6 +34,11 @@ func abiPublish(destination, destinationLen uint32, body unsafe.Pointer, bodyLen
 	headers unsafe.Pointer, headerCount uint32, hasType bool, contentType, contentTypeLen uint32,
 	hasKey bool, key, keyLen uint32, hasDelay bool, delay uint64, to unsafe.Pointer)
 
+//go:wasmimport pumphouse:batch/batch-publisher@1.0.0 publish
+func abiPublishInBatch(cause, destination, destinationLen uint32, body unsafe.Pointer, bodyLen uint32,
+	headers unsafe.Pointer, headerCount uint32, hasType bool, contentType, contentTypeLen uint32,
+	hasKey bool, key, keyLen uint32, hasDelay bool, delay uint64, to unsafe.Pointer)
+
 func publish(destination string, message OutgoingMessage) error {
 	if err := checkOwner("publish"); err != nil {
 		return err
@@ -51,9 +57,19 @@ func publish(destination string, message OutgoingMessage) error {
 	delay := (uint64(max(message.Delay, 0)) + uint64(time.Millisecond) - 1) / uint64(time.Millisecond)
 
 	failure := new(abiOptionalText)
-	abiPublish(name.data, name.len, unsafe.Pointer(unsafe.SliceData(message.Body)), uint32(len(message.Body)),
-		unsafe.Pointer(unsafe.SliceData(headers)), uint32(len(headers)), contentType.len > 0, contentType.data, contentType.len,
-		key.len > 0, key.data, key.len, delay > 0, delay, unsafe.Pointer(failure))
+	body, bodyLen := unsafe.Pointer(unsafe.SliceData(message.Body)), uint32(len(message.Body))
+	headerData, headerCount := unsafe.Pointer(unsafe.SliceData(headers)), uint32(len(headers))
+	if message.CausedBy == nil {
+		abiPublish(name.data, name.len, body, bodyLen, headerData, headerCount,
+			contentType.len > 0, contentType.data, contentType.len,
+			key.len > 0, key.data, key.len, delay > 0, delay, unsafe.Pointer(failure))
+	} else if cause := slices.Index(currentBatch, message.CausedBy); cause >= 0 {
+		abiPublishInBatch(uint32(cause), name.data, name.len, body, bodyLen, headerData, headerCount,
+			contentType.len > 0, contentType.data, contentType.len,
+			key.len > 0, key.data, key.len, delay > 0, delay, unsafe.Pointer(failure))
+	} else {
+		return Errorf("CausedBy must be one of the messages that this call has got")
+	}
 	if failure.there != 0 {
 		return Errorf("%s", failure.string())
 	}

@@ -7,9 +7,11 @@ import (
 	"unicode/utf8"
 )
 
-// OutgoingMessage is a message for Publish. All fields are optional.
+// OutgoingMessage is a message for Publish. Outside of a batch, all fields are optional.
 type OutgoingMessage struct {
 	Body []byte
+	// CausedBy is the message that has caused this one. A batch needs it. This message leaves only if that one succeeds.
+	CausedBy *Message
 	// Headers may be those of the current message: Pumphouse removes its own metadata.
 	Headers []Header
 	// ContentType is the body's media type.

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 )
@@ -171,8 +172,9 @@ var handler Handler
 // Handle registers the handler. Call it in an init function, because main is never called.
 func Handle(function Handler) { handler = function }
 
-// HasHandler reports whether Handle was called. If it wasn't, a program with lambda.Start runs as a Lambda function.
-func HasHandler() bool { return handler != nil }
+// HasHandler reports whether Handle or HandleBatch was called. If not, a program with lambda.Start runs as a Lambda
+// function.
+func HasHandler() bool { return handler != nil || batchHandler != nil }
 
 type outcome struct {
 	kind        uint8
@@ -189,23 +191,23 @@ const (
 	failed
 )
 
-// call runs the handler and turns a panic into an error.
-func call(message *Message) (err error) {
+// call runs the handler and turns a panic into an error. The results count only if there is no error.
+func call(messages []*Message) (results Results, err error) {
+	currentBatch = messages
 	defer func() {
 		if value := recover(); value != nil {
 			err = Errorf("panic: %v", value)
 		}
-		if failure := finishGoroutines(err == nil); err == nil {
+		hasAck := err == nil && slices.Contains(results, nil)
+		if failure := finishGoroutines(hasAck); hasAck {
 			err = failure
 		}
-		if failure := afterCall(); err == nil {
+		if failure := afterCall(); hasAck && err == nil {
 			err = failure
 		}
+		currentBatch = nil
 	}()
-	if handler == nil {
-		return errors.New("no handler; call pumphouse.Handle in an init function")
-	}
-	return handler(message)
+	return callHandler(messages)
 }
 
 // decide turns the handler's result into the answer for Pumphouse.

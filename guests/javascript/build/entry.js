@@ -26,6 +26,7 @@ export async function findEntry(project, entry) {
 
   const files = (entry ? [module] : MODULES).flatMap((module) => ENDINGS.map((ending) => module + ending));
   const existing = files.filter((file) => fs.existsSync(path.join(project, file)));
+  let fileForBatches;
   for (const file of existing) {
     const { isExported, mayBeExported } = await exportsOf(project, file);
     if (entry || !FUNCTIONS.some(isExported)) {
@@ -38,7 +39,10 @@ export async function findEntry(project, entry) {
       ? [name].find(mayBeExported)
       : (FUNCTIONS.find(isExported) ?? LAMBDA_FUNCTIONS.find(mayBeExported));
     if (found) return { file, name: found };
+    if (isExported("handleBatch")) fileForBatches ??= file;
   }
+  // This name comes last, because Lambda functions often have a helper with it.
+  if (fileForBatches && !entry) return { file: fileForBatches, name: "handleBatch" };
 
   if (entry)
     throw new BuildError(
@@ -49,7 +53,7 @@ export async function findEntry(project, entry) {
   const registered = main && chooseRegistered(main, await readOwnCode(project, main));
   if (registered) return registered;
   throw new BuildError(
-    'found no function "handle" in handler.js, and no "handler" in index.js; export one, or name yours once, as in `pumphouse build --entry src/orders.consume`, or `--entry helloPubSub` for a Cloud Run function',
+    'found no function "handle" or "handleBatch" in handler.js, and no "handler" in index.js; export one, or name yours once, as in `pumphouse build --entry src/orders.consume`, or `--entry helloPubSub` for a Cloud Run function',
   );
 }
 

@@ -163,14 +163,13 @@ function markDestructuring(code, sourceMap) {
 
 /**
  * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in engine/main.js
- * calls that function, which runs the project's modules and passes the handler to `__export_handler`.
+ * calls that function, which runs the project's modules and passes `__export_handler` a function that finds an export.
  */
 async function bundle(project, work, { file, name, signature }, imports, loadable) {
   // With `entry.default` instead of `Reflect.get`, esbuild would warn about an ES module that has no default export.
   const contents = `${loadable ? `import "${LOADERS}";` : ""}
     import * as entry from ${JSON.stringify(`./${file}`)};
-    const name = ${JSON.stringify(name)};
-    __export_handler(entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
+    __export_handler((name) => entry[name] ?? Reflect.get(entry, "default")?.[name]);`;
 
   const change = (code, file) => loadable?.replaced.get(file) ?? compileDecorators(project, file, code);
   const scopes = createScopes(project, change, (folder) => hasOnlyPublicFiles(project, work, folder));

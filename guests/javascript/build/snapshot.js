@@ -29,9 +29,10 @@ const COMPACT = { minifyWhitespace: true, lineLimit: 500, legalComments: "none" 
 const quote = JSON.stringify;
 
 /** The module that componentize-qjs runs before it takes the snapshot. It has the exports of wit/javascript.wit. */
-const MAIN = `import { checkLoad, createHandler, runLastCall } from "./runtime.js";
+const MAIN = `import { checkLoad, createHandler, handleBatch, runLastCall } from "./runtime.js";
 import libraries, { index } from "./libraries.js";
 export const incomingHandler = createHandler(libraries, index);
+export const batchHandler = { handleBatch };
 export const loader = { load: checkLoad };
 export const lastCall = { run: runLastCall };
 // The snapshot's objects are never freed (see build/sharing.js), so garbage must go now.

@@ -13,6 +13,7 @@
 //   engine/     this file, and:
 //                 the snapshot  libraries.js, snapshot.js, files.js
 //                 modules       modules.js, module-files.js
+//                 the messages  batch.js
 //                 waiting       life-cycle.js, event-loop.js, timers.js, owners.js, publishes.js
 //                 `async`       promise.js, async-generator.js, async-functions.js
 //                 errors        stack.js, advice.js
@@ -44,8 +45,9 @@ import { decode } from "../platform/web/text.js";
 import { DeliveryError, Unacceptable } from "../sdk/pumphouse.js";
 import { registered } from "../triggers/cloud-run/framework.js";
 import { callFunction, findFunction, setVariables } from "../triggers/cloud-run/function.js";
-import { callHandle } from "../triggers/handle.js";
+import { callHandle, callHandleBatch } from "../triggers/handle.js";
 import { callLambda } from "../triggers/lambda.js";
+import { batch } from "./batch.js";
 import { Exit, openResources, runUntil } from "./event-loop.js";
 import { readFile } from "./files.js";
 import { preloadLibraries, require, unloadLibraries } from "./libraries.js";
@@ -58,9 +60,18 @@ import { snapshot } from "./snapshot.js";
 import { evaluate } from "./stack.js";
 
 const MAX_LATER_ERRORS = 100;
+const NO_MESSAGES = [];
 
-/** Takes a message's fields, and returns the outcome. While it is undefined, the next message loads the handler. */
-let callHandler;
+const NO_BATCHES = "its subscription has `batch`, but";
+const NO_BATCHES_ADVICE = "or remove `batch`; see docs/guides/batches.md";
+
+/**
+ * The result of `load`. While it is undefined, the next message loads the handler.
+ *
+ * - `call` takes the fields of each message, and returns an outcome for each.
+ * - `whyNoBatches` is an error's text if the handler takes only single messages.
+ */
+let trigger;
 /** The function in the handler's bundle that runs its modules. See `bundle` in ../build/handler.js. */
 let runModules;
 /** The `name` and `signature` from ../build/entry.js. */
@@ -82,7 +93,7 @@ export function createHandler(libraries, index) {
 /** The host calls this to check that a new version of the handler loads. It uses an instance that gets no messages. */
 export function checkLoad() {
   try {
-    load();
+    trigger = load();
   } catch (error) {
     throw describeError(error);
   } finally {
@@ -90,29 +101,67 @@ export function checkLoad() {
   }
 }
 
-/** The host calls this for each message. It is synchronous: the event loop runs inside it. */
+/** The host calls this for each message that runs alone. It is synchronous: the event loop runs inside it. */
 function handle(fields) {
   try {
-    callHandler ??= load();
-    catchUp();
-    enterMessage();
-    const outcome = callHandler(fields);
-    finishWork(outcome.tag === "ack");
-    if (publishes.size > 0) finishPublishes();
-    if (openResources.size > 0 && outcome.tag === "ack") {
-      // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
-      for (const resource of openResources) resource.checkAck?.();
-    }
-    return outcome;
+    return run([fields])[0];
   } catch (error) {
-    if (callHandler) finishAfterError();
     if (error instanceof Unacceptable) return rejection("unacceptable", error);
     if (error instanceof DeliveryError) return rejection("delivery-error", error);
     throw describeError(error); // the host receives a thrown string as the error
   } finally {
-    endCall();
-    flushOutput();
+    finishCall();
   }
+}
+
+/**
+ * The same for several messages. Every error fails the call, because we can't tell which message it is about. An empty
+ * batch follows `checkLoad`, and asks whether the handler takes batches.
+ */
+export function handleBatch(allFields) {
+  if (allFields.length === 0) {
+    if (trigger.whyNoBatches) throw trigger.whyNoBatches;
+    return [];
+  }
+
+  try {
+    return run(allFields);
+  } catch (error) {
+    throw describeError(error);
+  } finally {
+    finishCall();
+  }
+}
+
+/** Calls the handler, and finishes the work that is under way. Returns an outcome for each message. */
+function run(allFields) {
+  trigger ??= load();
+  try {
+    if (allFields.length > 1 && trigger.whyNoBatches) throw new Error(trigger.whyNoBatches);
+    catchUp();
+    enterMessage();
+    batch.size = allFields.length;
+
+    const outcomes = trigger.call(allFields);
+    const hasAck = outcomes[0].tag === "ack" || outcomes.some((outcome) => outcome.tag === "ack");
+    finishWork(hasAck);
+    if (publishes.size > 0) finishPublishes();
+    if (openResources.size > 0 && hasAck) {
+      // An ack commits the call's SQL. So `checkAck` throws if the handler has left a transaction unfinished.
+      for (const resource of openResources) resource.checkAck?.();
+    }
+    return outcomes;
+  } catch (error) {
+    finishAfterError();
+    throw error;
+  }
+}
+
+function finishCall() {
+  endCall();
+  batch.size = 1;
+  batch.messages = NO_MESSAGES;
+  flushOutput();
 }
 
 /** An uncaught error in a socket's callbacks fails the call, but must not reject its message. */
@@ -137,7 +186,7 @@ function finishAfterError() {
 
 /** The host calls this before a planned end of the instance. `timeLimit` is in milliseconds. */
 export function runLastCall(timeLimit) {
-  if (!callHandler) return;
+  if (!trigger) return;
 
   allowExit();
   try {
@@ -161,7 +210,7 @@ function toFailure(error) {
   return isRejection ? new Error(error.message, { cause: error }) : error;
 }
 
-/** Runs the handler's modules, and returns a value for `callHandler`. If that fails, the next message tries again. */
+/** Runs the handler's modules, and returns a value for `trigger`. If that fails, the next message tries again. */
 function load() {
   // A new instance is a copy of the build's memory, so `isBuilding` stays true until the first `load`.
   const isFirstTry = snapshot.isBuilding;
@@ -175,24 +224,44 @@ function load() {
   registered.clear();
   publishes.clear();
 
-  let handler;
+  let findExport;
   try {
     // Sets `runModules`.
     evaluate(decode(readFile("/.pumphouse/handler.js")));
     if (entry.signature) setVariables(entry);
-    const exportHandler = (exported) => (handler = exported);
-    wait(runModules(require, exportHandler));
+    wait(runModules(require, (find) => (findExport = find)));
   } catch (error) {
     throw toFailure(error);
   }
 
-  const cloudRunFunction = findFunction(entry, handler);
-  if (cloudRunFunction) return () => callFunction(cloudRunFunction, wait);
+  return chooseTrigger(findExport);
+}
 
-  // An export named `handle` uses our API. An export with any other name is a Lambda function.
-  if (entry.name === "handle") return (fields) => callHandle(handler, fields, wait);
-  // A Lambda function doesn't need the fields: lambda.js asks the host for the current message as an event.
-  return () => callLambda(handler, wait);
+/** `findExport` takes the name of one of the entry point's exports. */
+function chooseTrigger(findExport) {
+  const cloudRunFunction = findFunction(entry, findExport(entry.name));
+  if (cloudRunFunction) {
+    const whyNoBatches = `${NO_BATCHES} a Cloud Run function takes one event; export handleBatch() instead, ${NO_BATCHES_ADVICE}`;
+    return { call: () => [callFunction(cloudRunFunction, wait)], whyNoBatches };
+  }
+
+  // Exports with these two names use our API. An export with any other name is a Lambda function, which doesn't need the
+  // fields: lambda.js asks the host for the call's messages as an event.
+  if (entry.name !== "handle" && entry.name !== "handleBatch") {
+    const handler = findExport(entry.name);
+    return { call: () => callLambda(handler, wait) };
+  }
+
+  const [single, several] = [findExport("handle"), findExport("handleBatch")];
+  if (!several) {
+    const whyNoBatches = `${NO_BATCHES} it exports no handleBatch(); add that function, ${NO_BATCHES_ADVICE}`;
+    return { call: (allFields) => [callHandle(single, allFields[0], wait)], whyNoBatches };
+  }
+  function call(allFields) {
+    if (single && allFields.length === 1) return [callHandle(single, allFields[0], wait)];
+    return callHandleBatch(several, allFields, wait);
+  }
+  return { call };
 }
 
 /** Like `await`, but blocks. It needs no callback for errors, because `runUntil` throws every unhandled rejection. */

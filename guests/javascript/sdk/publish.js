@@ -1,6 +1,8 @@
 // Implements `publish`. The host buffers the message, and sends it when the handler answers `ack`.
+import batchHost from "pumphouse:batch/batch-publisher@1.0.0";
 import host from "pumphouse:handler/publisher@1.0.0";
 
+import { batch } from "../engine/batch.js";
 import { throwIfNoMessage } from "../engine/owners.js";
 import { encode, toBytes } from "../platform/web/text.js";
 import { toWholeMilliseconds } from "./pumphouse.js";
@@ -8,11 +10,13 @@ import { toWholeMilliseconds } from "./pumphouse.js";
 const toText = (value) => (value == null ? null : String(value).toWellFormed());
 
 /** @type {typeof import("pumphouse").publish} */
-export function publish(destination, body, { headers, contentType, orderingKey, delay, ...others } = {}) {
+export function publish(destination, body, { causedBy, headers, contentType, orderingKey, delay, ...others } = {}) {
   throwIfNoMessage("publish()");
   const [unknown] = Object.keys(others);
   if (unknown)
-    throw new TypeError(`publish() has no option "${unknown}"; expected headers, contentType, orderingKey or delay`);
+    throw new TypeError(
+      `publish() has no option "${unknown}"; expected causedBy, headers, contentType, orderingKey or delay`,
+    );
 
   const isBytes = ArrayBuffer.isView(body) || body instanceof ArrayBuffer;
   const isJson = !isBytes && typeof body !== "string";
@@ -24,11 +28,19 @@ export function publish(destination, body, { headers, contentType, orderingKey, 
     delay: delay == null ? null : toWholeMilliseconds(delay, "the option delay"),
   };
 
+  const name = String(destination).toWellFormed();
   try {
-    host.publish(String(destination).toWellFormed(), message);
+    if (causedBy == null) host.publish(name, message);
+    else batchHost.publish(findPosition(causedBy), name, message);
   } catch (error) {
     throw typeof error.payload === "string" ? new Error(error.payload) : error;
   }
+}
+
+function findPosition(message) {
+  const position = batch.messages.indexOf(message);
+  if (position < 0) throw new TypeError("the option causedBy must be one of the messages that this call has got");
+  return position;
 }
 
 function toJson(body) {

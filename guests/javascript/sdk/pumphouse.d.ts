@@ -17,6 +17,13 @@ declare module "pumphouse" {
   /** Give up without a reason. */
   export function reject(description: string): Outcome;
 
+  /**
+   * The answer of `handleBatch(messages)`: one outcome for all messages, or a list with one for each, in their order.
+   *
+   * If the function throws, or returns one `reject()` for several messages, it gets each message again, alone.
+   */
+  export type BatchOutcome = Outcome | readonly Outcome[];
+
   /** A message, as the broker delivered it this time. */
   export interface Message {
     /** The broker's ID. It stays the same when the message is delivered again. */
@@ -54,6 +61,11 @@ declare module "pumphouse" {
   export function hold(milliseconds: number): void;
 
   export interface PublishOptions {
+    /**
+     * The message that has caused the new one, or its record in a Lambda event. A batch needs this. The new message
+     * leaves only if that one is acknowledged.
+     */
+    causedBy?: Message | { readonly messageId: string };
     /** An object, or pairs such as `message.headers`. A header without a value is left out. */
     headers?: Record<string, string | null | undefined> | Iterable<readonly [string, string]>;
     /** The default is `application/json` if the body is converted to JSON, and none otherwise. */

@@ -13,6 +13,7 @@ import { checkSharing } from "./probe/sharing.js";
 import { socketCases } from "./probe/socket-cases.js";
 import { useUnsupported } from "./probe/unsupported.js";
 
+export { handleBatch } from "./probe/batches.js";
 export { background } from "./probe/google.js";
 export { handler } from "./probe/lambda.js";
 

@@ -4,19 +4,21 @@
 // ignore a sign of failure, we don't, because an ack removes the message.
 import host from "pumphouse:aws/lambda@1.0.0";
 
+import { batch } from "../engine/batch.js";
 import { isIdle, runUntil, sockets } from "../engine/event-loop.js";
 import { finishWork } from "../engine/life-cycle.js";
 import { finishPublishes } from "../engine/publishes.js";
 import { timers } from "../engine/timers.js";
 import { randomUUID } from "../platform/web/random.js";
 import { Unacceptable, ack, defer } from "../sdk/pumphouse.js";
+import { forAll } from "./handle.js";
 import { failOnRead } from "./other-cloud.js";
 
 const READS_GOOGLE_EVENT =
   "the function reads `data` or `attributes` of Google's event, but gets Lambda's; build it with `--entry FUNCTION`, " +
   'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "lambda" if it handles both';
 
-/** `wait` runs the event loop until a promise has its value. */
+/** Returns an outcome for each record. `wait` runs the event loop until a promise has its value. */
 export function callLambda(handler, wait) {
   // `answer` wraps its value, because `undefined` is an answer too.
   let answer, failure, onAnswer;
@@ -28,6 +30,9 @@ export function callLambda(handler, wait) {
   }
 
   const event = readEvent();
+  // The function may change its event.
+  const ids = batch.size > 1 ? event.Records.map((record) => record.messageId) : undefined;
+  batch.messages = event.Records.slice();
   if (process.env.FUNCTION_SIGNATURE_TYPE !== "lambda") {
     failOnRead(event, "data", READS_GOOGLE_EVENT, callback);
     failOnRead(event, "attributes", READS_GOOGLE_EVENT, callback);
@@ -66,7 +71,7 @@ export function callLambda(handler, wait) {
   finishWork(true);
   finishPublishes();
   if (failure != null) throw failure;
-  return toOutcome(answer.value);
+  return ids ? toOutcomes(answer.value, ids) : [toOutcome(answer.value)];
 }
 
 /**
@@ -89,7 +94,8 @@ export function throwIfGenerator(value) {
 function toOutcome(value) {
   if (isOwnOutcome(value)) return value;
   throwIfGenerator(value);
-  if (!hasFailed(value)) return ack();
+  // The event has one record, so an entry either names it or is malformed. Lambda retries in both cases.
+  if (readFailures(value).length === 0) return ack();
 
   // The error that a middleware has caught (see libraries/middy). After a deferral, all dead letters would look alike.
   const cause = value[Symbol.for("pumphouse.cause")];
@@ -97,9 +103,21 @@ function toOutcome(value) {
   return defer();
 }
 
+/** The same for several records, with these ids. Lambda retries all of them after a malformed report. */
+function toOutcomes(value, ids) {
+  if (isOwnOutcome(value)) return forAll(value, ids.length);
+  throwIfGenerator(value);
+
+  const failed = new Set(readFailures(value).map((failure) => failure?.itemIdentifier));
+  if (!failed.isSubsetOf(new Set(ids)))
+    throw new TypeError("each entry of batchItemFailures needs an itemIdentifier that is a record's messageId");
+  return ids.map((id) => (failed.has(id) ? defer() : ack()));
+}
+
 function readEvent() {
   let parts;
   try {
+    if (batch.size > 1) return JSON.parse(host.event());
     parts = host.eventAndBody();
   } catch (error) {
     throw typeof error.payload === "string" ? new Unacceptable(error.payload) : error;
@@ -112,14 +130,11 @@ function readEvent() {
   return event;
 }
 
-/**
- * `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record or
- * is malformed. Lambda retries in both cases.
- */
-function hasFailed(response) {
+/** Returns the entries of `batchItemFailures`, which lists the records to retry. */
+function readFailures(response) {
   const isJson = typeof response === "string" && response.includes("batchItemFailures");
-  const failures = (isJson ? JSON.parse(response) : response)?.batchItemFailures;
-  return failures != null && !(Array.isArray(failures) && failures.length === 0);
+  const failures = (isJson ? JSON.parse(response) : response)?.batchItemFailures ?? [];
+  return Array.isArray(failures) ? failures : [undefined];
 }
 
 /** The fields that never change. */

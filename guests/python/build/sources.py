@@ -14,9 +14,9 @@ from . import BuildError, say, signatures, steps, syntax
 
 #: Where we look for the handler's function if the project names none.
 MODULES = ["handler", "lambda_function", "app", "main", "index", "lambda_handler"]
-#: The function's possible names. We search all modules for the first list before we try the second. If a project has a
-#: `lambda_handler`, we assume that a function named `handle` or `handler` is only its helper.
-FUNCTIONS = [["lambda_handler"], ["handle", "handler"]]
+#: The function's possible names. We search all modules for one list before we try the next. If a project has a
+#: `lambda_handler`, we assume that a function with a later name is only its helper.
+FUNCTIONS = [["lambda_handler"], ["handle", "handler"], ["handle_batch"]]
 
 #: We record every import from `pumphouse.sql` as this statement, which sql.py looks for.
 SQL_IMPORT = "import pumphouse.sql"

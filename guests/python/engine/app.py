@@ -12,34 +12,44 @@ from wit_world.imports import pumphouse_handler_types as types
 import pumphouse
 
 from ..platform import exchange, threads
-from ..triggers import aws_lambda, cloud_run
+from ..triggers import aws_lambda, cloud_run, handle
 from . import ENTRY_FILE, LIBRARIES, STANDARD_LIBRARY, errors, event_loop, hooks, host, life_cycle, owners, snapshot
 from .errors import to_text
 
 #: The host takes a delay as an unsigned number of 64 bits.
 MAX_DELAY_MILLISECONDS = 2**64 - 1
+OWN_FUNCTIONS = ("handle", "handle_batch")
 
 
-class IncomingHandler(wit_world.exports.IncomingHandler):
-    """The host calls `handle` for each message. componentize-py finds this class and the next two by their names."""
+class Handler:
+    """The instance's handler. Both attributes are loaded for the first message."""
 
-    #: The content of `ENTRY_FILE`, and the handler's function. Both are loaded for the first message.
+    #: The content of `ENTRY_FILE`.
     entry = None
-    function = None
+    trigger = None
 
-    def handle(self, message: types.Message) -> types.Outcome:
+    @classmethod
+    def load(cls) -> handle.Trigger:
+        if cls.entry is None:
+            cls.entry = start_instance()
+        # If the import fails, the next message tries it again.
+        if cls.trigger is None:
+            cls.trigger = load(cls.entry["module"], cls.entry["function"], cls.entry["signature_type"])
+        return cls.trigger
+
+    @classmethod
+    def run(cls, messages: list[types.Message]) -> list[types.Outcome]:
+        """Calls the handler, and finishes the work that is under way."""
         try:
-            if self.entry is None:
-                self.entry = start_instance()
-            # If the import fails, the next message tries it again.
-            if self.function is None:
-                self.function = load(self.entry["module"], self.entry["function"], self.entry["signature_type"])
+            trigger = cls.trigger or cls.load()
+            if len(messages) > 1 and trigger.why_no_batches:
+                raise RuntimeError(trigger.why_no_batches)
             life_cycle.run_due_work()
-            outcome = pumphouse._host.call(self.function, from_wit(message))
+            outcomes = pumphouse._host.call(trigger.call, [from_wit(message) for message in messages])
             # A request whose response the handler never read may not have been sent yet, and would be lost.
             exchange.send_unread()
             event_loop.flush_transports()
-            return to_wit(outcome)
+            return [to_wit(outcome) for outcome in outcomes]
         except BaseException as error:
             description = errors.describe(error)
         finally:
@@ -48,12 +58,29 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
         raise Err(description)
 
 
+class IncomingHandler(wit_world.exports.IncomingHandler):
+    """componentize-py finds this class and the next three by their names."""
+
+    def handle(self, message: types.Message) -> types.Outcome:
+        """The host calls this for each message that runs alone."""
+        return Handler.run([message])[0]
+
+
+class BatchHandler(wit_world.exports.BatchHandler):
+    def handle_batch(self, messages: list[types.Message]) -> list[types.Outcome]:
+        """The same for several messages. An empty batch follows `load`, and asks whether the handler takes batches."""
+        if messages:
+            return Handler.run(messages)
+        if Handler.trigger.why_no_batches:
+            raise Err(Handler.trigger.why_no_batches)
+        return []
+
+
 class Loader(wit_world.exports.Loader):
     def load(self):
         """The host calls this to check that a new version imports. It uses an instance that gets no messages."""
         try:
-            entry = start_instance()
-            load(entry["module"], entry["function"], entry["signature_type"])
+            Handler.load()
             return
         except BaseException as error:
             description = errors.describe(error)
@@ -99,29 +126,32 @@ def start_instance() -> dict:
     return entry
 
 
-def load(module: str, name: str, signature_type: str | None):
-    """Imports the handler, and returns a function that takes a message.
+def load(module: str, name: str, signature_type: str | None) -> handle.Trigger:
+    """Imports the handler.
 
-    `handle(message)` uses our API. A function with another name, or with two required arguments, is a Lambda function.
-    A Cloud Run function has a `signature_type` from the build, or a decorator.
+    `handle(message)` and `handle_batch(messages)` use our API. A function with another name, or with two required
+    arguments, is a Lambda function. A Cloud Run function has a `signature_type` from the build, or a decorator.
     """
     owners.enter_modules()
     if signature_type:
         cloud_run.set_variables(name, signature_type)
-    elif name != "handle":
+    elif name not in OWN_FUNCTIONS:
         host.log_as_on_lambda()
     try:
-        function = getattr(importlib.import_module(module), name)
+        imported = importlib.import_module(module)
+        function = getattr(imported, name)
     except Exception:
         hooks.run(hooks.on_failed_import)
         raise
 
     if signature_type or cloud_run.declared_type(function, name):
-        return cloud_run.adapt(function, name)
-    if name != "handle" or aws_lambda.needs_context(function):
-        return aws_lambda.adapt(function)
+        why_no_batches = "a Cloud Run function takes one event; write handle_batch() instead"
+        return handle.for_single_messages(cloud_run.adapt(function, name), why_no_batches)
+    if name not in OWN_FUNCTIONS or aws_lambda.needs_context(function):
+        return handle.for_batches(aws_lambda.adapt(function))
     hooks.run(hooks.on_plain_handler)
-    return function
+    # If `handle_batch` is the entry point, something named `handle` may be only a helper.
+    return handle.adapt(function if name == "handle" else None, getattr(imported, "handle_batch", None))
 
 
 def from_wit(message: types.Message) -> pumphouse.Message:

@@ -3,26 +3,30 @@
 import logging
 
 from componentize_py_types import Err
+from wit_world.imports import batch_publisher, publisher, secrets, sql, store, subscription
 from wit_world.imports import logging as host_log
-from wit_world.imports import publisher, secrets, sql, store, subscription
 
 import pumphouse
 
 from ..platform import exchange, threads
 from ..platform.fetch import fetch
-from . import event_loop, hooks, life_cycle, owners
+from . import hooks, life_cycle, owners
 from .errors import to_text
 
 
-def answer_and_finish(function, message: pumphouse.Message) -> pumphouse.Outcome:
+def has_ack(outcomes: list[pumphouse.Outcome]) -> bool:
+    return any(isinstance(outcome, pumphouse.Ack) for outcome in outcomes)
+
+
+def answer_and_finish(function, messages: list[pumphouse.Message]) -> list[pumphouse.Outcome]:
     """The work that is under way goes on after any answer, as in a plain worker."""
-    outcome = None
+    outcomes = []
     try:
-        outcome = pumphouse.answer(lambda message: event_loop.resolve(function(message)), message)
+        outcomes = function(messages)
     finally:
-        life_cycle.finish_work(is_ack=isinstance(outcome, pumphouse.Ack))
+        life_cycle.finish_work(is_ack=has_ack(outcomes))
     threads.raise_deadlock()
-    return outcome
+    return outcomes
 
 
 answer = hooks.wrap(answer_and_finish, hooks.wrap_call)
@@ -36,6 +40,8 @@ class Host:
     call_number = 0
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None
+    #: The objects that the handler has got in this call, in their order: messages, or the records of a Lambda event.
+    messages = ()
 
     secret = staticmethod(secrets.get)
     hold = staticmethod(subscription.hold)
@@ -66,10 +72,21 @@ class Host:
             )
 
         fields = message.body, message.headers, message.content_type, message.ordering_key, message.delay
+        outgoing = publisher.OutgoingMessage(*fields)
         try:
-            publisher.publish(message.destination, publisher.OutgoingMessage(*fields))
+            if message.caused_by is None:
+                publisher.publish(message.destination, outgoing)
+            else:
+                batch_publisher.publish(self.find_position(message.caused_by), message.destination, outgoing)
         except Err as error:
             raise pumphouse.PublishError(error.value) from None
+
+    def find_position(self, message) -> int:
+        # Two messages of a batch may be equal.
+        for position, other in enumerate(self.messages):
+            if other is message:
+                return position
+        raise TypeError("caused_by must be one of the messages that this call has got")
 
     def query(self, statement, parameters):
         """Returns the result and the error, one of which is None."""
@@ -81,18 +98,20 @@ class Host:
     def transaction_status(self) -> str:
         return sql.get_transaction_status().name
 
-    def call(self, function, message: pumphouse.Message) -> pumphouse.Outcome:
+    def call(self, function, messages: list[pumphouse.Message]) -> list[pumphouse.Outcome]:
         self.call_number += 1
+        self.messages = messages
         owners.enter_message(self.call_number)
         try:
-            outcome = answer(function, message)
+            outcomes = answer(function, messages)
             # `savepoints.error` is set if the handler asked for an SQL rollback that was impossible. We raise it even
             # if the handler has caught it, because an ack would commit the changes that it wanted to undo.
-            if self.savepoints and self.savepoints.error and isinstance(outcome, pumphouse.Ack):
+            if self.savepoints and self.savepoints.error and has_ack(outcomes):
                 raise self.savepoints.error
-            return outcome
+            return outcomes
         finally:
             self.savepoints = None
+            self.messages = ()
 
 
 class LogHandler(logging.Handler):

@@ -145,7 +145,7 @@ class Hooks:
     on_failed_import: Callable | None = None
     #: `()`: runs if the handler's function is a `handle(message)`, and not written for another platform.
     on_plain_handler: Callable | None = None
-    #: `(answer, function, message) -> outcome`: surrounds every call, and must run `answer(function, message)`.
+    #: `(answer, function, messages) -> outcomes`: surrounds every call, and must run `answer(function, messages)`.
     wrap_call: Callable | None = None
     #: `(function, event, context) -> result`: surrounds a Lambda function, and must run `function(event, context)`.
     wrap_lambda: Callable | None = None

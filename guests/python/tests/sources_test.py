@@ -89,6 +89,13 @@ class Check(unittest.TestCase):
                 code = sources.scan(project, "app.handle", set(), ["app.py", "model/orders.py"])
                 self.assertEqual({it.package: it.is_optional for it in code.imports}, expected)
 
+    def test_a_helper_named_handle_batch_is_not_the_entry(self):
+        with tempfile.TemporaryDirectory() as name:
+            project = Path(name)
+            for code, function in [("def handler(event, context): ...", "handler"), ("", "handle_batch")]:
+                (project / "app.py").write_text(f"def handle_batch(records): ...\n{code}")
+                self.assertEqual(sources.scan(project, None, set(), ["app.py"]).function, function)
+
     def test_an_entry_needs_a_function(self):
         with self.assertRaisesRegex(BuildError, "write MODULE.FUNCTION, like app.handler"):
             self.check("", entry="app.py")

@@ -9,6 +9,7 @@ import uuid
 from componentize_py_types import Err
 from wit_world.imports import lambda_
 
+import pumphouse
 from pumphouse import Ack, Defer, Outcome, Reject
 
 from ..engine import event_loop, hooks
@@ -42,27 +43,29 @@ def needs_context(function) -> bool:
 
 
 def adapt(function):
-    """Returns a function that takes a message and returns an outcome."""
+    """Returns a function that works like `handle_batch`."""
     context = lambda_.get_context()
     function = hooks.wrap(function, hooks.wrap_lambda)
 
-    def handle(_message) -> Outcome:
+    def handle_batch(messages) -> Outcome | list[Outcome]:
         try:
-            # The host knows the current message, and writes it as an event with one record.
-            event = lambda_.event()
+            # The host knows the call's messages, and writes them as an event.
+            event = json.loads(lambda_.event())
         except Err as error:
             return Reject(error.value, "unacceptable")
-        return to_outcome(function(json.loads(event), LambdaContext(context)))
 
-    return handle
+        pumphouse._host.messages = tuple(event["Records"])
+        return to_outcome(function(event, LambdaContext(context)), [message.id for message in messages])
+
+    return handle_batch
 
 
-def to_outcome(result) -> Outcome:
+def to_outcome(result, ids: list[str]) -> Outcome | list[Outcome]:
     """Lambda treats almost any result as success. We also check that the work has run, because an ack is final."""
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
-        return to_outcome(event_loop.resolve(result))
+        return to_outcome(event_loop.resolve(result), ids)
     if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
         raise TypeError("the function contains `yield`, so its code didn't run")
     # A report of failures may already be JSON. If we didn't look into it, we would acknowledge a failed message.
@@ -72,10 +75,18 @@ def to_outcome(result) -> Outcome:
         # Only a check: it raises if the result can't be converted.
         json.dumps(result, default=check_convertible)
 
-    # `batchItemFailures` lists the records to retry, and our event has only one. So an entry either names that record
-    # or is malformed. Lambda retries in both cases.
+    # `batchItemFailures` lists the records to retry. After a malformed report, Lambda retries all of them.
     failures = result.get("batchItemFailures") if isinstance(result, dict) else None
-    return Ack() if failures in (None, [], ()) else Defer()
+    if failures in (None, [], ()):
+        return Ack()
+    if len(ids) == 1:
+        return Defer()
+
+    entries = failures if isinstance(failures, (list, tuple)) else [None]
+    failed = [entry.get("itemIdentifier") if isinstance(entry, dict) else None for entry in entries]
+    if not all(id_ in ids for id_ in failed):
+        raise TypeError("each entry of batchItemFailures needs an itemIdentifier that is a record's messageId")
+    return [Defer() if id_ in failed else Ack() for id_ in ids]
 
 
 def check_convertible(value):

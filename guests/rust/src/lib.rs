@@ -17,6 +17,8 @@
 //! Test the function with `cargo test` and [`Message::test`]. To build it for Pumphouse, set the
 //! crate's type to `cdylib` and the target to `wasm32-wasip2`.
 //!
+//! [`batch`] shows how to take several messages in one call.
+//!
 //! # Errors
 //!
 //! - [`Failure::unacceptable`] rejects the message because it is invalid. [`Message::body_str`] and
@@ -34,6 +36,7 @@
 //! error names the line to add. `std::net` doesn't work. A handler's environment variables are its
 //! settings and secrets.
 
+pub mod batch;
 pub mod config;
 pub mod http;
 pub mod log;
@@ -48,6 +51,7 @@ pub mod tcp;
 #[doc(hidden)]
 pub mod wit;
 
+pub use batch::IntoOutcomes;
 pub use config::setting;
 pub use http::{Request, Response, fetch};
 pub use message::Message;
@@ -80,5 +84,46 @@ macro_rules! handler {
             $crate::Message,
         ) -> ::std::result::Result<$crate::Outcome, ::std::string::String> =
             |message| $crate::IntoOutcome::into_outcome($handle(message));
+    };
+}
+
+/// Like [`handler!`], for a function that takes a [batch](crate::batch). It also gets the messages
+/// that run alone. Use only one of the two macros.
+#[macro_export]
+macro_rules! batch_handler {
+    ($handle:path) => {
+        const _: () = {
+            fn pumphouse_call(
+                messages: &[$crate::Message],
+            ) -> ::std::result::Result<::std::vec::Vec<$crate::Outcome>, ::std::string::String>
+            {
+                $crate::IntoOutcomes::into_outcomes($handle(messages), messages.len())
+            }
+
+            #[cfg(target_family = "wasm")]
+            const _: () = {
+                struct Component;
+
+                impl $crate::wit::Guest for Component {
+                    fn handle(message: $crate::wit::Message) -> $crate::wit::Answer {
+                        $crate::wit::batch::call_alone(pumphouse_call, message)
+                    }
+                }
+
+                impl $crate::wit::batch::Guest for Component {
+                    fn handle_batch(
+                        messages: ::std::vec::Vec<$crate::wit::Message>,
+                    ) -> $crate::wit::batch::Answer {
+                        $crate::wit::batch::call(pumphouse_call, messages)
+                    }
+                }
+
+        $crate::wit::export!(Component with_types_in $crate::wit::bindings);
+        $crate::wit::batch::export!(Component with_types_in $crate::wit::batch::bindings);
+            };
+
+            #[cfg(not(target_family = "wasm"))]
+            let _ = pumphouse_call;
+        };
     };
 }

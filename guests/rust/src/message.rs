@@ -35,6 +35,9 @@ pub struct Message {
 
     /// The body, unchanged.
     pub body: Vec<u8>,
+
+    /// Its position in its batch.
+    pub(crate) position: u32,
 }
 
 impl Message {
@@ -80,6 +83,7 @@ impl Message {
             ordering_key: None,
             published_at: None,
             body: body.into(),
+            position: 0,
         }
     }
 

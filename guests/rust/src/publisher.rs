@@ -18,7 +18,7 @@
 
 use std::time::Duration;
 
-use crate::Failure;
+use crate::{Failure, Message};
 
 /// Adds a message to those that leave if the handler acknowledges. The message is a body, or an
 /// [`OutgoingMessage`].
@@ -49,6 +49,8 @@ pub struct OutgoingMessage {
     pub ordering_key: Option<String>,
     /// How long the broker waits before it delivers the message.
     pub delay: Option<Duration>,
+    /// The position in the batch of the message that has caused this one.
+    cause: Option<u32>,
 }
 
 impl OutgoingMessage {
@@ -66,6 +68,12 @@ impl OutgoingMessage {
     #[track_caller]
     pub fn json(value: &impl serde::Serialize) -> Result<Self, Failure> {
         Ok(Self::new(serde_json::to_vec(value)?).content_type("application/json"))
+    }
+
+    /// Names the message that has caused this one, which a batch requires. This message leaves only if
+    /// that one is acknowledged.
+    pub fn caused_by(self, message: &Message) -> Self {
+        Self { cause: Some(message.position), ..self }
     }
 
     /// Adds a header.
@@ -99,15 +107,19 @@ impl<Body: Into<Vec<u8>>> From<Body> for OutgoingMessage {
 #[cfg(target_family = "wasm")]
 mod imp {
     use super::OutgoingMessage;
+    use crate::wit::batch::bindings::pumphouse::batch::batch_publisher;
     use crate::wit::bindings::pumphouse::handler::publisher;
     use crate::wit::millis;
 
     pub(super) fn publish(destination: &str, message: OutgoingMessage) -> Result<(), String> {
-        let OutgoingMessage { body, headers, content_type, ordering_key, delay } = message;
+        let OutgoingMessage { body, headers, content_type, ordering_key, delay, cause } = message;
         let delay = delay.map(millis);
         let message =
             publisher::OutgoingMessage { body, headers, content_type, ordering_key, delay };
-        publisher::publish(destination, &message)
+        match cause {
+            Some(cause) => batch_publisher::publish(cause, destination, &message),
+            None => publisher::publish(destination, &message),
+        }
     }
 }
 
@@ -131,6 +143,8 @@ mod imp {
     }
 
     pub(super) fn publish(destination: &str, message: OutgoingMessage) -> Result<(), String> {
+        // Tests compare the messages with ones that they have made.
+        let message = OutgoingMessage { cause: None, ..message };
         PUBLISHED.with_borrow_mut(|all| all.entry(destination.into()).or_default().push(message));
         Ok(())
     }

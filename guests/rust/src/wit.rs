@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use crate::Reason;
 
+pub mod batch;
 #[allow(unsafe_code, clippy::all, clippy::restriction)]
 #[rustfmt::skip]
 pub mod bindings;
@@ -30,6 +31,7 @@ impl From<Message> for crate::Message {
             ordering_key: message.ordering_key,
             published_at: message.published_at.and_then(time),
             body: message.body,
+            position: 0,
         }
     }
 }

@@ -23,11 +23,13 @@ const WORLD_START: &str = "
         include pumphouse:worlds/middleware;
         import pumphouse:load/loader@1.0.0;
         import pumphouse:background/last-call@1.0.0;
+        import pumphouse:batch/batch-handler@1.0.0;
         import pumphouse:aws/lambda@1.0.0;
         import pumphouse:google/events@1.0.0;
         import pumphouse:requests/client@1.0.0;";
 
-const OPTIONAL_EXPORTS: [&str; 2] = ["pumphouse:load/loader@", "pumphouse:background/last-call@"];
+const OPTIONAL_EXPORTS: [&str; 3] =
+    ["pumphouse:load/loader@", "pumphouse:background/last-call@", "pumphouse:batch/batch-handler@"];
 
 const MAGIC: &[u8] = b"\0asm";
 const CORE_MODULE: &[u8] = &[1, 0, 0, 0];

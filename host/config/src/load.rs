@@ -182,6 +182,7 @@ fn parse_and_check(
     // Comes first, because it needs `reads_dead_letters` as it is in the file.
     sharing::check(&config, &report);
     config.find_readers_of_dead_letters();
+    config.apply_batches();
     rules::review_by_brokers(&mut config, &report);
     rules::check(&config, &report);
     shared_store::check(&config, &report);

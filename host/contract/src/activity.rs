@@ -91,9 +91,11 @@ pub struct PublishedMessage {
 pub struct CallRecord {
     /// Its duration.
     pub took: Duration,
+    /// The number of its messages.
+    pub batch_size: usize,
     /// The kind and text of its fault, if it failed.
     pub fault: Option<(FaultKind, String)>,
-    /// The last lines that the handler logged or printed.
+    /// The last lines that the handler logged or printed. In a batch, the first message has them.
     pub output: Vec<String>,
 }
 

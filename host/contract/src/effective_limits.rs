@@ -38,7 +38,7 @@ pub struct EffectiveHandler {
     pub grants: Vec<String>,
 }
 
-/// How many calls of a subscription can run concurrently.
+/// How many messages of a subscription can be in calls concurrently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveConcurrency {
     /// The lowest of its `concurrency` and the limits of its handler, its tenant and the host.

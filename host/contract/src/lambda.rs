@@ -2,12 +2,31 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Count;
+use crate::batch::MAX_BATCH_SIZE;
+
 /// The header with the custom types of a message's attributes, such as `Number.int`.
 pub const TYPES_HEADER: &str = "pumphouse-types";
 
 /// The start of the receipt handles that functions get. SQS doesn't know these handles, so a
 /// function can't remove its message before its work is safe.
 pub const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
+
+/// The receipt handle of a delivery. It ends with the message's position in its batch, unless that
+/// is 0.
+#[must_use]
+pub fn receipt_handle(message_id: &str, count: Count, position: usize) -> String {
+    let suffix = if position == 0 { String::new() } else { format!(".{position}") };
+    format!("{RECEIPT_HANDLE_PREFIX}{message_id}-{}{suffix}", count.0)
+}
+
+/// The position in a [`receipt_handle`]. `None` if the handle isn't from a host.
+#[must_use]
+pub fn position_in_receipt_handle(handle: &str) -> Option<usize> {
+    let suffix = handle.strip_prefix(RECEIPT_HANDLE_PREFIX)?.rsplit_once('.');
+    let position = suffix.and_then(|(_, position)| position.parse().ok()).unwrap_or(0);
+    (position < MAX_BATCH_SIZE).then_some(position)
+}
 
 /// The headers with the fields of an SNS envelope. They are headers so that dead letters keep them.
 pub mod sns_headers {

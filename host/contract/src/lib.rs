@@ -42,6 +42,7 @@
 //! ```
 
 pub mod activity;
+pub mod batch;
 pub mod canary;
 mod capabilities;
 pub mod copy;
@@ -75,6 +76,7 @@ pub mod time;
 pub mod trace;
 pub mod usage;
 
+pub use batch::BatchReport;
 pub use copy::{Outgoing, RejectionMetadata, RejectionOrigin, to_dead_letter};
 pub use count::{BrokerCount, Count};
 pub use dead_letter_result::DeadLetterResult;

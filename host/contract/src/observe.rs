@@ -18,6 +18,9 @@ pub enum Event<'a> {
     ReceiveFailed { kind: &'static str, took: Duration },
     /// A receive didn't return in time and was abandoned.
     ReceiveTimedOut,
+    /// The call of a batch with this many messages ended. If it failed, they now run alone. Each
+    /// message also has the events of a call, with its share of the usage.
+    BatchEnded { messages: usize, has_failed: bool },
     /// A handler's call started. No event follows if the call is aborted.
     CallStarted,
     /// A handler's call ended.
@@ -31,9 +34,10 @@ pub enum Event<'a> {
         took: Duration,
         /// The resources that the call used.
         usage: CallUsage,
+        message_id: &'a str,
     },
     /// A handler's call ended without a decision, because a conflict or an outage ended its
-    /// transaction, or the host aborted it. The delivery goes on (T-3, T-4).
+    /// transaction, the host aborted it, or its batch failed. The delivery goes on (T-3, T-4, B-3).
     CallInterrupted { took: Duration, usage: CallUsage },
     /// The host aborted a call, because its tenant lacked memory or connections.
     CallAborted,

@@ -238,11 +238,12 @@ pub struct CallUsage {
     pub bytes_out: u64,
 }
 
-/// The result of a call and the resources that it used.
+/// The result of a call and the resources that it used. `T` is the handler's answer: the outcome of
+/// one message, or a list with those of a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CallReport {
+pub struct CallReport<T = Outcome> {
     /// The handler's answer, or why there is none.
-    pub result: Result<Outcome, Fault>,
+    pub result: Result<T, Fault>,
     /// The resources that the call used.
     pub usage: CallUsage,
     /// How long the call waited for its component, an instance and processors.
@@ -276,6 +277,18 @@ impl CallReport {
     #[must_use]
     pub fn fault(fault: Fault) -> Self {
         Self { result: Err(fault), ..Self::outcome(Outcome::Ack) }
+    }
+}
+
+impl<T> CallReport<T> {
+    /// The same report with another result.
+    #[must_use]
+    pub fn map_result<U>(
+        self,
+        map: impl FnOnce(Result<T, Fault>) -> Result<U, Fault>,
+    ) -> CallReport<U> {
+        let Self { result, usage, waited, output, hold, was_aborted } = self;
+        CallReport { result: map(result), usage, waited, output, hold, was_aborted }
     }
 }
 

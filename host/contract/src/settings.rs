@@ -48,7 +48,7 @@ impl Default for TenantLimits {
     }
 }
 
-/// `messages_rate`: at most this many calls start in any second, or in any minute.
+/// `messages_rate`: at most this many messages get a call in any second, or in any minute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rate {
     /// `10` or `"10/s"`.

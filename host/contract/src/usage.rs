@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::isolation::{IsolationStatus, WorkerStatus};
-use crate::{CallReport, CallUsage, FaultKind, Outcome};
+use crate::{BatchReport, CallUsage, FaultKind, Outcome};
 
 /// The resources that a tenant or a handler has used since the host started. All numbers only
 /// increase, except `instances` and `memory_recent_peak`.
@@ -11,11 +11,11 @@ use crate::{CallReport, CallUsage, FaultKind, Outcome};
 pub struct Usage {
     /// Calls that ended, with an answer or a fault.
     pub calls: u64,
-    /// Calls that were answered with `ack`.
+    /// Messages that were answered with `ack`.
     pub acks: u64,
-    /// Calls that were answered with `defer`.
+    /// Messages that were answered with `defer`.
     pub defers: u64,
-    /// Calls that were answered with `reject`.
+    /// Messages that were answered with `reject`.
     pub rejects: u64,
     /// Calls that ended with a fault, in the order of [`FaultKind::ALL`]. See
     /// [`Usage::fault_kinds`].
@@ -126,17 +126,19 @@ impl Usage {
     }
 
     /// Adds a call.
-    pub fn add(&mut self, ended: &CallReport) {
+    pub fn add(&mut self, ended: &BatchReport) {
         self.calls += 1;
-        match &ended.result {
-            Ok(Outcome::Ack) => self.acks += 1,
-            Ok(Outcome::Defer(_)) => self.defers += 1,
-            Ok(Outcome::Reject(_)) => self.rejects += 1,
-            Err(fault) => {
-                let index = FaultKind::ALL.iter().position(|kind| *kind == fault.kind);
-                if let Some(count) = index.and_then(|index| self.faults.get_mut(index)) {
-                    *count += 1;
-                }
+        for outcome in ended.outcomes() {
+            match outcome {
+                Outcome::Ack => self.acks += 1,
+                Outcome::Defer(_) => self.defers += 1,
+                Outcome::Reject(_) => self.rejects += 1,
+            }
+        }
+        if let Err(fault) = &ended.result {
+            let index = FaultKind::ALL.iter().position(|kind| *kind == fault.kind);
+            if let Some(count) = index.and_then(|index| self.faults.get_mut(index)) {
+                *count += 1;
             }
         }
 
@@ -199,6 +201,7 @@ pub trait Tenants: Send + Sync {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::CallReport;
     use crate::{CallUsage, Fault, Reason, Rejection};
 
     #[test]
@@ -206,9 +209,9 @@ mod tests {
         let mut total = Usage::default();
         let rejection = Rejection { reason: Reason::None, description: String::new() };
         let outcomes = [Outcome::Ack, Outcome::Defer(None), Outcome::Reject(rejection)];
-        outcomes.into_iter().for_each(|outcome| total.add(&CallReport::outcome(outcome)));
+        outcomes.into_iter().for_each(|outcome| total.add(&CallReport::outcome(outcome).into()));
         for kind in FaultKind::ALL {
-            total.add(&CallReport::fault(Fault::new(kind, "")));
+            total.add(&CallReport::fault(Fault::new(kind, "")).into());
             assert_eq!(total.fault_kinds().last(), Some((kind, 1)));
         }
         assert_eq!((total.acks, total.defers, total.rejects), (1, 1, 1));
@@ -228,7 +231,7 @@ mod tests {
                 bytes_out: 1,
                 ..CallUsage::default()
             };
-            total.add(&CallReport { usage, ..CallReport::outcome(Outcome::Ack) });
+            total.add(&CallReport { usage, ..CallReport::outcome(Outcome::Ack) }.into());
         }
         assert_eq!((total.cpu, total.memory_peak), (Duration::from_micros(9), 9));
         assert_eq!((total.host_calls, total.bytes_in, total.bytes_out), (6, 15, 3));

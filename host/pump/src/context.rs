@@ -8,7 +8,6 @@ use pumphouse_contract::ports::{Capabilities, Ordering};
 use pumphouse_contract::{Message, Mono};
 use tokio_util::task::TaskTracker;
 
-use crate::batching::Batching;
 use crate::binding::Binding;
 use crate::carryover::Carryover;
 use crate::health::Health;
@@ -16,6 +15,7 @@ use crate::lanes::Place;
 use crate::leases::{LeaseSettings, LeaseTable};
 use crate::limits::Limits;
 use crate::limits::hold::Hold;
+use crate::linger::Linger;
 use crate::progress::Progress;
 use crate::receive::open::Receives;
 use crate::record::Recorder;
@@ -36,7 +36,7 @@ pub(crate) struct Context {
     pub(crate) limits: Arc<Limits>,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
-    pub(crate) batching: Arc<Batching>,
+    pub(crate) linger: Arc<Linger>,
     pub(crate) health: Arc<Health>,
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) signals: Signals,
@@ -51,7 +51,7 @@ impl Context {
         let subscription = Arc::new(subscription);
         let limits = Arc::new(Limits::new(&subscription));
         let health = Arc::new(Health::new(subscription.name.clone(), subscription.clock.mono()));
-        let batching = Arc::new(Batching::default());
+        let linger = Arc::new(Linger::default());
         let recorder = Arc::new(SubscriptionRecorder::new(subscription.clone(), carryover.clone()));
 
         let bind = |settings| {
@@ -61,13 +61,13 @@ impl Context {
         Self {
             bindings: subscription.bindings.iter().map(bind).collect(),
             unmatched: Recorder::new(&recorder, None),
-            leases: start_lease_table(&subscription, batching.clone()),
+            leases: start_lease_table(&subscription, linger.clone()),
             recorder,
             subscription,
             limits,
             receives: Receives::default(),
             progress: Arc::default(),
-            batching,
+            linger,
             health,
             carryover,
             signals: Signals::new(),
@@ -103,7 +103,7 @@ impl Context {
     }
 }
 
-fn start_lease_table(subscription: &Subscription, batching: Arc<Batching>) -> Arc<LeaseTable> {
+fn start_lease_table(subscription: &Subscription, linger: Arc<Linger>) -> Arc<LeaseTable> {
     let Subscription { source, clock, settings, .. } = subscription;
     let settings = LeaseSettings {
         length: settings.lease.renewable_length(),
@@ -113,5 +113,5 @@ fn start_lease_table(subscription: &Subscription, batching: Arc<Batching>) -> Ar
         delay_after_refusal: Duration::MAX,
         max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
     };
-    LeaseTable::start_with_batching(source.clone(), clock.clone(), settings, batching)
+    LeaseTable::start_with_linger(source.clone(), clock.clone(), settings, linger)
 }

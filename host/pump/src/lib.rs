@@ -33,6 +33,7 @@
 //!
 //! - A **binding** is one handler of a subscription, with its limits and grants.
 //! - An **attempt** is the work of one binding on one delivery. It can repeat its call.
+//! - A **batch** is the messages that share a call. A message that shares none runs **alone**.
 //! - A **slot** is the set of permits that a message has, one for each concurrency limit. While the
 //!   message waits, it frees the permits that other subscriptions also use, such as the tenant's.
 //! - A **lane** is the queue of the messages with the same ordering key or deduplication key.
@@ -51,7 +52,6 @@
 //! - `leases`, `lanes`, `limits`, `effects` and the rest: mechanisms that call none of the above,
 //!   except for the log and the counters in `record`.
 
-mod batching;
 mod binding;
 mod carryover;
 mod clock;
@@ -63,6 +63,7 @@ mod incoming;
 mod lanes;
 mod leases;
 mod limits;
+mod linger;
 mod outbox;
 mod process;
 mod progress;

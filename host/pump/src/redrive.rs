@@ -179,7 +179,7 @@ async fn redrive_to(
     let (_place, mut slot) = turn.or(Err(BUSY))?;
 
     let incoming = Incoming::redriven(&context.subscription, message);
-    let recall = Recall::new(context.name(), &context.signals, None);
+    let recall = Recall::new(context.name(), &context.signals, &[]);
     let mut waiter = Waiter { recall, slot: &mut slot };
     let mut attempt = binding.new_attempt(&incoming, &mut waiter);
     let result = timeout(time_limit, handle(context, binding, &mut attempt)).await;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::batch::BatchSettings;
 use pumphouse_contract::copy::is_dead_letter;
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::names::tenant_of;
@@ -22,13 +23,15 @@ use crate::record::tail::Tail;
 pub struct Settings {
     /// The maximum number of messages in progress. With 1, they are handled one after another.
     pub concurrency: usize,
+    /// `None` if each message has a separate call. With batches, there must be only one binding.
+    pub batch: Option<BatchSettings>,
     /// When messages are retried and rejected.
     pub policy: Policy,
     /// Whether the source holds dead letters, which keep the delivery counts of their originals
     /// (C-7).
     pub reads_dead_letters: bool,
-    /// The lease, and the time limits for settling and publishing. Its deadline is the sum of the
-    /// bindings' deadlines.
+    /// The lease, and the time limits for settling and publishing. Its deadline covers all calls
+    /// of one delivery.
     pub lease: LeaseBudget,
     /// The maximum wait of a receive. A shutdown may take this long.
     pub receive_wait: Duration,

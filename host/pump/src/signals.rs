@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 const GRACE: Duration = Duration::from_secs(2);
 
 /// A pause can end. The three tokens are the stages of stopping, in their order.
+#[derive(Clone)]
 pub(crate) struct Signals {
     pub(crate) pause: Pause,
     /// Cancelled to start no more receives.
@@ -36,6 +37,7 @@ impl Signals {
 }
 
 /// Whether an operator has paused the subscription.
+#[derive(Clone)]
 pub(crate) struct Pause(watch::Sender<bool>);
 
 impl Pause {
@@ -56,10 +58,15 @@ impl Pause {
         let _ = self.0.subscribe().wait_for(|is_paused| !is_paused).await;
     }
 
+    /// Cancel-safe.
+    pub(crate) async fn wait_until_paused(&self) {
+        let _ = self.0.subscribe().wait_for(|is_paused| *is_paused).await;
+    }
+
     /// Waits until a pause has lasted for [`GRACE`]. Cancel-safe.
     pub(crate) async fn wait_until_lasting(&self) {
         loop {
-            let _ = self.0.subscribe().wait_for(|is_paused| *is_paused).await;
+            self.wait_until_paused().await;
             if timeout(GRACE, self.wait_until_resumed()).await.is_err() {
                 return;
             }

@@ -101,6 +101,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
 
     // Each may be the cause of another, so the operator needs all.
     let problems = first_problem(missing_grant).into_iter().chain(problem);
+    let problems = problems.chain(first_problem(Binding::batch_problem));
     let problems = problems.chain(context.subscription.source.problem());
     let problems = problems.chain(context.limits.memory.problem());
     (condition, problems.reduce(|first, second| format!("{first}; also, {second}")))
@@ -131,7 +132,12 @@ fn missing_count(context: &Context) -> Option<String> {
 
 /// Why the pump settles or receives nothing at all, if it is blocked.
 fn blocked_reason(context: &Context) -> Option<String> {
-    let max_wait = context.subscription.settings.lease.deadline.saturating_add(MAX_EXTRA_WAIT);
+    let settings = &context.subscription.settings;
+    let deadline = settings.lease.deadline;
+    // A message may wait for its batch, share its call, and then run alone.
+    let for_batch = settings.batch.map(|batch| batch.wait.saturating_add(deadline));
+    let max_wait =
+        deadline.saturating_add(for_batch.unwrap_or_default()).saturating_add(MAX_EXTRA_WAIT);
     if context.now().since(context.removals().last_removal()) <= max_wait {
         return None;
     }

@@ -5,9 +5,11 @@
 //!   shutdown does too. The message is then *recalled*: the wait fails, and the pump releases it.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::select_all;
 use tokio::time::timeout;
 
 use crate::leases::LeasedDelivery;
@@ -36,13 +38,13 @@ pub(crate) enum Until {
     Abort,
 }
 
-/// Watches for the recall of one message.
+/// Watches for the recall of one message, or of any message of a batch.
 #[derive(Clone, Copy)]
 pub(crate) struct Recall<'a> {
     subscription: &'a str,
-    signals: &'a Signals,
-    /// `None` for a redriven message, whose lease belongs to its dead-letter job.
-    leased: Option<&'a LeasedDelivery>,
+    pub(crate) signals: &'a Signals,
+    /// Empty for a redriven message, whose lease belongs to its dead-letter job.
+    pub(crate) leases: &'a [Arc<LeasedDelivery>],
     /// The time limit of the message's call. If the lease can't be extended, no call starts unless
     /// this much of the lease is left.
     call_deadline: Duration,
@@ -52,9 +54,14 @@ impl<'a> Recall<'a> {
     pub(crate) fn new(
         subscription: &'a str,
         signals: &'a Signals,
-        leased: Option<&'a LeasedDelivery>,
+        leases: &'a [Arc<LeasedDelivery>],
     ) -> Self {
-        Self { subscription, signals, leased, call_deadline: Duration::ZERO }
+        Self { subscription, signals, leases, call_deadline: Duration::ZERO }
+    }
+
+    /// The same for the call of a handler with this deadline.
+    pub(crate) fn with_deadline(self, call_deadline: Duration) -> Self {
+        Self { call_deadline, ..self }
     }
 
     /// Runs a future, unless the message is recalled first.
@@ -71,7 +78,7 @@ impl<'a> Recall<'a> {
         let mut future = pin!(future);
 
         loop {
-            self.check_lease(work_ahead).await?;
+            self.check_leases(work_ahead).await?;
 
             // Most futures are ready immediately, and need nothing to be watched.
             if let Some(output) = (&mut future).now_or_never() {
@@ -85,38 +92,62 @@ impl<'a> Recall<'a> {
         }
     }
 
+    /// Waits for work such as a commit, which gets [`GRACE`] to finish after a recall.
+    pub(crate) async fn run_with_grace<F: Future>(&self, work: F) -> Result<F::Output, Recalled> {
+        let mut work = pin!(work);
+        match self.run(Until::Abort, &mut work).await {
+            Ok(output) => Ok(output),
+            Err(Recalled) => timeout(GRACE, work).await.or(Err(Recalled)),
+        }
+    }
+
+    /// Fails if a running call would be aborted now.
+    pub(crate) async fn check_for_abort(&self) -> Result<(), Recalled> {
+        if self.signals.abort.is_cancelled() {
+            return Err(Recalled);
+        }
+        self.check_leases(Duration::ZERO).await
+    }
+
     /// Fails if the pump is paused or drains, so that no further call may start.
     pub(crate) fn check(&self) -> Result<(), Recalled> {
         if self.signals.is_releasing() { Err(Recalled) } else { Ok(()) }
     }
 
-    async fn check_lease(&self, work_ahead: Duration) -> Result<(), Recalled> {
-        let Some(leased) = self.leased else { return Ok(()) };
-        if leased.confirm_time_for(work_ahead).await {
-            return Ok(());
+    async fn check_leases(&self, work_ahead: Duration) -> Result<(), Recalled> {
+        for leased in self.leases {
+            if !leased.confirm_time_for(work_ahead).await {
+                // It is normal that a lease runs out if its broker can't extend it.
+                if leased.is_extendable() {
+                    log::lease_lost(self.subscription, leased.message());
+                }
+                return Err(Recalled);
+            }
         }
-
-        // It is normal that a lease runs out if its broker can't extend it.
-        if leased.is_extendable() {
-            log::lease_lost(self.subscription, leased.message());
-        }
-        Err(Recalled)
+        Ok(())
     }
 
-    /// Fails when the signal comes. Succeeds when the lease must be checked again.
+    /// Fails when the signal comes. Succeeds when the leases must be checked again.
     async fn watch(&self, until: Until, work_ahead: Duration) -> Result<(), Recalled> {
         let Signals { pause, drain, abort, .. } = self.signals;
         let stop = if until == Until::Abort { abort } else { drain };
-        let Some(leased) = self.leased else {
-            stop.cancelled().await;
-            return Err(Recalled);
+        let in_doubt = match self.leases {
+            [] => {
+                stop.cancelled().await;
+                return Err(Recalled);
+            }
+            [only] => only.wait_until_in_doubt(work_ahead).left_future(),
+            several => {
+                let each = several.iter().map(|it| Box::pin(it.wait_until_in_doubt(work_ahead)));
+                select_all(each).map(drop).right_future()
+            }
         };
 
         tokio::select! {
             biased;
             () = stop.cancelled() => Err(Recalled),
             () = pause.wait_until_lasting(), if until == Until::PauseOrDrain => Err(Recalled),
-            () = leased.wait_until_in_doubt(work_ahead) => Ok(()),
+            () = in_doubt => Ok(()),
         }
     }
 }
@@ -130,7 +161,7 @@ pub(crate) struct Waiter<'a> {
 impl Waiter<'_> {
     /// The waiter for an attempt by a handler with this deadline.
     pub(crate) fn with_deadline(&mut self, call_deadline: Duration) -> Waiter<'_> {
-        Waiter { recall: Recall { call_deadline, ..self.recall }, slot: self.slot }
+        Waiter { recall: self.recall.with_deadline(call_deadline), slot: self.slot }
     }
 
     /// Waits for work that needs the message's slot, such as its call.
@@ -139,15 +170,6 @@ impl Waiter<'_> {
         work: F,
     ) -> impl Future<Output = Result<F::Output, Recalled>> {
         self.recall.run(Until::Abort, work)
-    }
-
-    /// Like [`Self::work`], but the work gets [`GRACE`] to finish after a recall.
-    pub(crate) async fn work_with_grace<F: Future>(&self, work: F) -> Result<F::Output, Recalled> {
-        let mut work = pin!(work);
-        match self.work(&mut work).await {
-            Ok(output) => Ok(output),
-            Err(Recalled) => timeout(GRACE, work).await.or(Err(Recalled)),
-        }
     }
 
     /// Waits for something else, such as a delay or another message. Frees the slot's shared

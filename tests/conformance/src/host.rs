@@ -329,7 +329,10 @@ impl Recording {
         subscription.limits.extend(self.options.limits.iter().cloned());
 
         // A configuration can't set these times, and its defaults would make the cases slow.
-        subscription.settings.lease = self.options.lease();
+        // With batches, the configuration's lease is the one under test (B-8).
+        if self.options.batch.is_none() {
+            subscription.settings.lease = self.options.lease();
+        }
         subscription.settings.receive_wait = Duration::from_secs(1);
         subscription.settings.receive_margin = Duration::from_secs(10);
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::batch::BatchSettings;
 use pumphouse_contract::ports::KeyStore;
 use pumphouse_contract::routing::BindingStates;
 use pumphouse_contract::{Backoff, Jitter, LeaseBudget, OnFault};
@@ -64,6 +65,8 @@ pub(crate) struct HostOptions {
     pub(crate) bindings: Vec<Binding>,
     /// `unmatched`.
     pub(crate) unmatched: Option<&'static str>,
+    /// `batch`. The dispatch mode then says how many batches may run concurrently.
+    pub(crate) batch: Option<BatchSettings>,
     /// `max_deliveries`; -1 means no limit.
     pub(crate) budget: i64,
     pub(crate) backoff: Backoff,
@@ -103,6 +106,7 @@ impl Default for HostOptions {
         Self {
             bindings: Vec::new(),
             unmatched: None,
+            batch: None,
             budget: -1,
             backoff: Backoff { base: Duration::ZERO, max: ms(60_000), jitter: Jitter::None },
             window: None,
@@ -144,6 +148,7 @@ impl HostOptions {
     pub(crate) fn to_toml(&self, queues: &Queues) -> String {
         let backend = queues.fixture.backend();
         let name = queues.subscription(self.reads);
+        let batch_size = self.batch.map_or(1, |batch| batch.size);
 
         let mut lines = vec![
             "[host]\nadmin.listen = 'off'\nshutdown_timeout = '20s'".to_owned(),
@@ -153,11 +158,14 @@ impl HostOptions {
             format!("[subscriptions.{name}]"),
             backend.source_keys(&queues.names, self.reads),
             self.handler_key(&name),
-            format!("concurrency = {}", queues.fixture.dispatch().concurrency()),
+            format!("concurrency = {}", queues.fixture.dispatch().concurrency() * batch_size),
             format!("paused = {}", self.is_paused),
             format!("reads_dead_letters = {}", self.reads != Role::Source),
         ];
         lines.extend(self.unmatched.map(|action| format!("unmatched = '{action}'")));
+        lines.extend(self.batch.map(|BatchSettings { size, wait }| {
+            format!("batch = {{ size = {size}, wait = '{}ms' }}", wait.as_millis())
+        }));
         lines.extend(self.policy_keys());
         for (key, role) in
             [("dead_letter", self.dead_letter), ("invalid_message", self.invalid_message)]

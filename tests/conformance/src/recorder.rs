@@ -1,17 +1,21 @@
 //! Records the handler's calls and the pump's events without changing them.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
-use pumphouse_contract::ports::{self, BoxFuture, Event, Handler, Invocation, Observer, Version};
-use pumphouse_contract::{CallReport, Fault, Message};
+use pumphouse_contract::ports::{
+    self, Batch, BatchCall, BoxFuture, Event, Handler, Observer, Version,
+};
+use pumphouse_contract::{BatchReport, Fault, Message};
 
 use crate::workers::Workers;
 
 /// Chooses the guest's command from the number of earlier calls for a message.
 pub(crate) type Script = fn(usize) -> serde_json::Value;
 
+/// A call, for one of its messages.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The name that the sender gave the message.
@@ -21,6 +25,8 @@ pub(crate) struct Call {
     /// The delivery count that the handler received.
     pub(crate) count: u32,
     pub(crate) message: Arc<Message>,
+    /// The sorted tags of all messages of the call.
+    pub(crate) batch: Vec<String>,
     pub(crate) started: Instant,
     /// When the call ended, and its result.
     pub(crate) ended: Option<(Instant, String)>,
@@ -67,17 +73,22 @@ impl Calls {
         calls.iter().find(|call| call.count > 0 && !has_previous(call)).cloned()
     }
 
-    fn begin(&self, handler: String, invocation: &Invocation) -> usize {
+    /// Adds an entry for each message, and returns their indexes.
+    fn begin(&self, handler: &str, batch: &Batch) -> Range<usize> {
+        let mut tags = Vec::from_iter(batch.iter().map(|it| tag(&it.message.body)));
+        tags.sort();
+
         let mut calls = self.calls();
-        calls.push(Call {
+        calls.extend(batch.iter().map(|invocation| Call {
             tag: tag(&invocation.message.body),
-            handler,
+            handler: handler.to_owned(),
             count: invocation.count.0,
             message: invocation.message.clone(),
+            batch: tags.clone(),
             started: Instant::now(),
             ended: None,
-        });
-        calls.len() - 1
+        }));
+        calls.len() - batch.size()..calls.len()
     }
 
     /// Replaces the body that the guest gets. The call must have begun.
@@ -86,9 +97,10 @@ impl Calls {
         Arc::make_mut(message).body = script(calls - 1).to_string().into();
     }
 
-    fn end(&self, index: usize, ended: &CallReport) {
-        if let Some(call) = self.calls().get_mut(index) {
-            call.ended = Some((Instant::now(), format!("{:?}", ended.result)));
+    fn end(&self, indexes: Range<usize>, ended: BatchReport) {
+        let reports = ended.split(indexes.len());
+        for (call, report) in self.calls().iter_mut().skip(indexes.start).zip(reports) {
+            call.ended = Some((Instant::now(), format!("{:?}", report.result)));
         }
     }
 }
@@ -143,17 +155,17 @@ impl Version for RecordingVersion {
         let (script, workers) = (self.script, self.workers.clone());
         Box::pin(async move {
             let inner = self.inner.ready().await?;
-            let call = move |mut invocation: Invocation| async move {
-                let index = calls.begin(name, &invocation);
+            let call = move |mut batch: Batch| async move {
+                let indexes = calls.begin(&name, &batch);
                 if let Some(script) = script {
-                    calls.apply(script, &mut invocation.message);
+                    batch.iter_mut().for_each(|it| calls.apply(script, &mut it.message));
                 }
-                let ended = inner.run(invocation).await;
+                let ended = inner.run_batch(batch).await;
                 workers.inspect();
-                calls.end(index, &ended);
+                calls.end(indexes, ended.clone());
                 ended
             };
-            Ok(Box::new(call) as Box<dyn ports::Call>)
+            Ok(Box::new(BatchCall(call)) as Box<dyn ports::Call>)
         })
     }
 }

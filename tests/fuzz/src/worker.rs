@@ -21,7 +21,14 @@ const MAX_COUNT: u64 = 1 << 40;
 pub fn worker(data: &[u8]) {
     let Some(event) = decode_event(data) else { return };
     match event {
-        Event::Finished(_, Some(answer)) => check_report(check_answer(*answer, ELAPSED)),
+        Event::Finished(_, Some(answer)) => {
+            // The list of outcomes fits a call with one message or with two, or neither.
+            let messages = answer.result.as_ref().map_or(1, |it| it.0.len().clamp(1, 2));
+            check_answer(*answer, messages, ELAPSED)
+                .split(messages)
+                .into_iter()
+                .for_each(check_report);
+        }
         Event::Request(_, Request::Publish { message, .. }) => {
             check_delay(check_publication(message).delay);
         }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard};
-use pumphouse_contract::ports::{self, BoxFuture, Handler, Invocation, Version};
+use pumphouse_contract::ports::{self, Batch, BatchCall, BoxFuture, Handler, Version};
 use pumphouse_contract::{Fault, Outcome};
 
-/// A finished call.
+/// A finished call, for one of its messages.
 #[derive(Debug, Clone)]
 pub(crate) struct Call {
     /// The id of the message.
@@ -66,15 +66,19 @@ impl Version for RecordingVersion {
         let calls = self.calls.clone();
         Box::pin(async move {
             let inner = self.inner.ready().await?;
-            let call = move |invocation: Invocation| async move {
-                let (id, count) = (invocation.message.id.clone(), invocation.count.0);
+            let call = move |batch: Batch| async move {
+                let messages =
+                    Vec::from_iter(batch.iter().map(|it| (it.message.id.clone(), it.count.0)));
                 let start = Instant::now();
-                let report = inner.run(invocation).await;
-                let result = report.result.clone();
-                calls.lock().push(Call { id, count, took: start.elapsed(), result });
+                let report = inner.run_batch(batch).await;
+
+                let (took, parts) = (start.elapsed(), report.clone().split(messages.len()));
+                for ((id, count), part) in messages.into_iter().zip(parts) {
+                    calls.lock().push(Call { id, count, took, result: part.result });
+                }
                 report
             };
-            Ok(Box::new(call) as Box<dyn ports::Call>)
+            Ok(Box::new(BatchCall(call)) as Box<dyn ports::Call>)
         })
     }
 }

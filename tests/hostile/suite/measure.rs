@@ -55,7 +55,10 @@ pub(crate) struct Figures {
 
 /// Measures a row. Returns `None` if the row's test can't be repeated.
 pub(crate) async fn measure(row: &Row) -> Result<Option<Figures>> {
-    if matches!(row.expected, Expected::Recompiled | Expected::Contained(..)) {
+    if matches!(
+        row.expected,
+        Expected::Recompiled | Expected::Contained(..) | Expected::FailedBatch(_)
+    ) {
         return Ok(None);
     }
     let setup = Setup::new(row).await?;
@@ -140,6 +143,7 @@ impl Setup {
             Expected::Refused(_)
             | Expected::AcceptedOrRefused
             | Expected::Recompiled
+            | Expected::FailedBatch(_)
             | Expected::Contained(..) => self.deploy_workloads(row).await,
         }
     }

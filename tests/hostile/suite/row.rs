@@ -41,6 +41,8 @@ pub(crate) enum Component {
 pub(crate) enum Expected {
     /// The call ends with this fault.
     Fault(FaultKind),
+    /// The call of a batch ends with this fault. Its messages then succeed alone.
+    FailedBatch(FaultKind),
     /// The host refuses to deploy it, with an error that contains these words.
     Refused(&'static [&'static str]),
     /// The guest answers without having gained anything. Contains the table's text and the expected

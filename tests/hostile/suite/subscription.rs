@@ -131,6 +131,7 @@ fn settings() -> Settings {
             on_fault: OnFault::Defer,
             ..Policy::default()
         },
+        batch: None,
         reads_dead_letters: false,
         lease: LEASE,
         receive_wait: Duration::from_secs(1),

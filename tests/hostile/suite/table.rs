@@ -100,6 +100,7 @@ fn without_measurements(line: &str) -> String {
 fn format_row(row: &Row) -> String {
     let result = match &row.expected {
         Expected::Fault(kind) => format!("fault `{kind}`"),
+        Expected::FailedBatch(kind) => format!("fault `{kind}`; each message then runs alone"),
         Expected::Refused(words) => format!("refused: “… {} …”", words.join(" … ")),
         Expected::Recompiled => "the host notices and compiles it again".to_owned(),
         Expected::Harmless(summary, _) | Expected::Contained(summary, _) => (*summary).to_owned(),

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use pumphouse_contract::batch::BatchSettings;
 use pumphouse_contract::copy::names;
 use pumphouse_contract::ports::Handler;
 use pumphouse_contract::{FaultKind, Outcome, Outgoing, Reason};
@@ -39,6 +40,7 @@ pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
         Expected::Refused(_)
         | Expected::AcceptedOrRefused
         | Expected::Recompiled
+        | Expected::FailedBatch(_)
         | Expected::Contained(..) => Ok(()),
     }
 }
@@ -46,6 +48,7 @@ pub(crate) async fn run(harness: &Harness, row: &Row) -> Result<()> {
 async fn check_guest(harness: &Harness, row: &Row) -> Result<()> {
     match &row.expected {
         Expected::Fault(kind) => check_fault(harness, row, *kind).await,
+        Expected::FailedBatch(kind) => check_failed_batch(harness, row, *kind).await,
         Expected::Refused(words) => check_refused(harness, row, words).await,
         Expected::Harmless(_, answer) => check_harmless(harness, row, *answer).await,
         Expected::AcceptedOrRefused => check_accepted_or_refused(harness, row).await,
@@ -69,6 +72,31 @@ async fn check_fault(harness: &Harness, row: &Row, kind: FaultKind) -> Result<()
             swap(&handler, &path).await?;
         }
         check_next_succeeds(&subscription).await?;
+        subscription.stop().await?;
+    }
+    Ok(())
+}
+
+/// Checks that no outcome of the batch counts, and that its messages are acknowledged alone.
+async fn check_failed_batch(harness: &Harness, row: &Row, kind: FaultKind) -> Result<()> {
+    let batch = BatchSettings { size: 3, wait: Duration::from_secs(30) };
+    for component in (row.components)()? {
+        let handler = harness.load(row, &harness.file(&component)?).await?;
+        let subscription =
+            TestSubscription::start_with(handler, |it, _| it.settings.batch = Some(batch)).await?;
+        let mut ids = Vec::new();
+        for _ in 0..batch.size {
+            ids.push(subscription.publish(good_message()).await?);
+        }
+        subscription.wait_until_empty().await?;
+
+        for id in ids {
+            let calls = subscription.calls.for_message(&id);
+            let [shared, alone, ..] = &*calls else { bail!("unexpected calls: {calls:?}") };
+            check_call(shared, row, kind)?;
+            ensure!(alone.count == 0, "the batch has cost a delivery: {calls:?}");
+        }
+        ensure!(subscription.is_empty(DEAD), "a message was dead-lettered");
         subscription.stop().await?;
     }
     Ok(())

@@ -53,7 +53,7 @@ func Invoke(event string) error {
 	return api.result
 }
 
-// Event returns the current message as JSON, or why it can't be an event.
+// Event returns the call's messages as JSON, or why they can't be an event.
 func Event() (string, error) {
 	result := new(struct {
 		_      structs.HostLayout

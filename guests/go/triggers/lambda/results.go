@@ -13,8 +13,31 @@ import (
 // maxFrames keeps a panic's message within the last lines of output, where the host looks for it.
 const maxFrames = 6
 
-// ErrBatchItemFailure means that the function has asked for a retry in `batchItemFailures`.
-var ErrBatchItemFailure = errors.New("the function reported a batch item failure")
+// ItemFailures has the ids of the records that the function wants retried. A malformed entry has an empty one.
+type ItemFailures []string
+
+func (ItemFailures) Error() string { return "the function reported batch item failures" }
+
+// ToResults returns `deferral` for each of the records' ids that has failed, and nil for the others.
+//
+// After a malformed report, Lambda retries all records. An error has the same effect on several, because each then runs
+// alone.
+func (failures ItemFailures) ToResults(ids []string, deferral error) ([]error, error) {
+	if len(ids) == 1 {
+		return []error{deferral}, nil
+	}
+	if slices.ContainsFunc(failures, func(id string) bool { return !slices.Contains(ids, id) }) {
+		return nil, errors.New("each entry of batchItemFailures needs an itemIdentifier that is a record's messageId")
+	}
+
+	results := make([]error, len(ids))
+	for at, id := range ids {
+		if slices.Contains(failures, id) {
+			results[at] = deferral
+		}
+	}
+	return results, nil
+}
 
 // readResponse returns nil unless the response reports failures. Lambda treats any other one as success.
 func readResponse(response []byte) error {
@@ -31,18 +54,28 @@ func readResponse(response []byte) error {
 		// The function may have converted its report to JSON itself.
 		return readResponse([]byte(value))
 	case map[string]any:
-		// The event has one record, so an entry either names it or is malformed. Lambda retries in both cases.
 		// The second name is that of a field without a tag.
-		if hasEntries(value["batchItemFailures"]) || hasEntries(value["BatchItemFailures"]) {
-			return ErrBatchItemFailure
+		failures := append(readFailures(value["batchItemFailures"]), readFailures(value["BatchItemFailures"])...)
+		if len(failures) > 0 {
+			return failures
 		}
 	}
 	return nil
 }
 
-func hasEntries(failures any) bool {
-	list, isList := failures.([]any)
-	return failures != nil && (!isList || len(list) > 0)
+func readFailures(value any) (failures ItemFailures) {
+	entries, isList := value.([]any)
+	if value != nil && !isList {
+		return ItemFailures{""}
+	}
+
+	for _, entry := range entries {
+		fields, _ := entry.(map[string]any)
+		id, _ := fields["itemIdentifier"].(string)
+		untagged, _ := fields["ItemIdentifier"].(string)
+		failures = append(failures, cmp.Or(id, untagged))
+	}
+	return failures
 }
 
 type frame struct {

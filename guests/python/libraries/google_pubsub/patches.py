@@ -22,17 +22,17 @@ unread = {}
 destinations = set()
 
 
-def call_and_flush(answer, function, message) -> pumphouse.Outcome:
+def call_and_flush(answer, function, messages) -> list[pumphouse.Outcome]:
     """Sends what the call has left. A failed publish that the handler hasn't checked prevents the ack."""
     try:
-        outcome = answer(function, message)
+        outcomes = answer(function, messages)
     finally:
         errors = flush() if destinations else []
-    if errors and isinstance(outcome, pumphouse.Ack):
+    if errors and any(isinstance(outcome, pumphouse.Ack) for outcome in outcomes):
         raise RuntimeError(f"a publish to Pub/Sub failed, and nothing handled that: {errors[0]}") from errors[0]
     if errors:
         logging.error("publish to Pub/Sub failed: %s", errors[0])
-    return outcome
+    return outcomes
 
 
 def flush() -> list[BaseException]:

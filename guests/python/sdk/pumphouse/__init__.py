@@ -8,7 +8,7 @@ import asyncio
 import json as _json
 import math
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
 from itertools import accumulate
@@ -141,6 +141,38 @@ def answer(handle: Callable, message: Message) -> Outcome:
         return Reject(str(error), "delivery-error")
 
 
+def answer_batch(handle_batch: Callable, messages: Sequence[Message]) -> list[Outcome]:
+    """Calls a handler for batches, which may be async, and returns an outcome for each message.
+
+    The handler returns one outcome for all messages, or a list with one for each. With several messages, every
+    exception means that it has failed, and so does a single Reject. Pumphouse then passes it each message alone.
+    """
+    try:
+        # Outcomes are matched by their positions, so the handler must not sort the messages.
+        result = handle_batch(tuple(messages))
+        if asyncio.iscoroutine(result):
+            result = asyncio.run(result)
+    except (Unacceptable, DeliveryError) as error:
+        if len(messages) > 1:
+            raise
+        return [Reject(str(error), "unacceptable" if isinstance(error, Unacceptable) else "delivery-error")]
+
+    if isinstance(result, (Ack, Defer, Reject)):
+        return _for_all(result, len(messages))
+    if not isinstance(result, (list, tuple)) or not all(isinstance(it, (Ack, Defer, Reject)) for it in result):
+        raise TypeError("handle_batch() must return Ack(), Defer() or Reject(), or a list with one for each message")
+    if len(result) != len(messages):
+        raise TypeError(f"handle_batch() returned a list of the length {len(result)} instead of {len(messages)}")
+    return list(result)
+
+
+def _for_all(outcome: Outcome, count: int) -> list[Outcome]:
+    """One rejection for several messages is usually meant for one of them. If the call fails, each runs alone."""
+    if isinstance(outcome, Reject) and count > 1:
+        raise RuntimeError(f"the whole batch was rejected: {outcome.description}")
+    return [outcome] * count
+
+
 #: Says that the caller gave no default. None can't say that, because it is a useful default.
 _REQUIRED: Any = object()
 
@@ -193,6 +225,8 @@ class Published:
     ordering_key: str | None = None
     #: In milliseconds.
     delay: int | None = None
+    #: A message, or its record in a Lambda event.
+    caused_by: Message | dict | None = field(default=None, compare=False)
 
     def json(self) -> Any:
         """Parses the body as JSON."""
@@ -203,6 +237,7 @@ def publish(
     destination: str,
     body: bytes | str | dict | list,
     *,
+    caused_by: Message | dict | None = None,
     headers: dict[str, str] | Iterable[tuple[str, str]] | None = None,
     content_type: str | None = None,
     ordering_key: str | None = None,
@@ -212,6 +247,9 @@ def publish(
 
     A dict or list is sent as JSON. `delay` is a timedelta or a number of milliseconds. Without an `ordering_key`, the
     message gets that of the current one. Raises PublishError. In tests, appends the message to `published_for_test`.
+
+    In a batch, `caused_by` must be the message that has caused the new one, or its record in a Lambda event. The new
+    message leaves only if that one is acknowledged.
     """
     if isinstance(body, (dict, list)):
         body = _json.dumps(body, separators=(",", ":"), allow_nan=False)
@@ -234,6 +272,7 @@ def publish(
         None if content_type is None else _text("content_type", content_type),
         None if ordering_key is None else _text("ordering_key", ordering_key),
         None if delay is None else math.ceil(min(delay, _MAX_MILLISECONDS)),
+        caused_by,
     )
     _host.publish(message)
 

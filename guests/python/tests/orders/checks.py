@@ -15,7 +15,7 @@ import sample_plain
 import sample_time
 import sample_unusable
 
-from pumphouse import Ack, FetchError, answer, fetch
+from pumphouse import Ack, FetchError, answer_batch, fetch
 
 LARGE = bytes(range(256)) * 12_000
 
@@ -129,9 +129,14 @@ def lambda_results():
 
     from pumphouse_runtime.triggers.aws_lambda import to_outcome
 
-    assert isinstance(to_outcome({"total": Decimal(1), "body": b"text"}), Ack)
+    assert isinstance(to_outcome({"total": Decimal(1), "body": b"text"}, ["a"]), Ack)
     with raises(TypeError, "ValueError"):
-        to_outcome(ValueError("returned, not raised"))
+        to_outcome(ValueError("returned, not raised"), ["a"])
+
+    report = {"batchItemFailures": [{"itemIdentifier": "b"}]}
+    assert [isinstance(outcome, Ack) for outcome in to_outcome(report, ["a", "b"])] == [True, False]
+    with raises(TypeError, "itemIdentifier"):
+        to_outcome(report, ["a", "c"])
 
 
 def cloud_run_functions():
@@ -180,7 +185,8 @@ def deferred_publishes():
             return future
 
     def call(function):
-        return patches.call_and_flush(answer, lambda _: (function(), Ack())[1], None)
+        [outcome] = patches.call_and_flush(answer_batch, lambda _: (function(), Ack())[1], [None])
+        return outcome
 
     library = SimpleNamespace(Client=Client, Future=futures.Future)
     patches.patch_client(library)

@@ -1,10 +1,13 @@
 """The example handler of guests/testing/vectors/README.md in Python."""
 
+import batches
 from probe import probe
 
 from pumphouse import Ack, Defer, DeliveryError, Message, Reject, Unacceptable
 
 MAX_QUANTITY = 0xFFFF_FFFF
+
+handle_batch = batches.handle_batch
 
 
 def handle(message: Message):

@@ -39,8 +39,8 @@ pub mod pumphouse {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Returns the JSON of an event whose only record is the current message. It is the event of SQS, or that of SNS if
-            /// the handler has `lambda_trigger = "sns"`.
+            /// Returns the JSON of an event with a record for each of the call's messages. It is the event of SQS, or that of SNS
+            /// if the handler has `lambda_trigger = "sns"`.
             ///
             /// Fails if the body isn't UTF-8, because a record's body is text. Also fails if a function for SNS would get an
             /// envelope as its message, because the source doesn't remove it.
@@ -115,7 +115,7 @@ pub mod pumphouse {
             }
             #[allow(unused_unsafe, clippy::all)]
             /// Returns the same event with `null` in place of the body, and the body. That saves an interpreter the time to
-            /// unescape it.
+            /// unescape it. Fails if the call has several messages.
             #[allow(async_fn_in_trait)]
             pub fn event_and_body() -> ::core::result::Result<
                 (_rt::String, _rt::String),

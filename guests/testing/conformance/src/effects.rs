@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use pumphouse_sdk::sql::{self, Row, ToSql};
-use pumphouse_sdk::{Failure, OutgoingMessage, log};
+use pumphouse_sdk::{Failure, Message, OutgoingMessage, log};
 use serde_json::Value;
 
-pub(crate) fn publish(command: &Value) -> Result<(), Failure> {
+pub(crate) fn publish(command: &Value, cause: &Message) -> Result<(), Failure> {
     let mut message = OutgoingMessage::new(match command["bytes"].as_u64() {
         Some(size) => "x".repeat(size.try_into()?),
         None => to_text(&command["body"]).unwrap_or_default(),
-    });
+    })
+    .caused_by(cause);
     for (name, value) in command["headers"].as_object().into_iter().flatten() {
         message = message.header(name, to_text(value).unwrap_or_default());
     }

@@ -30,7 +30,8 @@
 //! If `publish` or `sql` gets an error, the call fails with its text. With `ignore_error`, the text
 //! is logged with the context `ignored`.
 //!
-//! Each call first logs `id=… count=… source=… bytes=…` with the context `call`.
+//! Each call first logs `id=… count=… source=… bytes=…` with the context `call`. In a batch, the
+//! handler runs the command of each message in turn.
 
 mod effects;
 
@@ -40,16 +41,20 @@ use std::time::{Duration, UNIX_EPOCH};
 use pumphouse_sdk::{Failure, Message, Outcome, Reason, log};
 use serde_json::{Value, json};
 
-pumphouse_sdk::handler!(handle);
+pumphouse_sdk::batch_handler!(handle_batch);
 
 type Answer = Result<Outcome, Failure>;
 
-fn handle(message: Message) -> Answer {
-    let Message { id, delivery_count, source, body, .. } = &message;
+fn handle_batch(messages: &[Message]) -> Result<Vec<Outcome>, Failure> {
+    messages.iter().map(handle).collect()
+}
+
+fn handle(message: &Message) -> Answer {
+    let Message { id, delivery_count, source, body, .. } = message;
     let seen = format!("id={id} count={delivery_count} source={source} bytes={}", body.len());
     log::line(log::Level::Info, "call", &seen);
     match serde_json::from_slice::<Value>(body) {
-        Ok(command) if command.get("do").is_some() => run(&command, &message),
+        Ok(command) if command.get("do").is_some() => run(&command, message),
         _ => Ok(Outcome::ack()),
     }
 }
@@ -94,7 +99,7 @@ fn run(command: &Value, message: &Message) -> Answer {
             log::line(log::Level::Info, "lambda-event", &lambda::event()?);
             then(command, message)
         }
-        "publish" => after(effects::publish(command), command, message),
+        "publish" => after(effects::publish(command, message), command, message),
         "sql" => after(effects::query(command), command, message),
         "expect-count" => Ok(expect_count(number(command, "n"), message)),
         "sequence" => sequence(command, message),
@@ -196,7 +201,7 @@ mod tests {
     use super::*;
 
     fn outcome(count: u32, body: &str) -> Outcome {
-        handle(Message::test(body).with_delivery_count(count)).unwrap()
+        handle(&Message::test(body).with_delivery_count(count)).unwrap()
     }
 
     #[test]

@@ -3,6 +3,8 @@
 //! Each call writes a row, publishes an event and uses a socket, if its settings say so. Only then
 //! does it fail as its message says, so that the host has something to undo. It logs `began` first,
 //! and `succeeded` before it acknowledges. As background work, it later logs `flushed`.
+//!
+//! With a batch, it takes each of these steps for all messages before the next step.
 #![cfg(target_family = "wasm")]
 
 mod background;
@@ -34,73 +36,124 @@ use protocol::{
     setting_of,
 };
 
-pumphouse_sdk::handler!(handle);
+pumphouse_sdk::batch_handler!(handle_batch);
 
 type Result<T> = std::result::Result<T, pumphouse_sdk::Failure>;
 
-fn handle(message: Message) -> Result<Outcome> {
+/// What the handler knows about one message of its call.
+struct Order<'a> {
+    message: &'a Message,
+    body: Body,
+    call: Call,
+    /// `call` as JSON.
+    text: String,
+}
+
+fn handle_batch(messages: &[Message]) -> Result<Vec<Outcome>> {
     background::flush();
-    let body = read_body(&message)?;
-    let call = describe_call(&message, &body)?;
-    let text = serde_json::to_string(&call)?;
-    log::line(log::Level::Info, "began", &text);
+    let orders: Vec<Order<'_>> =
+        messages.iter().map(|message| begin(message, messages.len())).collect::<Result<_>>()?;
 
     if env::var("HAS_SERVICE_ACCOUNT").is_ok() {
-        google::check_token(&call.handler)?;
+        google::check_token(&orders[0].call.handler)?;
     }
-    if env::var("HAS_MANUAL_TRANSACTIONS").is_ok() {
-        begin_and_write(&body, &text)?;
-        if call.failure != Some(Failure::Commit) {
-            sql::execute("COMMIT", &[])?;
-            log::line(log::Level::Info, "committed", &text);
-        }
-    } else if env::var("HAS_DATABASE").is_ok() {
-        write(&body, &text)?;
-    }
-    if env::var("PUBLISHES").is_ok() {
-        publish("events", OutgoingMessage::new(text.clone()))?;
-    }
+    orders.iter().try_for_each(write_and_publish)?;
     if let Ok(port) = env::var("ECHO_PORT") {
-        let acknowledges =
-            matches!(call.failure, None | Some(Failure::Commit | Failure::Connection));
-        socket::echo(port.parse()?, &text, !acknowledges)?;
+        let acknowledges = |order: &Order<'_>| {
+            matches!(order.call.failure, None | Some(Failure::Commit | Failure::Connection))
+        };
+        socket::echo(port.parse()?, &orders[0].text, !orders.iter().all(acknowledges))?;
     }
+
     // A few calls outgrow their reservation, so their worker asks the supervisor for memory.
-    let extra_bytes = if body.number % 100 >= 97 { 8 << 20 } else { 0 };
+    let extra_bytes = if orders.iter().any(|it| it.body.number % 100 >= 97) { 8 << 20 } else { 0 };
     let _filled = black_box(vec![1_u8; extra_bytes]);
     // These come in bursts, so that the host expects too little, and must abort some.
-    if env::var("FILLS_MEMORY").is_ok() && body.number % 50 < 20 {
+    if env::var("FILLS_MEMORY").is_ok() && orders.iter().any(|it| it.body.number % 50 < 20) {
         let _filled = black_box(vec![1_u8; 28 << 20]);
         sleep(Duration::from_millis(100));
     }
-    sleep(Duration::from_millis(body.sleep_ms));
+    sleep(Duration::from_millis(orders.iter().map(|it| it.body.sleep_ms).max().unwrap_or(0)));
 
-    match call.failure {
-        None => log::line(log::Level::Info, "succeeded", &text),
-        Some(Failure::Defer) => return Ok(Outcome::defer()),
+    let outcomes: Vec<Outcome> = orders.iter().map(answer).collect::<Result<_>>()?;
+    finish(&orders, &outcomes)?;
+    Ok(outcomes)
+}
+
+fn begin(message: &Message, batch_size: usize) -> Result<Order<'_>> {
+    let body = read_body(message)?;
+    let call = describe_call(message, &body, batch_size)?;
+    let text = serde_json::to_string(&call)?;
+    log::line(log::Level::Info, "began", &text);
+    Ok(Order { message, body, call, text })
+}
+
+fn write_and_publish(Order { message, body, call, text }: &Order<'_>) -> Result<()> {
+    if env::var("HAS_MANUAL_TRANSACTIONS").is_ok() {
+        begin_and_write(body, text)?;
+        if call.failure != Some(Failure::Commit) {
+            sql::execute("COMMIT", &[])?;
+            log::line(log::Level::Info, "committed", text);
+        } else {
+            // The next message's commit would include this one's changes.
+            assert_eq!(call.batch_size, 1, "on purpose");
+        }
+    } else if env::var("HAS_DATABASE").is_ok() {
+        write(body, text)?;
+    }
+
+    if env::var("PUBLISHES").is_ok() {
+        let event = OutgoingMessage::new(text.clone());
+        publish("events", if call.batch_size > 1 { event.caused_by(message) } else { event })?;
+    }
+    Ok(())
+}
+
+/// Fails as the message says.
+fn answer(Order { body, call, .. }: &Order<'_>) -> Result<Outcome> {
+    Ok(match call.failure {
+        Some(Failure::Defer) => Outcome::defer(),
         Some(Failure::Delay { seconds }) => {
-            return Ok(Outcome::defer_for(Duration::from_secs(seconds.try_into()?)));
+            Outcome::defer_for(Duration::from_secs(seconds.try_into()?))
         }
         Some(Failure::Reject) => {
             let is_permanent = body.failures[&call.handler].1 == Until::Never;
             let reason =
                 [Reason::DeliveryError, Reason::Unacceptable, Reason::None][body.number % 3];
-            return Ok(Outcome::reject(reason, if is_permanent { PERMANENT } else { TEMPORARY }));
+            Outcome::reject(reason, if is_permanent { PERMANENT } else { TEMPORARY })
         }
         Some(Failure::Trap) => panic!("on purpose"),
-        Some(Failure::Memory) => drop(black_box(vec![1_u8; 1 << 30])),
+        Some(Failure::Memory) => {
+            drop(black_box(vec![1_u8; 1 << 30]));
+            Outcome::ack()
+        }
         Some(Failure::Loop) => loop {
             black_box(());
         },
-        // The database causes these.
-        Some(Failure::Commit | Failure::Connection) => {}
+        // The database causes these two.
+        Some(Failure::Commit | Failure::Connection) | None => Outcome::ack(),
+    })
+}
+
+/// Does what is left for the messages that the handler is about to acknowledge.
+fn finish(orders: &[Order<'_>], outcomes: &[Outcome]) -> Result<()> {
+    let mut last = None;
+    for (position, order) in
+        orders.iter().enumerate().filter(|(at, _)| outcomes[*at] == Outcome::Ack)
+    {
+        if order.call.failure.is_none() {
+            log::line(log::Level::Info, "succeeded", &order.text);
+        }
+        if let Ok(queue_url) = env::var("DELETES_FROM") {
+            delete_message(&queue_url, position, order.body.number)?;
+        }
+        last = Some(order);
     }
 
-    if let Ok(queue_url) = env::var("DELETES_FROM") {
-        delete_message(&queue_url, body.number)?;
+    if let Some(order) = last {
+        background::log_later(order.text.clone());
     }
-    background::log_later(text);
-    Ok(Outcome::ack())
+    Ok(())
 }
 
 fn read_body(message: &Message) -> Result<Body> {
@@ -131,7 +184,7 @@ fn begin_and_write(body: &Body, call: &str) -> Result<()> {
     }
 }
 
-fn describe_call(message: &Message, body: &Body) -> Result<Call> {
+fn describe_call(message: &Message, body: &Body, batch_size: usize) -> Result<Call> {
     let handler = env::var("HANDLER")?;
     let version = black_box(VERSION_MARKER).rsplit('-').next().unwrap_or_default().parse()?;
     let is_redriven = message.header("redrivenFrom").is_some();
@@ -153,6 +206,7 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
         version,
         began_at: UNIX_EPOCH.elapsed()?.as_micros().try_into()?,
         count: message.delivery_count,
+        batch_size,
         is_redriven,
         secret_length: secrets::get("OPERATOR_SECRET").unwrap_or_default().len(),
         has_tenant_secret: secrets::get("TENANT_SECRET").is_some(),
@@ -162,9 +216,9 @@ fn describe_call(message: &Message, body: &Body) -> Result<Call> {
 }
 
 /// Deletes the message from SQS, as many functions for Lambda do. Its number chooses the interface.
-fn delete_message(queue_url: &str, number: usize) -> Result<()> {
+fn delete_message(queue_url: &str, position: usize, number: usize) -> Result<()> {
     let event: Value = serde_json::from_str(&lambda::event()?)?;
-    let handle = &event["Records"][0]["receiptHandle"];
+    let handle = &event["Records"][position]["receiptHandle"];
     let endpoint = queue_url.rsplitn(3, '/').last().unwrap_or_default();
 
     let request = Request::post(format!("{endpoint}/"))

@@ -69,6 +69,8 @@ pub(crate) struct Call {
     /// Microseconds since 1970.
     pub(crate) began_at: i64,
     pub(crate) count: u32,
+    /// The number of messages in the call. Each of them has a separate `Call`.
+    pub(crate) batch_size: usize,
     pub(crate) is_redriven: bool,
     /// The length of the operator's secret, because the log would hide the value.
     pub(crate) secret_length: usize,

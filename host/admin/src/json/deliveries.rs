@@ -32,6 +32,9 @@ pub struct Delivery {
     pub result: CallResult,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<f64>,
+    /// Missing unless the call had several messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub batch_size: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<Vec<String>>,
 }
@@ -96,6 +99,7 @@ impl Delivery {
                 hold_ms: None,
             },
             duration_seconds: call.map(|call| call.took.as_secs_f64()),
+            batch_size: call.map(|call| call.batch_size).filter(|size| *size > 1),
             output: call.map(|call| call.output.clone()),
         }
     }

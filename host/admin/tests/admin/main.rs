@@ -178,7 +178,7 @@ fn usage() -> Usage {
         ..Usage::default()
     };
     for kind in [FaultKind::Memory, FaultKind::Memory, FaultKind::Trap] {
-        usage.add(&CallReport::fault(Fault::new(kind, "")));
+        usage.add(&CallReport::fault(Fault::new(kind, "")).into());
     }
     usage
 }

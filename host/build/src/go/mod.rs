@@ -66,7 +66,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     if let Some(folder) = find_outdated_sdk(&packages) {
         let _ = writeln!(
             io::stderr(),
-            "warning: {} has an old copy of the SDK, whose acks don't wait for goroutines; \
+            "warning: {} has an old copy of the SDK, which takes no batches, and whose acks \
+             may not wait for goroutines; \
              replace it with the one from `pumphouse new sample --lang go`",
             folder.display()
         );

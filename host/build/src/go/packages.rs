@@ -105,11 +105,11 @@ pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
     }
 }
 
-/// Returns the folder of the project's copy of our library, if that doesn't wait for goroutines yet.
+/// Returns the folder of the project's copy of our library, if that is older than batches.
 pub(super) fn find_outdated_sdk(packages: &[Package]) -> Option<&Path> {
     let folder = packages.iter().find(|package| package.is_sdk())?.dir.as_deref()?;
     let code = fs::read_to_string(folder.join("abi.go")).ok()?;
-    (!code.contains("internal/host.OnCallEnd")).then_some(folder)
+    (!code.contains("#handle-batch")).then_some(folder)
 }
 
 /// Returns the code of the project's own packages, as one text.

@@ -53,7 +53,8 @@ fn describe(delivery: &Delivery) -> String {
         None => "no call".to_owned(),
     };
 
-    let result = result(&delivery.result);
+    let batch = delivery.batch_size.map(|size| format!("batch of {size}  ")).unwrap_or_default();
+    let result = batch + &result(&delivery.result);
     let output = indented(delivery.output.as_deref().unwrap_or_default());
     let mut lines =
         vec![format!("{time}  {receiver}  {id}  delivery {attempt}  {took:>7}  {result}{output}")];

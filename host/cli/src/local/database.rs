@@ -134,7 +134,7 @@ impl Transaction for DryRun {
         self.0.lock_wait()
     }
 
-    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+    fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>> {
         let check = Statement { text: "SET CONSTRAINTS ALL IMMEDIATE".into(), parameters: vec![] };
         Box::pin(async {
             match self.0.query(check).await {

@@ -12,10 +12,9 @@ pub(crate) mod show;
 use std::sync::Arc;
 use std::time::{Instant, SystemTime};
 
-use anyhow::Result;
-use bytes::Bytes;
-use pumphouse_contract::ports::{Interruption, Invocation, Version};
-use pumphouse_contract::{CallReport, Fault, FaultKind, Message, Outcome};
+use anyhow::{Context, Result};
+use pumphouse_contract::ports::{Batch, Interruption, Invocation, Version};
+use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind, Outcome};
 use pumphouse_pump::{AddressedMessage, CallEffects, CallOutbox, NamedSinks, TransactionEnd};
 
 pub(crate) use self::database::{DATABASE_HINT, open_database};
@@ -32,7 +31,7 @@ pub(crate) struct LocalEffects {
     pub(crate) commits: bool,
 }
 
-/// The result of [`LocalEffects::call`].
+/// What a call has done with one message.
 pub(crate) struct LocalCall {
     /// Has a fault instead of an acknowledgement if the transaction can't be committed.
     pub(crate) report: CallReport,
@@ -48,7 +47,7 @@ pub(crate) struct LocalCall {
 
 impl LocalCall {
     pub(crate) fn is_ack(&self) -> bool {
-        is_ack(&self.report)
+        self.report.result == Ok(Outcome::Ack)
     }
 }
 
@@ -70,58 +69,86 @@ impl LocalEffects {
     pub(crate) async fn call(
         &self,
         version: &dyn Version,
-        mut invocation: Invocation,
+        invocation: Invocation,
     ) -> Result<LocalCall> {
-        let outbox = self.new_outbox(&invocation.message).map(Arc::new);
+        let (_, mut calls) = self.call_batch(version, invocation.into()).await?;
+        calls.pop().context("the call has no result")
+    }
+
+    /// The same for several messages. Returns the call's report, and each message's part of it.
+    pub(crate) async fn call_batch(
+        &self,
+        version: &dyn Version,
+        mut batch: Batch,
+    ) -> Result<(BatchReport, Vec<LocalCall>)> {
+        let outboxes = batch.iter().filter_map(|it| self.new_outbox(it).map(Arc::new)).collect();
         let transaction = match &self.database {
-            Some(database) => Some(database.begin().await?),
+            Some(database) => Some(Box::new(database.begin().await?)),
             None => None,
         };
-        let effects = CallEffects { transaction, outbox };
+        let effects = CallEffects { transaction, outboxes };
 
+        let (size, span) = (batch.size(), batch.first().effects.span.clone());
+        effects.lend_to(&mut batch, span.as_ref());
         let missing = Arc::new(MissingDatabase::default());
-        invocation.effects = effects.for_sandbox(invocation.effects.span.take());
-        invocation.effects.transaction.get_or_insert(missing.clone());
+        for invocation in batch.iter_mut() {
+            invocation.effects.transaction.get_or_insert(missing.clone());
+        }
         let started = Instant::now();
-        let mut report = version.call(invocation).await;
+        let mut report = version.call_batch(batch).await;
 
         let mut transaction = None;
         if let Some(open) = effects.transaction {
-            let end = open.end(&mut report, started.elapsed(), Bytes::new(), None).await;
+            let end = open.end(&mut report, started.elapsed(), Vec::new(), None).await;
             let status = self.report_end(end, &mut report);
             let is_manual = self.database.as_ref().is_some_and(LocalDatabase::is_manual);
             transaction = Some(if is_manual { TransactionStatus::Manual } else { status });
         }
-        let messages = effects.outbox.map(|outbox| outbox.take()).unwrap_or_default();
-        let (published, dropped) =
-            if is_ack(&report) { (messages, Vec::new()) } else { (Vec::new(), messages) };
-        Ok(LocalCall {
-            report,
-            published,
-            dropped,
-            transaction,
-            needs_database: missing.was_used(),
-        })
+
+        let mut outboxes = effects.outboxes.iter();
+        let part = |report: CallReport| {
+            let messages = outboxes.next().map(|outbox| outbox.take()).unwrap_or_default();
+            let is_ack = report.result == Ok(Outcome::Ack);
+            let (published, dropped) =
+                if is_ack { (messages, Vec::new()) } else { (Vec::new(), messages) };
+            LocalCall {
+                report,
+                published,
+                dropped,
+                transaction,
+                needs_database: missing.was_used(),
+            }
+        };
+        let calls = report.clone().split(size).into_iter().map(part).collect();
+        Ok((report, calls))
     }
 
     /// `None` if no destination is granted, so that the handler gets the same error as on a host.
-    fn new_outbox(&self, incoming: &Arc<Message>) -> Option<CallOutbox> {
-        let Some(destinations) = &self.destinations else {
-            return Some(CallOutbox::for_any_destination(incoming.clone()));
+    fn new_outbox(&self, Invocation { message, effects, .. }: &Invocation) -> Option<CallOutbox> {
+        let outbox = match &self.destinations {
+            None => CallOutbox::for_any_destination(message.clone()),
+            Some(destinations) if destinations.is_empty() => return None,
+            Some(destinations) => {
+                // Each committed call counts, so the next stage must not take its messages for repeats.
+                let identity = if self.commits {
+                    format!("{:?}", SystemTime::now())
+                } else {
+                    message.id.clone()
+                };
+                CallOutbox::new(message.clone(), "invoke", &identity, destinations.clone())
+            }
         };
-
-        // Each committed call counts, so the next stage must not take its messages for repeats.
-        let identity =
-            if self.commits { format!("{:?}", SystemTime::now()) } else { incoming.id.clone() };
-        (!destinations.is_empty())
-            .then(|| CallOutbox::new(incoming.clone(), "invoke", &identity, destinations.clone()))
+        if let Some(span) = &effects.span {
+            outbox.set_trace(span.context());
+        }
+        Some(outbox)
     }
 
     /// A host would repeat a call whose commit is interrupted. Here, that is a fault.
-    fn report_end(&self, end: TransactionEnd, report: &mut CallReport) -> TransactionStatus {
+    fn report_end(&self, end: TransactionEnd, report: &mut BatchReport) -> TransactionStatus {
         let interruption = match end {
             TransactionEnd::Committed if self.commits => return TransactionStatus::Committed,
-            TransactionEnd::Interrupted(interruption) if is_ack(report) => interruption,
+            TransactionEnd::Interrupted(interruption) if report.has_ack() => interruption,
             _ => return TransactionStatus::RolledBack,
         };
 
@@ -135,8 +162,4 @@ impl LocalEffects {
         report.result = Err(Fault::new(FaultKind::Error, detail));
         status
     }
-}
-
-fn is_ack(report: &CallReport) -> bool {
-    matches!(report.result, Ok(Outcome::Ack))
 }

@@ -12,17 +12,19 @@ use crate::sections::root::Config;
 struct CallLimit {
     key: String,
     max_calls: usize,
+    /// The number of messages that these calls can have.
+    max_messages: usize,
 }
 
 impl Config {
-    /// How many calls of each subscription can run concurrently, by the subscription's name.
+    /// How many messages of each subscription can be in calls concurrently, by the subscription's name.
     #[must_use]
     pub fn effective_concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
         let all = self.effective_subscriptions().into_iter().map(|effective| {
             let subscription = effective.subscription;
             let lowest = lower_limits(self, effective).min_by_key(|limit| limit.max_calls);
             let concurrency = EffectiveConcurrency {
-                max_calls: lowest.as_ref().map_or(subscription.concurrency, |it| it.max_calls),
+                max_calls: lowest.as_ref().map_or(subscription.concurrency, |it| it.max_messages),
                 limited_by: lowest.map(|limit| limit.key),
             };
             (subscription.name.clone(), concurrency)
@@ -38,8 +40,24 @@ impl Config {
     }
 }
 
-/// The limits of the handlers, the tenant and the host that are below the subscription's.
+/// How many calls of a subscription can run concurrently.
+pub(super) fn max_calls(config: &Config, effective: EffectiveSubscription<'_>) -> usize {
+    let (batch, concurrency) = (effective.subscription.batch, effective.subscription.concurrency);
+    let own = batch.map_or(concurrency, |batch| batch.max_calls(concurrency));
+    all_limits(config, effective).map(|limit| limit.max_calls).fold(own, usize::min).max(1)
+}
+
+/// The limits that keep the subscription from reaching its `concurrency`.
 fn lower_limits(
+    config: &Config,
+    effective: EffectiveSubscription<'_>,
+) -> impl Iterator<Item = CallLimit> {
+    let concurrency = effective.subscription.concurrency;
+    all_limits(config, effective).filter(move |limit| limit.max_messages < concurrency)
+}
+
+/// The limits of the handlers, the tenant and the host.
+fn all_limits(
     config: &Config,
     effective: EffectiveSubscription<'_>,
 ) -> impl Iterator<Item = CallLimit> {
@@ -64,9 +82,13 @@ fn lower_limits(
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
 
-    let concurrency = subscription.concurrency;
+    let size = subscription.batch.map_or(1, |batch| batch.size);
     limits.into_iter().filter_map(move |(key, max_calls)| {
-        Some(CallLimit { key, max_calls: max_calls.filter(|max| *max < concurrency)? })
+        Some(CallLimit {
+            key,
+            max_calls: max_calls?,
+            max_messages: max_calls?.saturating_mul(size),
+        })
     })
 }
 
@@ -79,7 +101,8 @@ pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, repor
         return;
     }
 
-    for CallLimit { key, max_calls } in lower_limits(config, effective) {
+    let needed = concurrency.div_ceil(effective.subscription.batch.map_or(1, |batch| batch.size));
+    for CallLimit { key, max_calls, .. } in lower_limits(config, effective) {
         if report.has_error(&key) {
             continue;
         }
@@ -87,7 +110,7 @@ pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, repor
         let (place, default) =
             if report.is_set(&key) { (&key, "") } else { (&own_key, " by default") };
         let message = format!(
-            "subscription `{name}` has concurrency = {concurrency}, but `{key}` is {max_calls}{default}; set it to {concurrency}, or lower the subscription's"
+            "subscription `{name}` has concurrency = {concurrency}, but `{key}` is {max_calls}{default}; set it to {needed}, or lower the subscription's"
         );
         report.warn(place, Problem::new(Code::Concurrency, message));
     }

@@ -117,6 +117,10 @@ impl<'a> EffectiveSubscription<'a> {
 
         let mut rows = vec![("source", source.endpoint.to_string())];
         rows.extend(self.handler_rows());
+        rows.extend(self.subscription.batch.map(|batch| {
+            let wait = format_duration(batch.wait);
+            ("batch", format!("up to {} messages within {wait}", batch.size))
+        }));
         rows.extend([
             ("concurrency", self.subscription.concurrency.to_string()),
             (

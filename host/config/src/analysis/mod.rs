@@ -1,6 +1,7 @@
 //! Examines a configuration after it has been read.
 
 mod address;
+mod batches;
 pub(crate) mod changes;
 mod concurrency;
 pub(crate) mod destinations;

@@ -10,8 +10,8 @@ use pumphouse_reader::units::format_duration;
 use pumphouse_reader::{Code, Problem, Report, join};
 
 use super::address::Addresses;
-use super::concurrency;
 use super::effective::EffectiveSubscription;
+use super::{batches, concurrency};
 use crate::sections::binding::publish_grants;
 use crate::sections::root::Config;
 use crate::sections::subscription::{Semantics, Subscription, sinks};
@@ -58,6 +58,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     for effective in config.effective_subscriptions() {
         check_max_delay(effective, report);
         check_max_lease(effective, report);
+        batches::check(effective, report);
         concurrency::check(config, effective, report);
     }
     for handler in config.handlers.values() {
@@ -165,6 +166,9 @@ fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let deadline = effective.lease().deadline;
     let (elapsed, reason) = match subscription.bindings.len() {
         _ if !capabilities.delay_counts_from_receive => (Duration::ZERO, ""),
+        _ if !subscription.lease_for_batches.is_zero() => {
+            (deadline, ", because a batch's calls count towards its limit")
+        }
         1 => (deadline, ", because the handler's deadline counts towards its limit"),
         _ => (deadline, ", because the handlers' deadlines count towards its limit"),
     };
@@ -190,6 +194,17 @@ fn check_max_lease(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
         capabilities.extends_lease && !capabilities.delay_counts_from_receive;
     if is_renewed_without_limit || lease.length() <= capabilities.max_lease {
         return;
+    }
+
+    if !subscription.lease_for_batches.is_zero() {
+        let message = format!(
+            "if the batches of subscription `{}` fail, their messages run alone, which needs a lease of {}, but {} allows at most {}; lower `batch.size`, `concurrency` or the handler's deadline",
+            subscription.name,
+            format_duration(lease.length()),
+            subscription.source.endpoint.broker().key,
+            format_duration(capabilities.max_lease),
+        );
+        return report.error(&subscription.key_path("batch"), Problem::new(Code::Lease, message));
     }
 
     let (key, deadline) = match *effective.handlers().collect::<Vec<_>>() {

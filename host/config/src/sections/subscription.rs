@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use pumphouse_broker_common::{Endpoint, SinkConfig, SourceConfig};
+use pumphouse_contract::batch::{BatchSettings, DEFAULT_CONCURRENCY, MAX_BATCH_SIZE};
 use pumphouse_contract::ports::Ordering;
 use pumphouse_contract::routing::{Unmatched, all_handlers};
 use pumphouse_contract::settings::{DeduplicationKey, Rate};
@@ -24,6 +25,10 @@ use super::{endpoint, native};
 /// The key of the broker's own dead-letter policy.
 pub(crate) const NATIVE: &str = "native";
 
+/// By default, `concurrency` has room for this many batches: some run while others fill.
+const DEFAULT_BATCHES: usize = 4;
+const DEFAULT_BATCH_WAIT: Duration = Duration::from_millis(100);
+
 /// `[subscriptions.<subscription>]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscription {
@@ -39,6 +44,10 @@ pub struct Subscription {
     pub unmatched: Unmatched,
     /// Maximum number of messages that are handled concurrently.
     pub concurrency: usize,
+    /// `None` if each message has a separate call.
+    pub batch: Option<BatchSettings>,
+    /// How much longer its leases are because of `batch`. Zero if the source can extend them (B-8).
+    pub(crate) lease_for_batches: Duration,
     /// The limit for this subscription alone. Its tenant's limit applies too.
     pub messages_rate: Option<Rate>,
     /// Whether it starts paused.
@@ -77,12 +86,19 @@ impl Subscription {
         let semantics =
             [("at-least-once", Semantics::AtLeastOnce), ("deduplicated", Semantics::Deduplicated)];
         let orderings = [("none", Ordering::None), ("key", Ordering::Key)];
+        let batch = read_batch(&table.table("batch"));
+        let default_concurrency =
+            DEFAULT_CONCURRENCY.max(batch.map_or(0, |batch| DEFAULT_BATCHES * batch.size));
         Some(Self {
             name: name.to_owned(),
             tenant: tenant.unwrap_or_default().to_owned(),
             bindings,
             unmatched: table.optional("unmatched", one_of(unmatched)).unwrap_or_default(),
-            concurrency: table.optional("concurrency", integer(1..=10_000)).unwrap_or(16),
+            concurrency: table
+                .optional("concurrency", integer(1..=10_000))
+                .unwrap_or(default_concurrency),
+            batch,
+            lease_for_batches: Duration::ZERO, // set when the handlers are known
             messages_rate: table.optional("messages_rate", rate()),
             paused: table.optional("paused", boolean()).unwrap_or(false),
             allow_test_messages: table.optional("allow_test_messages", boolean()).unwrap_or(false),
@@ -137,12 +153,14 @@ impl Subscription {
         !self.bindings.is_empty() && self.handlers().all(|name| handlers.contains_key(name))
     }
 
-    /// The lease of its messages. It covers one call of each of its handlers.
+    /// The lease of its messages. It covers one call of each of its handlers, and the other calls
+    /// that a message in a batch may have to wait for.
     #[must_use]
     pub fn lease(&self, handlers: &BTreeMap<String, HandlerConfig>) -> LeaseBudget {
         let own = self.handlers().filter_map(|name| handlers.get(name));
+        let deadlines: Duration = own.map(|handler| handler.limits.deadline).sum();
         LeaseBudget {
-            deadline: own.map(|handler| handler.limits.deadline).sum(),
+            deadline: deadlines + self.lease_for_batches,
             // Time to start the call, to publish a dead letter and to settle.
             margin: 10 * SECOND,
             settle_timeout: 5 * SECOND,
@@ -234,6 +252,12 @@ pub(crate) fn sinks<'a>(
 ) -> impl Iterator<Item = (&'static str, &'a SinkConfig)> {
     let sinks = [("dead_letter", dead_letter), ("invalid_message", invalid_message)];
     sinks.into_iter().filter_map(|(key, sink)| Some((key, sink.as_ref()?)))
+}
+
+fn read_batch(table: &Table<'_>) -> Option<BatchSettings> {
+    let size = table.required("size", integer(1..=MAX_BATCH_SIZE));
+    let wait = table.optional("wait", duration(Duration::ZERO..=Duration::from_mins(1)));
+    Some(BatchSettings { size: size?, wait: wait.unwrap_or(DEFAULT_BATCH_WAIT) })
 }
 
 fn read_policy(table: &Table<'_>) -> Policy {

@@ -94,6 +94,8 @@ pub struct HandlerConfig {
     pub reuse_instances: Option<bool>,
     /// The event that it gets if it's a function for AWS Lambda.
     pub lambda_trigger: LambdaTrigger,
+    /// Whether one of its subscriptions has `batch`.
+    pub needs_batches: bool,
     /// Its limits, including those inherited from the tenant.
     pub limits: Limits,
     /// What it can use in addition to its message.
@@ -115,6 +117,7 @@ impl HandlerConfig {
             component: table.optional("component", path(table.directory())),
             reuse_instances: table.optional("reuse_instances", boolean()),
             lambda_trigger: table.optional("lambda_trigger", triggers).unwrap_or_default(),
+            needs_batches: false, // set when the subscriptions are read
             limits: read_limits(&table.table("limits"), defaults),
             grants: Grants::read(&table.table("grants"), sections),
         }

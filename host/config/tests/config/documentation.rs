@@ -128,6 +128,9 @@ fn minimal_config(path: &str) -> String {
     if path.contains("pgmq.") {
         text += "pgmq.url.env = \"URL\"\n";
     }
+    if path.contains(".batch.") {
+        text += "subscriptions.NAME.batch.size = 10\n";
+    }
     if path.contains(".database.") {
         text += &format!("{GRANTS}.database.url.env = \"URL\"\n");
     }

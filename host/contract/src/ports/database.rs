@@ -126,6 +126,14 @@ pub enum Begun {
     Handled(StoredMark),
 }
 
+/// The result of [`Database::begin_batch`].
+pub struct BegunBatch {
+    /// Has the new marks, in the order in which they were given.
+    pub transaction: Arc<dyn Transaction>,
+    /// For each given mark, whether it was inserted.
+    pub is_new: Vec<bool>,
+}
+
 /// The database of one handler.
 pub trait Database: Send + Sync {
     /// Waits for a free connection, and begins a transaction. Inserts the mark, if there is one;
@@ -136,6 +144,17 @@ pub trait Database: Send + Sync {
     /// # Errors
     /// The database is unavailable. Nothing was changed.
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>>;
+
+    /// Like [`Self::begin`], for several messages, whose marks have different keys. Inserts only
+    /// the marks whose keys have none yet, not even an expired one. The other messages must run
+    /// alone, so that `begin` decides what their marks mean.
+    ///
+    /// # Errors
+    /// The database is unavailable. Nothing was changed.
+    fn begin_batch(
+        &self,
+        marks: Vec<Mark>,
+    ) -> BoxFuture<'_, Result<BegunBatch, DatabaseUnavailable>>;
 
     /// Checks that a transaction could begin, with a mark if `needs_marks` is set.
     ///
@@ -198,12 +217,12 @@ pub trait Transaction: Queryable {
         None
     }
 
-    /// Stores the outgoing messages in the mark, if there is one, and commits. If the future is
-    /// dropped, the transaction may have been committed.
+    /// Stores outgoing messages in the transaction's marks, and commits. `messages` has those of each
+    /// mark, in order. If the future is dropped, the transaction may have been committed.
     ///
     /// # Errors
     /// The transaction wasn't committed, or the host can't know whether it was.
-    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>>;
+    fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>>;
 
     /// Cancels a running statement and rolls back, in the background. Does nothing after a commit.
     fn roll_back(&self);

@@ -1,6 +1,7 @@
 //! What handles messages.
 
 use std::fmt;
+use std::iter::once;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -12,9 +13,9 @@ use crate::canary::{CanaryRecorder, is_chosen};
 use crate::event_source::EventSource;
 use crate::future::BoxFuture;
 use crate::lambda::LambdaMetadata;
-use crate::{CallReport, Count, Fault, FaultKind, Message, Outgoing};
+use crate::{BatchReport, CallReport, Count, Fault, FaultKind, Message, Outgoing};
 
-/// The arguments of a handler's call.
+/// One message of a handler's call, with everything that the handler may use for it.
 #[derive(Debug, Clone)]
 pub struct Invocation {
     /// The message.
@@ -33,6 +34,64 @@ pub struct Invocation {
     pub may_start_late: bool,
     /// Where the handler's messages, statements and spans go.
     pub effects: Effects,
+}
+
+/// The messages of one call, in their order. There is at least one.
+///
+/// They come from one subscription, and share their transaction and their span. Each has a
+/// separate outbox.
+#[derive(Debug, Clone)]
+pub struct Batch {
+    first: Invocation,
+    others: Vec<Invocation>,
+}
+
+impl From<Invocation> for Batch {
+    fn from(first: Invocation) -> Self {
+        Self { first, others: Vec::new() }
+    }
+}
+
+impl Batch {
+    /// `None` if there are no messages.
+    pub fn new(messages: impl IntoIterator<Item = Invocation>) -> Option<Self> {
+        let mut messages = messages.into_iter();
+        Some(Self { first: messages.next()?, others: messages.collect() })
+    }
+
+    /// The number of messages.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.others.len() + 1
+    }
+
+    /// The first message. Use it for the fields that all messages share.
+    #[must_use]
+    pub fn first(&self) -> &Invocation {
+        &self.first
+    }
+
+    /// The message, if it runs alone.
+    #[must_use]
+    pub fn only(&self) -> Option<&Invocation> {
+        self.others.is_empty().then_some(&self.first)
+    }
+
+    /// The message at this position, from 0.
+    #[must_use]
+    pub fn get(&self, position: usize) -> Option<&Invocation> {
+        position.checked_sub(1).map_or(Some(&self.first), |index| self.others.get(index))
+    }
+
+    /// All messages.
+    pub fn iter(&self) -> impl Iterator<Item = &Invocation> {
+        once(&self.first).chain(&self.others)
+    }
+
+    /// All messages.
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Invocation> {
+        once(&mut self.first).chain(&mut self.others)
+    }
 }
 
 /// What the caller lends to one call. The sandbox never publishes or commits: the caller does that
@@ -169,33 +228,68 @@ pub trait Version: Send + Sync {
     }
 
     /// Waits for a free instance and calls the handler.
-    fn call(&self, invocation: Invocation) -> BoxFuture<'_, CallReport> {
+    fn call_batch(&self, batch: Batch) -> BoxFuture<'_, BatchReport> {
         Box::pin(async move {
             match self.ready().await {
-                Ok(call) => call.run(invocation).await,
-                Err(fault) => CallReport::fault(fault),
+                Ok(call) => call.run_batch(batch).await,
+                Err(fault) => CallReport::fault(fault).into(),
             }
         })
+    }
+
+    /// The same for a batch of one.
+    fn call(&self, invocation: Invocation) -> BoxFuture<'_, CallReport> {
+        Box::pin(async move { self.call_batch(invocation.into()).await.into_only() })
     }
 }
 
 /// A call that can start immediately. Dropping it frees its instance.
 pub trait Call: Send {
-    /// Calls the handler. The sandbox enforces the deadline and all other limits: the call ends at
+    /// Calls the handler with these messages. The sandbox enforces the deadline and all other limits: the call ends at
     /// most 100 ms after its deadline, or two seconds if its worker must be killed. Dropping the
     /// future aborts the call. With [`Invocation::may_start_late`], the deadline may start after a
     /// short wait.
-    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport>;
+    fn run_batch(self: Box<Self>, batch: Batch) -> BoxFuture<'static, BatchReport>;
+
+    /// The same for a batch of one.
+    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
+        let call = self.run_batch(invocation.into());
+        Box::pin(async { call.await.into_only() })
+    }
 }
 
-/// Handlers that need no sandbox, and wrappers, can use a closure as a call.
+/// A call that passes its batch to a closure, for wrappers and handlers that need no sandbox.
+pub struct BatchCall<F>(pub F);
+
+impl<F, R> Call for BatchCall<F>
+where
+    F: FnOnce(Batch) -> R + Send,
+    R: Future<Output = BatchReport> + Send + 'static,
+{
+    fn run_batch(self: Box<Self>, batch: Batch) -> BoxFuture<'static, BatchReport> {
+        Box::pin(self.0(batch))
+    }
+}
+
+/// Those that take no batches can use a plain closure.
 impl<F, R> Call for F
 where
     F: FnOnce(Invocation) -> R + Send,
     R: Future<Output = CallReport> + Send + 'static,
 {
-    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
-        Box::pin((*self)(invocation))
+    fn run_batch(
+        self: Box<Self>,
+        Batch { first, others }: Batch,
+    ) -> BoxFuture<'static, BatchReport> {
+        let call = others.is_empty().then(|| (*self)(first));
+        Box::pin(async {
+            match call {
+                Some(call) => call.await.into(),
+                None => {
+                    CallReport::fault(Fault::new(FaultKind::Error, "it takes no batches")).into()
+                }
+            }
+        })
     }
 }
 

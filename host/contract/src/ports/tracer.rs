@@ -22,10 +22,18 @@ pub struct TracedDelivery<'a> {
     pub system: &'static str,
     /// The source as configured.
     pub source: &'a str,
-    /// The message.
-    pub message: &'a Message,
-    /// The delivery count that the handler sees.
-    pub count: Count,
+    /// What is processed.
+    pub subject: SpanSubject<'a>,
+}
+
+/// Each message has a span. A call with several messages has one more, which is the parent of the
+/// call's requests and statements.
+#[derive(Debug, Clone, Copy)]
+pub enum SpanSubject<'a> {
+    /// A message, with the delivery count that the handler sees.
+    Message(&'a Message, Count),
+    /// A call with this many messages.
+    Batch(usize),
 }
 
 /// The part of a [`ProcessSpan`] that a call may use.
@@ -42,6 +50,9 @@ pub trait ParentSpan: Send + Sync {
 pub trait ProcessSpan: ParentSpan {
     /// Records that the answer of a call to this version doesn't count, and another call follows.
     fn record_retry(&self, cause: RetryCause, version: &str);
+
+    /// Links the span of a message to that of its batch, or the other way round.
+    fn add_link(&self, other: TraceContext);
 
     /// Ends the span. Later calls do nothing.
     fn end(&self, result: DeliveryResult<'_>);
@@ -60,6 +71,8 @@ pub enum RetryCause {
     Shortage,
     /// The handler's instances didn't start.
     NotStarted,
+    /// The call of the message's batch has failed.
+    Batch,
 }
 
 /// How a delivery ended.
@@ -77,6 +90,13 @@ pub enum DeliveryResult<'a> {
     /// No call has ended: the message is a duplicate, was rejected without a call, or was released
     /// during its call.
     NotCalled(&'a Decision),
+    /// The call of a batch has ended. The spans of its messages have the outcomes.
+    Batch {
+        /// The fault, if its messages must run alone.
+        fault: Option<FaultKind>,
+        /// The digest of the version.
+        version: &'a str,
+    },
 }
 
 /// Something that the host does for a delivery.

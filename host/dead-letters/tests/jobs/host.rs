@@ -232,6 +232,7 @@ fn settings() -> Settings {
     Settings {
         concurrency: 4,
         policy: Policy::default(),
+        batch: None,
         reads_dead_letters: false,
         lease: LeaseBudget {
             deadline: Duration::from_secs(30),

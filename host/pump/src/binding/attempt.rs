@@ -1,12 +1,14 @@
 //! An *attempt* is the work of one binding on one delivery. It usually makes one call. It makes none
-//! for a duplicate, and several after a hold, an abort, a failed canary or an interrupted transaction.
+//! for a duplicate, and several after a hold, an abort, a failed batch, a failed canary or an
+//! interrupted transaction.
 
 use std::sync::Arc;
 
 use pumphouse_contract::store::KeyLock;
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::Instant;
 
+use super::failed_batch::FailedBatch;
+use super::store::HeldKey;
 use crate::incoming::Incoming;
 use crate::lanes::Place;
 use crate::record::attempt::AttemptRecord;
@@ -19,14 +21,18 @@ pub(crate) struct Attempt<'a> {
     pub(crate) record: AttemptRecord<'a>,
 
     /// Makes duplicates wait on all hosts, if the marks are in the store.
-    pub(super) key_lock: Option<KeyLock>,
-    pub(super) key_locked_at: Option<Instant>,
+    pub(super) key_lock: Option<HeldKey>,
     /// Makes duplicates wait on this host, if the marks are in the handler's database.
     pub(super) place_among_duplicates: Option<Place>,
     /// Locks the crash guard's counter during the call, until the counter is reset.
     pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
+
+    /// Whether its next call may be that of a batch (B-3).
+    pub(super) may_join_batch: bool,
+    /// The batch whose failure has made it run alone, until that call has ended.
+    pub(super) failed_batch: Option<Arc<FailedBatch>>,
 
     /// How many of its transactions have ended in a conflict.
     pub(super) conflicts: u8,
@@ -47,10 +53,11 @@ impl<'a> Attempt<'a> {
             waiter,
             record: AttemptRecord::new(incoming),
             key_lock: None,
-            key_locked_at: None,
             place_among_duplicates: None,
             counter_lock: None,
             suspect_lock: None,
+            may_join_batch: incoming.may_be_first_delivery(),
+            failed_batch: None,
             conflicts: 0,
             outages: 0,
             aborts: 0,

@@ -1,46 +1,92 @@
 //! Calls a handler, in two steps: [`Caller::prepare`] waits for everything that the call needs, and
 //! [`Caller::call`] runs it. Between them, the crash guard counts the call in the store.
+//!
+//! A message that shares its call gets its [`PreparedCall`] from `batch.rs` instead. Every call ends
+//! up in [`Caller::execute`], where a message that runs alone is a batch of one.
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pumphouse_contract::batch::check_length;
 use pumphouse_contract::copy::{for_handler, is_dead_letter};
-use pumphouse_contract::ports::{Call, Event, Handler, Invocation, ParentSpan, RunningCanary};
-use pumphouse_contract::{CallReport, Fault};
+use pumphouse_contract::ports::{
+    Batch, Call, Effects, Event, Handler, Invocation, ParentSpan, ProcessSpan, RunningCanary,
+    Version,
+};
+use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind, Message};
+use tokio::sync::oneshot;
 
 use super::attempt::Attempt;
-use super::call_end::{CallEnd, NoCall};
+use super::call_end::{CallEnd, Ending, NoCall};
 use super::canary::{Role, describe_failure, describe_unpublished};
 use super::commit::Committer;
+use super::failed_batch::FailedBatch;
 use super::store::StoreClient;
 use crate::carryover::Carryover;
 use crate::effects::CallEffects;
+use crate::effects::transaction::OpenTransaction;
 use crate::limits::rate::CallPermit;
 use crate::limits::{BindingLimits, Slot};
+use crate::outbox::CallOutbox;
 use crate::record::Recorder;
 use crate::record::attempt::{AttemptRecord, TimedReport};
 use crate::record::log::{self, FirstTime};
 use crate::settings::Subscription;
-use crate::waiter::{Recalled, Until, Waiter};
-
-/// If a message waits longer than this for its call, it checks that it still has its key's lock.
-/// The lock expires if this host can't reach the store, and another host may then handle a
-/// duplicate.
-const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
+use crate::waiter::{Recall, Recalled, Until, Waiter};
 
 /// How often one delivery waits for instances to start again. An outage is one wait, however long it
 /// lasts. But a bad message could loop forever if each of its calls made the next start fail, for
 /// example because a server limits the rate of logins.
 const MAX_FAILED_STARTS: u8 = 3;
 
-/// A call that can start immediately.
+/// A message's call, which starts immediately.
 pub(super) struct PreparedCall {
-    /// A free instance, or why the handler can't be called.
-    instance: Result<Box<dyn Call>, Box<Fault>>,
-    /// `None` if the handler is granted neither destinations nor a database.
-    effects: Option<Box<CallEffects>>,
     role: Role,
+    kind: CallKind,
+}
+
+enum CallKind {
+    Alone(ReadyCall),
+    Shared(SharedCall),
+}
+
+/// What a call has waited for.
+pub(super) struct ReadyCall {
+    /// A free instance, or why the handler can't be called.
+    pub(super) instance: Result<Box<dyn Call>, Box<Fault>>,
+    /// `None` if the handler has no database.
+    pub(super) transaction: Option<Box<OpenTransaction>>,
+}
+
+/// A message's part in a call that the task of its batch makes.
+pub(super) struct SharedCall {
+    /// The number of messages in the batch.
+    pub(super) size: usize,
+    pub(super) outbox: Option<Arc<CallOutbox>>,
+    /// Closes if the call is aborted, because of a stop or the lease of any of its messages.
+    pub(super) answer: oneshot::Receiver<Answer>,
+}
+
+/// The result of [`Caller::execute`].
+pub(super) struct Executed {
+    pub(super) report: BatchReport,
+    pub(super) took: Duration,
+    pub(super) ending: Ending,
+}
+
+/// What a call means for one of its messages.
+pub(super) enum Answer {
+    /// The call decides about the message.
+    Valid(TimedReport, Ending),
+    /// It must run alone. If it then succeeds, it tells the [`FailedBatch`].
+    BatchFailed(TimedReport, Option<Arc<FailedBatch>>),
+}
+
+impl PreparedCall {
+    pub(super) fn shared(role: Role, call: SharedCall) -> Self {
+        Self { role, kind: CallKind::Shared(call) }
+    }
 }
 
 pub(super) struct Caller {
@@ -70,9 +116,8 @@ impl Caller {
         };
 
         if prepared.is_ok()
-            && let (Some(lock), Some(locked_at)) = (&attempt.key_lock, attempt.key_locked_at)
-            && locked_at.elapsed() > MAX_UNCONFIRMED_WAIT
-            && !Box::pin(self.store.confirm(lock)).await
+            && let Some(key) = &attempt.key_lock
+            && !Box::pin(self.store.confirm(key)).await
         {
             return Ok(Err(NoCall::LockUnconfirmed));
         }
@@ -100,6 +145,19 @@ impl Caller {
         }
     }
 
+    /// Waits until holds and rate limits allow a message to join a batch (B-7). The batch itself waits
+    /// for the concurrency limits.
+    pub(super) async fn wait_for_rate(&self, attempt: &mut Attempt<'_>) -> Result<(), Recalled> {
+        let Waiter { recall, slot } = &mut attempt.waiter;
+        slot.free_shared();
+        let allowed = async {
+            self.carryover.hold.wait_until_over().await;
+            let permits = self.limits.wait_to_call(slot).await;
+            slot.start_call(permits);
+        };
+        recall.run(Until::PauseOrDrain, allowed).await
+    }
+
     /// Begins the transaction, chooses the version, and waits for its instance. The permits of the
     /// rate limits are spent last, so that calls start evenly spaced. Cancel-safe.
     async fn acquire_instance(
@@ -108,18 +166,15 @@ impl Caller {
         slot: &mut Slot,
         record: &mut AttemptRecord<'_>,
     ) -> Result<PreparedCall, NoCall> {
-        let mut effects = None;
-        if self.committer.has_grants() {
-            effects = Some(Box::new(Box::pin(self.committer.begin(record.incoming)).await?));
+        let mut transaction = None;
+        if let Some(database) = &self.committer.database {
+            transaction = Some(Box::new(Box::pin(database.begin(record.incoming)).await?));
         }
 
         // Choose the version this late, because the handler or its secrets may be replaced while
         // the message waits.
         let role = self.choose_role(record);
-        let version = record.version.insert(match &role {
-            Role::Canary(canary) => canary.version.clone(),
-            Role::Baseline(_) | Role::Ordinary => self.handler.version(),
-        });
+        let version = record.version.insert(self.version_for(&role));
 
         let ready = match record.aborted_at_size {
             Some(bytes) => version.ready_to_repeat(bytes),
@@ -127,15 +182,16 @@ impl Caller {
         };
         let instance = ready.await.map_err(Box::new);
         slot.start_call(permits);
-        Ok(PreparedCall { instance, effects, role })
+        Ok(PreparedCall { role, kind: CallKind::Alone(ReadyCall { instance, transaction }) })
     }
 
-    fn choose_role(&self, record: &AttemptRecord<'_>) -> Role {
+    pub(super) fn choose_role(&self, record: &AttemptRecord<'_>) -> Role {
         // A canary gets one try. Later ones would only repeat its failure and its effects.
         let is_first_try = record.version.is_none() && record.incoming.may_be_first_delivery();
-        if !is_first_try {
-            return Role::Ordinary;
-        }
+        if is_first_try { self.role_of_first_try(record.incoming.message) } else { Role::Ordinary }
+    }
+
+    pub(super) fn role_of_first_try(&self, message: &Message) -> Role {
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
         // After a reload has changed the grant, it takes a moment to roll the canary back (T-8).
@@ -145,14 +201,21 @@ impl Caller {
 
         // Send the canary no more messages while it can't publish. Each would commit its
         // transaction, and might then be rejected.
-        if canary.accepts(record.incoming.message) && !self.committer.is_canary_waiting() {
+        if canary.accepts(message) && !self.committer.is_canary_waiting() {
             Role::Canary(canary)
         } else {
             Role::Baseline(canary) // the active version runs, and the canary is compared with it
         }
     }
 
-    /// Calls the handler, commits and publishes, and starts the hold that the handler asks for.
+    pub(super) fn version_for(&self, role: &Role) -> Arc<dyn Version> {
+        match role {
+            Role::Canary(canary) => canary.version.clone(),
+            Role::Baseline(_) | Role::Ordinary => self.handler.version(),
+        }
+    }
+
+    /// Calls the handler, commits and publishes.
     pub(super) async fn call(
         &self,
         prepared: PreparedCall,
@@ -172,12 +235,6 @@ impl Caller {
         if let Role::Baseline(canary) = role {
             canary.recorder.record_active(call.is_ack());
         }
-        if let Some(hold) = call.report.hold {
-            self.carryover.hold_for(hold, self.subscription.clock.mono());
-            if let Some(tell_other_hosts) = &self.subscription.on_hold {
-                tell_other_hosts(hold);
-            }
-        }
 
         match end {
             CallEnd::Finished(call) if call.fault().is_some_and(|it| !it.kind.is_host_fault()) => {
@@ -187,29 +244,110 @@ impl Caller {
         }
     }
 
-    /// Runs one call of one version, with its commit and its publishing.
+    /// Runs one call of one version, with its commit and the message's publishing.
     async fn run(
         &self,
-        prepared: PreparedCall,
+        PreparedCall { role, kind }: PreparedCall,
         attempt: &mut Attempt<'_>,
     ) -> Result<CallEnd, Recalled> {
-        let clock = &self.subscription.clock;
-        self.recorder.start_span(&mut attempt.record);
-        let invocation = self.invocation(&attempt.record, prepared.effects.as_deref());
-
-        let started = clock.mono();
-        let report = match prepared.instance {
-            Ok(instance) => attempt.waiter.work(instance.run(invocation)).await?,
-            Err(fault) => CallReport::fault(*fault),
+        let (answer, outbox) = match kind {
+            CallKind::Alone(ready) => self.run_alone(ready, &role, attempt).await?,
+            CallKind::Shared(shared) => Box::pin(wait_for_answer(shared, attempt)).await?,
         };
-        let call = TimedReport { report, took: clock.mono().since(started) };
 
-        if call.report.was_aborted {
-            return Ok(CallEnd::Aborted(call)); // dropping the effects rolls back
+        let call = match answer {
+            Answer::Valid(call, Ending::Finished { has_committed }) => {
+                attempt.record.has_committed |= has_committed && call.is_ack();
+                call
+            }
+            Answer::Valid(call, Ending::Interrupted(cause)) => {
+                return Ok(CallEnd::Interrupted(call, cause));
+            }
+            Answer::Valid(call, Ending::Aborted) => return Ok(CallEnd::Aborted(call)),
+            Answer::BatchFailed(call, batch) => {
+                attempt.failed_batch = batch;
+                return Ok(CallEnd::BatchFailed(call));
+            }
+        };
+
+        if let Some(batch) = attempt.failed_batch.take()
+            && call.is_ack()
+        {
+            batch.record_message_ack();
         }
-        let Some(effects) = prepared.effects else { return Ok(CallEnd::Finished(call)) };
-        let is_canary = matches!(prepared.role, Role::Canary(_));
-        Box::pin(self.committer.commit_and_publish(*effects, call, is_canary, attempt)).await
+        if !call.is_ack() || !self.committer.has_grants() {
+            return Ok(CallEnd::Finished(call));
+        }
+        let is_canary = matches!(role, Role::Canary(_));
+        Box::pin(self.committer.publish_outbox(outbox, call, is_canary, attempt)).await
+    }
+
+    /// Makes a call with only this message. Also returns the message's outbox.
+    async fn run_alone(
+        &self,
+        ReadyCall { instance, transaction }: ReadyCall,
+        role: &Role,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<(Answer, Option<Arc<CallOutbox>>), Recalled> {
+        attempt.record.batch_size = 1;
+        let (invocation, outbox) = self.describe(&mut attempt.record);
+        let effects = CallEffects { transaction, outboxes: Vec::from_iter(outbox.clone()) };
+        let span = attempt.record.span.get().cloned();
+
+        let call =
+            self.execute(instance, invocation.into(), effects, role, span, attempt.waiter.recall);
+        let Executed { report, took, ending } = call.await?;
+        Ok((Answer::Valid(TimedReport { report: report.into_only(), took }, ending), outbox))
+    }
+
+    /// Calls the handler with a batch, starts the hold that it asks for, and ends the transaction.
+    /// `span` is the parent of the call's requests and statements.
+    pub(super) async fn execute(
+        &self,
+        instance: Result<Box<dyn Call>, Box<Fault>>,
+        mut batch: Batch,
+        effects: CallEffects,
+        role: &Role,
+        span: Option<Arc<dyn ProcessSpan>>,
+        recall: Recall<'_>,
+    ) -> Result<Executed, Recalled> {
+        let (clock, is_canary) = (&self.subscription.clock, matches!(role, Role::Canary(_)));
+        let span = span.map(|span| span as Arc<dyn ParentSpan>);
+        effects.lend_to(&mut batch, span.as_ref());
+
+        let (started, size) = (clock.mono(), batch.size());
+        let report = match instance {
+            Ok(instance) => recall.run(Until::Abort, instance.run_batch(batch)).await?,
+            Err(fault) => CallReport::fault(*fault).into(),
+        };
+        let mut report = report.map_result(|result| check_length(result?, size));
+        let took = clock.mono().since(started);
+
+        // A canary's hold would stop the whole subscription.
+        if is_canary {
+            report.hold = None;
+        }
+        if let Some(hold) = report.hold {
+            self.start_hold(hold);
+        }
+
+        let ending = if report.was_aborted {
+            Ending::Aborted // dropping the effects rolls back
+        } else if effects.transaction.is_some() {
+            let span = span.as_deref();
+            Box::pin(self.committer.commit(effects, &mut report, took, is_canary, span, recall))
+                .await?
+        } else {
+            Ending::Finished { has_committed: false }
+        };
+        Ok(Executed { report, took, ending })
+    }
+
+    fn start_hold(&self, hold: Duration) {
+        self.carryover.hold_for(hold, self.subscription.clock.mono());
+        if let Some(tell_other_hosts) = &self.subscription.on_hold {
+            tell_other_hosts(hold);
+        }
     }
 
     /// Finds out whether a failed call has failed because of its message. A redriven message stays a
@@ -228,7 +366,20 @@ impl Caller {
         CallEnd::Finished(call)
     }
 
-    fn invocation(&self, record: &AttemptRecord<'_>, effects: Option<&CallEffects>) -> Invocation {
+    /// Starts the message's span. Returns the message as a call gets it, and a new outbox for it.
+    pub(super) fn describe(
+        &self,
+        record: &mut AttemptRecord<'_>,
+    ) -> (Invocation, Option<Arc<CallOutbox>>) {
+        self.recorder.start_span(record);
+        let outbox = self.committer.outbox_for(record.incoming);
+        if let (Some(outbox), Some(context)) = (&outbox, record.span.context()) {
+            outbox.set_trace(context);
+        }
+        (self.invocation(record), outbox)
+    }
+
+    fn invocation(&self, record: &AttemptRecord<'_>) -> Invocation {
         let Subscription { name, source, source_name, settings, .. } = &*self.subscription;
         let origin = self.subscription.origin();
         let message = for_handler(record.incoming.message, origin, settings.reads_dead_letters);
@@ -242,7 +393,6 @@ impl Caller {
             log::unexpected_dead_letter(name);
         }
 
-        let span = record.span.get().map(|span| span.clone() as Arc<dyn ParentSpan>);
         Invocation {
             message,
             source: source_name.clone(),
@@ -254,7 +404,7 @@ impl Caller {
             // would pile up while they wait, and then start in a burst.
             may_start_late: source.capabilities().extends_lease
                 && self.subscription.rate_limiters.is_empty(),
-            effects: effects.unwrap_or(&CallEffects::default()).for_sandbox(span),
+            effects: Effects::default(),
         }
     }
 
@@ -269,17 +419,19 @@ impl Caller {
         let (score, message) = (&canary.recorder, attempt.incoming.message);
         let began_in_outage = score.is_active_failing();
 
-        let mut call = match self.run(prepared, attempt).await? {
+        let call = match self.run(prepared, attempt).await? {
             CallEnd::Finished(call) => call,
             // The active version can't take over, because it would repeat the transaction.
             CallEnd::Unpublished(why) => {
                 score.record_failure(describe_unpublished(&why, message));
                 return Ok(CallEnd::Unpublished(why));
             }
-            // That says nothing about the canary. The next try goes to the active version.
+            // That says nothing about the canary. The next try goes to the active version, unless
+            // it follows a batch.
             end @ (CallEnd::Interrupted(..)
             | CallEnd::Aborted(_)
             | CallEnd::NotStarted(_)
+            | CallEnd::BatchFailed(_)
             | CallEnd::NoCall(_)) => {
                 return Ok(end);
             }
@@ -287,7 +439,6 @@ impl Caller {
 
         let Some(failure) = describe_failure(&call.report.result, message) else {
             score.record_success();
-            call.report.hold = None; // a hold would stop the whole subscription
             return Ok(CallEnd::Finished(call));
         };
         let fault = call.fault().map(|fault| fault.kind);
@@ -318,6 +469,7 @@ impl Caller {
     async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
         let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
         let prepared = async {
+            self.limits.acquire(slot).await; // after a batch, which had the permits itself
             let permits = self.limits.wait_to_call(slot).await;
             self.acquire_instance(permits, slot, record).await
         };
@@ -327,4 +479,20 @@ impl Caller {
             Err(why) => Ok(CallEnd::NoCall(why)),
         }
     }
+}
+
+/// Waits for the call of a message's batch. Also returns the message's outbox.
+async fn wait_for_answer(
+    SharedCall { size, outbox, answer }: SharedCall,
+    attempt: &mut Attempt<'_>,
+) -> Result<(Answer, Option<Arc<CallOutbox>>), Recalled> {
+    attempt.record.batch_size = size;
+    if let Ok(answer) = answer.await {
+        return Ok((answer, outbox));
+    }
+
+    attempt.waiter.recall.check_for_abort().await?;
+    let detail = "its batch was aborted, because the lease of another message ended";
+    let report = CallReport::fault(Fault::new(FaultKind::Host, detail));
+    Ok((Answer::BatchFailed(TimedReport { report, took: Duration::ZERO }, None), None))
 }

@@ -11,13 +11,13 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use pumphouse_contract::ports::{Outbox as _, ParentSpan, StoredMark, TransactionMode};
 use pumphouse_contract::store::IdHash;
-use pumphouse_contract::{Backoff, Count, Fault, FaultKind, Jitter, TextError};
+use pumphouse_contract::{Backoff, BatchReport, Count, Fault, FaultKind, Jitter, TextError};
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 use tokio_util::task::TaskTracker;
 
 use super::attempt::Attempt;
-use super::call_end::{CallEnd, NoCall};
+use super::call_end::{CallEnd, Ending};
 use super::canary::{MAX_NEW_DESTINATION_RETRIES, add_canary_prefix, strip_canary_prefix};
 use super::database::HandlerDatabase;
 use super::deduplicate;
@@ -32,7 +32,7 @@ use crate::outbox::{self, AddressedMessage, CallOutbox};
 use crate::record::Recorder;
 use crate::record::attempt::TimedReport;
 use crate::settings::{BindingSettings, Subscription};
-use crate::waiter::{GRACE, Recalled, Until};
+use crate::waiter::{GRACE, Recall, Recalled, Until};
 
 const PUBLISH_BACKOFF: Backoff = Backoff {
     base: Duration::from_millis(100),
@@ -84,65 +84,80 @@ impl Committer {
         !self.waiting_canary_calls.is_empty()
     }
 
-    /// Begins the transaction of a call, and creates its outbox. Cancel-safe.
-    pub(super) async fn begin(&self, incoming: &Incoming<'_>) -> Result<CallEffects, NoCall> {
-        let transaction = match &self.database {
-            Some(database) => Some(database.begin(incoming).await?),
-            None => None,
-        };
+    /// The outbox of a message in one call. `None` if the handler has no destinations.
+    pub(super) fn outbox_for(&self, incoming: &Incoming<'_>) -> Option<Arc<CallOutbox>> {
         let new_outbox = || Arc::new(self.new_outbox(incoming, deduplicate::id_hash(incoming)));
-        Ok(CallEffects { transaction, outbox: self.publisher.has_destinations().then(new_outbox) })
+        self.publisher.has_destinations().then(new_outbox)
     }
 
-    /// Commits and publishes if the handler has acknowledged, and rolls back if not (P-1, T-1).
-    pub(super) async fn commit_and_publish(
+    /// Commits if the handler has acknowledged every message, and rolls back if not (T-1, B-4).
+    pub(super) async fn commit(
         &self,
-        CallEffects { transaction, outbox }: CallEffects,
+        CallEffects { transaction, outboxes }: CallEffects,
+        report: &mut BatchReport,
+        took: Duration,
+        is_canary: bool,
+        span: Option<&dyn ParentSpan>,
+        recall: Recall<'_>,
+    ) -> Result<Ending, Recalled> {
+        let (Some(database), Some(transaction)) = (&self.database, transaction) else {
+            return Ok(Ending::Finished { has_committed: false });
+        };
+
+        // The abort has come too late to stop the call, but in time to stop its commit.
+        if report.has_ack()
+            && let Some(outbox) = outboxes.iter().find(|outbox| outbox.bytes() > 0)
+            && let Some(reason) = outbox.wait_until_memory_is_needed().now_or_never()
+        {
+            report.result = Err(Fault::new(FaultKind::Starved, reason));
+            return Ok(Ending::Aborted);
+        }
+
+        // After the commit, the host may have to keep the messages until their destination takes them,
+        // and can't free their memory for another tenant. So a batch gets the limit of one message.
+        let published_bytes: usize = outboxes.iter().map(|outbox| outbox.bytes()).sum();
+        if report.outcomes().len() > 1 && published_bytes > outbox::MAX_BYTES {
+            let detail = format!(
+                "a call with a database can publish at most {} MiB; lower `batch.size`",
+                outbox::MAX_BYTES >> 20
+            );
+            report.result = Err(Fault::new(FaultKind::ResultSize, detail));
+        }
+
+        let stored = self.encode_for_marks(&outboxes, report, is_canary);
+        match recall.run_with_grace(transaction.end(report, took, stored, span)).await? {
+            TransactionEnd::Committed => {
+                database.record_commit();
+                return Ok(Ending::Finished { has_committed: true });
+            }
+            TransactionEnd::Interrupted(cause) => return Ok(Ending::Interrupted(cause)),
+            TransactionEnd::RolledBack => {}
+        }
+
+        // If the database stops answering, the call can miss its deadline before the connection
+        // reports an error. So check whether an outage is the real cause (T-4).
+        if report.result.as_ref().is_err_and(|fault| fault.kind == FaultKind::Deadline)
+            && let Some(outage) = recall.run_with_grace(database.find_outage()).await?
+        {
+            return Ok(Ending::Interrupted(outage));
+        }
+        Ok(Ending::Finished { has_committed: false })
+    }
+
+    /// Publishes what the handler has added to the outbox of a message that it has acknowledged
+    /// (P-1).
+    pub(super) async fn publish_outbox(
+        &self,
+        outbox: Option<Arc<CallOutbox>>,
         mut call: TimedReport,
         is_canary: bool,
         attempt: &mut Attempt<'_>,
     ) -> Result<CallEnd, Recalled> {
         let messages = match &outbox {
-            Some(outbox) if call.is_ack() => self.take_messages(outbox, attempt).await?,
-            Some(_) | None => Vec::new(),
+            Some(outbox) => self.take_messages(outbox, attempt).await?,
+            None => Vec::new(),
         };
 
-        if let (Some(database), Some(transaction)) = (&self.database, transaction) {
-            // The abort has come too late to stop the call, but in time to stop its commit.
-            let abort =
-                outbox.as_ref().and_then(|it| it.wait_until_memory_is_needed().now_or_never());
-            if let Some(reason) = abort
-                && !messages.is_empty()
-            {
-                call.report.result = Err(Fault::new(FaultKind::Starved, reason));
-                return Ok(CallEnd::Aborted(call));
-            }
-
-            let stored = self.encode_for_mark(&messages, is_canary);
-            let span = attempt.record.span.get().map(|span| &**span as &dyn ParentSpan);
-            let end = transaction.end(&mut call.report, call.took, stored, span);
-
-            match attempt.waiter.work_with_grace(end).await? {
-                TransactionEnd::Committed => {
-                    attempt.record.has_committed = true;
-                    database.record_commit();
-                }
-                TransactionEnd::Interrupted(cause) => return Ok(CallEnd::Interrupted(call, cause)),
-                TransactionEnd::RolledBack => {}
-            }
-
-            // If the database stops answering, the call can miss its deadline before the connection
-            // reports an error. So check whether an outage is the real cause (T-4).
-            if call.fault().is_some_and(|fault| fault.kind == FaultKind::Deadline)
-                && let Some(outage) = attempt.waiter.work_with_grace(database.find_outage()).await?
-            {
-                return Ok(CallEnd::Interrupted(call, outage));
-            }
-        }
-
-        if !call.is_ack() {
-            return Ok(CallEnd::Finished(call));
-        }
         // Without a mark, the next delivery would apply the transaction again.
         let must_finish = attempt.record.has_committed && !self.settings.has_marks_in_database();
         let abortable = if must_finish { None } else { outbox.as_deref() };
@@ -188,12 +203,18 @@ impl Committer {
         Ok(messages)
     }
 
-    fn encode_for_mark(&self, messages: &[AddressedMessage], is_canary: bool) -> Bytes {
-        if !self.settings.has_marks_in_database() {
-            return Bytes::new();
+    /// What to store in the mark of each message.
+    fn encode_for_marks(
+        &self,
+        outboxes: &[Arc<CallOutbox>],
+        report: &BatchReport,
+        is_canary: bool,
+    ) -> Vec<Bytes> {
+        if !self.settings.has_marks_in_database() || !report.has_only_acks() {
+            return Vec::new();
         }
-        let stored = outbox::encode(messages);
-        if is_canary { add_canary_prefix(stored) } else { stored }
+        let stored = outboxes.iter().map(|outbox| outbox.encode());
+        stored.map(|stored| if is_canary { add_canary_prefix(stored) } else { stored }).collect()
     }
 
     /// Publishes the messages that an earlier call has stored in its mark (T-2). The inner error
@@ -248,7 +269,7 @@ impl Committer {
         let mut failures = Count(0);
         loop {
             let published = self.publisher.publish_unconfirmed(&pending, span.as_deref());
-            let result = attempt.waiter.work_with_grace(published).await;
+            let result = attempt.waiter.recall.run_with_grace(published).await;
             attempt.record.published = pending.confirmed();
 
             match result? {

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use pumphouse_contract::FaultKind;
 use pumphouse_contract::copy::shorten;
-use pumphouse_contract::ports::{Begun, Database, DatabaseUnavailable, Interruption};
+use pumphouse_contract::ports::{
+    Begun, BegunBatch, Database, DatabaseUnavailable, Interruption, Mark, Transaction,
+};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -82,13 +84,30 @@ impl HandlerDatabase {
         self.report(begun.as_ref().err());
 
         match begun {
-            Ok(Begun::Open(transaction)) => {
-                let observer = self.binding.observer.clone();
-                Ok(OpenTransaction::new(transaction, self.binding.deadline, Some(observer)))
-            }
+            Ok(Begun::Open(transaction)) => Ok(self.observe(transaction)),
             Ok(Begun::Handled(mark)) => Err(NoCall::Marked(mark)),
             Err(_) => Err(NoCall::DatabaseUnavailable),
         }
+    }
+
+    /// The same for a batch. Also returns whether each of the marks is new.
+    pub(super) async fn begin_batch(
+        &self,
+        marks: Vec<Mark>,
+    ) -> Result<(OpenTransaction, Vec<bool>), NoCall> {
+        let begun = self.database.begin_batch(marks).await;
+        self.report(begun.as_ref().err());
+
+        let BegunBatch { transaction, is_new } = begun.or(Err(NoCall::DatabaseUnavailable))?;
+        Ok((self.observe(transaction), is_new))
+    }
+
+    fn observe(&self, transaction: Arc<dyn Transaction>) -> OpenTransaction {
+        OpenTransaction::new(
+            transaction,
+            self.binding.deadline,
+            Some(self.binding.observer.clone()),
+        )
     }
 
     /// Counts an interrupted transaction, and returns whether its message is the likely cause.

@@ -13,6 +13,7 @@
 //! Rare paths are boxed so they don't enlarge every message's future.
 
 mod attempt;
+mod batch;
 mod blame;
 mod call;
 mod call_end;
@@ -21,6 +22,7 @@ mod commit;
 mod crash_guard;
 mod database;
 mod deduplicate;
+mod failed_batch;
 mod interruptions;
 mod publisher;
 mod store;
@@ -35,10 +37,11 @@ use pumphouse_contract::{
     Admission, CallReport, Decision, Fault, FaultKind, Reason, RejectionCause, TextError, admit,
     decide,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 pub(crate) use self::attempt::Attempt;
-use self::call::Caller;
+use self::batch::Batcher;
+use self::call::{Caller, PreparedCall};
 use self::call_end::{CallEnd, NoCall};
 use self::commit::Committer;
 use self::database::{FoundMark, HandlerDatabase};
@@ -75,7 +78,9 @@ pub(crate) struct Binding {
     settings: BindingSettings,
     subscription: Arc<Subscription>,
     store: Arc<StoreClient>,
-    caller: Caller,
+    caller: Arc<Caller>,
+    /// `None` without `batch`.
+    batcher: Option<Batcher>,
     recorder: Arc<Recorder>,
     missing_key: FirstTime,
 }
@@ -119,13 +124,14 @@ impl Binding {
                 Box::pin(crash_guard::call_suspect(guard, &self.store, &self.caller, attempt))
                     .await?
             }
-            None => match self.caller.prepare(attempt).await? {
+            None => match self.prepare(attempt).await? {
                 Ok(prepared) => self.caller.call(prepared, attempt).await?,
                 Err(why) => CallEnd::NoCall(why),
             },
         };
 
         // 4. Decide.
+        attempt.may_join_batch &= end.allows_another_batch();
         let result = match end {
             CallEnd::Finished(call) => {
                 let result = self.decide_after_call(call, attempt);
@@ -142,6 +148,11 @@ impl Binding {
                 self.decide_aborted(call, attempt)
             }
             CallEnd::NotStarted(call) => Box::pin(self.wait_for_start(call, attempt)).await?,
+            CallEnd::BatchFailed(call) => {
+                self.recorder.retry_after_batch(&mut attempt.record, call);
+                attempt.record.version = None; // a canary gets the message again
+                TryResult::TryAgain
+            }
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
             CallEnd::NoCall(why) => Box::pin(self.decide_without_call(why, attempt)).await?,
         };
@@ -153,6 +164,17 @@ impl Binding {
         Ok(result)
     }
 
+    /// Waits until the message's call can start, in a batch or alone.
+    async fn prepare(
+        &self,
+        attempt: &mut Attempt<'_>,
+    ) -> Result<Result<PreparedCall, NoCall>, Recalled> {
+        match &self.batcher {
+            Some(batcher) if attempt.may_join_batch => Box::pin(batcher.join(attempt)).await,
+            Some(_) | None => self.caller.prepare(attempt).await,
+        }
+    }
+
     /// Waits until no duplicate is in progress (S-5), and looks for a mark in the store. A mark in
     /// the handler's database is found later, when the transaction begins.
     async fn lock_key(&self, attempt: &mut Attempt<'_>) -> Result<KeyStatus, Recalled> {
@@ -161,8 +183,8 @@ impl Binding {
         if let Some(settings) = self.settings.deduplication_in_store() {
             let key = deduplicate::key(settings, incoming);
             let lock = self.store.lock_unless_marked(&*settings.store, &key);
-            attempt.key_lock = self.store.before_call(&mut attempt.waiter, lock).await?;
-            attempt.key_locked_at = Some(Instant::now());
+            let lock = self.store.before_call(&mut attempt.waiter, lock).await?;
+            attempt.key_lock = lock.map(Into::into);
 
             if attempt.key_lock.is_none() {
                 // If the key isn't the message id, other messages can have the same key. That includes
@@ -295,7 +317,8 @@ impl Binding {
                 attempt.waiter.idle(Until::Drain, sleep(OUTAGE_RETRY_DELAY)).await?;
                 Ok(TryResult::TryAgain)
             }
-            NoCall::LockUnconfirmed => Ok(TryResult::TryAgain),
+            NoCall::LockUnconfirmed | NoCall::LeftBatch => Ok(TryResult::TryAgain),
+            NoCall::BatchCancelled => attempt.waiter.recall.check().map(|()| TryResult::TryAgain),
             NoCall::CrashesHosts(reason, cause) => {
                 Ok(TryResult::Decided(Decision::Reject(reason, cause)))
             }
@@ -365,7 +388,7 @@ impl Binding {
         recorder: Arc<Recorder>,
     ) -> Self {
         let store = Arc::new(StoreClient::new(subscription, settings, health.clone()));
-        let caller = Caller {
+        let caller = Arc::new(Caller {
             handler: settings.handler.clone(),
             subscription: subscription.clone(),
             limits: BindingLimits::new(subscription, settings, limits.clone(), carryover),
@@ -374,10 +397,20 @@ impl Binding {
             carryover: carryover.clone(),
             recorder: recorder.clone(),
             unexpected_dead_letter: FirstTime::default(),
-        };
+        });
+        let batcher =
+            subscription.settings.batch.map(|it| Batcher::new(it, settings, caller.clone()));
 
         let (settings, subscription) = (settings.clone(), subscription.clone());
-        Self { settings, subscription, store, caller, recorder, missing_key: FirstTime::default() }
+        Self {
+            settings,
+            subscription,
+            store,
+            caller,
+            batcher,
+            recorder,
+            missing_key: FirstTime::default(),
+        }
     }
 
     pub(crate) fn new_attempt<'a>(
@@ -412,6 +445,11 @@ impl Binding {
     /// Why messages wait to begin or repeat their transactions, if they do.
     pub(crate) fn transaction_problem(&self) -> Option<String> {
         self.database()?.transaction_problem()
+    }
+
+    /// A text for the status, while batches fail although their messages succeed alone.
+    pub(crate) fn batch_problem(&self) -> Option<String> {
+        self.batcher.as_ref()?.health.problem(self.settings.handler.version().digest())
     }
 
     /// A text for the status, while a call is blocked by a lock in the handler's database.

@@ -11,7 +11,7 @@ use pumphouse_contract::store::{
     Change, CommitResult, Key, KeyLock, KeyStore, LockResult, StoreError, StoreResult,
 };
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::health::{Dependency, Health};
 use crate::settings::{BindingSettings, Subscription};
@@ -28,6 +28,23 @@ const HOLDER_HEAD_START: Duration = Duration::from_secs(10);
 const SET_ASIDE_AFTER: Duration = Duration::from_secs(1);
 /// How many suspect messages can wait without a slot. Further ones keep theirs.
 const MAX_SET_ASIDE: usize = 256;
+/// If a message waits longer than this for its call, it checks that it still has its key's lock.
+/// The lock expires if this host can't reach the store, and another host may then handle a
+/// duplicate.
+const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
+
+/// The lock of a message's deduplication key. Its batch has a clone until the call starts.
+#[derive(Clone)]
+pub(super) struct HeldKey {
+    lock: Arc<KeyLock>,
+    since: Instant,
+}
+
+impl From<KeyLock> for HeldKey {
+    fn from(lock: KeyLock) -> Self {
+        Self { lock: Arc::new(lock), since: Instant::now() }
+    }
+}
 
 /// Runs the requests of deduplication and of the crash guard.
 pub(super) struct StoreClient {
@@ -90,25 +107,28 @@ impl StoreClient {
 
     /// Marks a message as handled. If the lock is lost, waits for a new one, so that an outage
     /// doesn't cause another call. Stores nothing if another host has handled the message meanwhile.
-    pub(super) async fn mark(&self, store: &dyn KeyStore, lock: &mut KeyLock, ttl: Duration) {
+    pub(super) async fn mark(&self, store: &dyn KeyStore, key: &mut HeldKey, ttl: Duration) {
         loop {
-            let current = &*lock;
+            let current = &*key.lock;
             if self.retry(|| store.commit(current, Change::Mark(ttl))).await == CommitResult::Stored
             {
                 return;
             }
 
             match Box::pin(self.lock_unless_marked(store, current.key())).await {
-                Some(new) => *lock = new,
+                Some(new) => *key = new.into(),
                 None => return,
             }
         }
     }
 
     /// Whether the lock of a deduplication key is still valid. False if the store fails.
-    pub(super) async fn confirm(&self, lock: &KeyLock) -> bool {
+    pub(super) async fn confirm(&self, key: &HeldKey) -> bool {
+        if key.since.elapsed() <= MAX_UNCONFIRMED_WAIT {
+            return true;
+        }
         let Some(store) = &self.required else { return false };
-        store.commit(lock, Change::Renew).await == Ok(CommitResult::Stored)
+        store.commit(&key.lock, Change::Renew).await == Ok(CommitResult::Stored)
     }
 
     /// Repeats a request until it succeeds. The status shows its error meanwhile.

@@ -9,32 +9,30 @@ pub(crate) mod transaction;
 
 use std::sync::Arc;
 
-use pumphouse_contract::ports::{Effects, Outbox, ParentSpan};
+use pumphouse_contract::ports::{Batch, Effects, Outbox, ParentSpan};
 
 use self::transaction::OpenTransaction;
 use crate::outbox::CallOutbox;
 
-/// The transaction and the outbox of one call. Dropping it rolls back and publishes nothing.
+/// The transaction and the outboxes of one call. Dropping it rolls back and publishes nothing.
 #[derive(Default)]
 pub struct CallEffects {
     /// `None` if the handler has no database.
-    pub transaction: Option<OpenTransaction>,
-    /// Collects the handler's messages. `None` if it may not publish.
-    pub outbox: Option<Arc<CallOutbox>>,
+    pub transaction: Option<Box<OpenTransaction>>,
+    /// Collect the handler's messages: one for each incoming message. Empty if it may not publish.
+    pub outboxes: Vec<Arc<CallOutbox>>,
 }
 
 impl CallEffects {
-    /// The references that the sandbox uses during the call.
-    #[must_use]
-    pub fn for_sandbox(&self, span: Option<Arc<dyn ParentSpan>>) -> Effects {
-        if let (Some(outbox), Some(span)) = (&self.outbox, &span) {
-            outbox.set_trace(span.context());
-        }
-
-        Effects {
-            outbox: self.outbox.clone().map(|outbox| outbox as Arc<dyn Outbox>),
-            transaction: self.transaction.as_ref().map(OpenTransaction::for_sandbox),
-            span,
+    /// Gives each message the references that the sandbox uses during the call. `span` becomes the
+    /// parent of the call's requests and statements.
+    pub fn lend_to(&self, batch: &mut Batch, span: Option<&Arc<dyn ParentSpan>>) {
+        for (position, invocation) in batch.iter_mut().enumerate() {
+            invocation.effects = Effects {
+                outbox: self.outboxes.get(position).map(|it| it.clone() as Arc<dyn Outbox>),
+                transaction: self.transaction.as_deref().map(OpenTransaction::for_sandbox),
+                span: span.cloned(),
+            };
         }
     }
 }

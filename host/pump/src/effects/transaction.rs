@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::batch::partial_transaction;
 use pumphouse_contract::ports::{
     CommitError, Event, Interruption, Observer, Operation, OperationResult, ParentSpan, Queryable,
-    Transaction,
+    Transaction, TransactionStatus,
 };
-use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
+use pumphouse_contract::{BatchReport, Fault, FaultKind};
 use tokio::time::timeout;
 
 /// A call that answers just before its deadline must still be able to commit.
@@ -62,19 +63,25 @@ impl OpenTransaction {
         self.transaction.clone()
     }
 
-    /// Commits if the handler has acknowledged, and rolls back if not. If the database refuses the
-    /// commit, the acknowledgement in `report` becomes a fault.
+    /// Commits if the handler has acknowledged every message, and rolls back if not. The outcomes in
+    /// `report` become a fault if the database refuses the commit, or if it rolls back a batch (B-4).
     ///
-    /// `took` is the duration of the call. `stored` is saved in the message's mark, if the
-    /// transaction began with one.
+    /// `took` is the duration of the call. `stored` has what to save in each of the transaction's
+    /// marks.
     pub async fn end(
         mut self,
-        report: &mut CallReport,
+        report: &mut BatchReport,
         took: Duration,
-        stored: Bytes,
+        stored: Vec<Bytes>,
         span: Option<&dyn ParentSpan>,
     ) -> TransactionEnd {
-        if !matches!(report.result, Ok(Outcome::Ack)) {
+        // With manual transactions, a commit only checks that the handler has left none open (T-8).
+        let is_manual = self.transaction.status() != TransactionStatus::PerCall;
+        let must_commit = if is_manual { report.has_ack() } else { report.has_only_acks() };
+        if !must_commit {
+            if !is_manual && report.outcomes().len() > 1 {
+                report.result = Err(partial_transaction(report.outcomes()));
+            }
             self.explain_missed_deadline(report);
             let interruption = self.transaction.interruption();
             let end = interruption.map_or(TransactionEnd::RolledBack, TransactionEnd::Interrupted);
@@ -110,7 +117,7 @@ impl OpenTransaction {
     /// The commit gets only what the call has left of its deadline (T-1), because a handler can
     /// move work into it, with a deferred trigger or a cursor `WITH HOLD`. A late commit may still
     /// succeed, so it counts as an outage.
-    async fn commit(&self, stored: Bytes, took: Duration) -> Result<(), CommitError> {
+    async fn commit(&self, stored: Vec<Bytes>, took: Duration) -> Result<(), CommitError> {
         let limit = self.deadline.saturating_sub(took).clamp(MIN_COMMIT_TIME, MAX_COMMIT_TIME);
         timeout(limit, self.transaction.commit(stored)).await.unwrap_or_else(|_| {
             let why = format!("the commit missed its deadline after {limit:.0?}");
@@ -119,7 +126,7 @@ impl OpenTransaction {
     }
 
     /// If the call missed its deadline while it waited for a lock, says so in its fault.
-    fn explain_missed_deadline(&self, report: &mut CallReport) {
+    fn explain_missed_deadline(&self, report: &mut BatchReport) {
         if let Err(Fault { kind: FaultKind::Deadline, detail, .. }) = &mut report.result
             && let Some(wait) = self.transaction.lock_wait()
         {

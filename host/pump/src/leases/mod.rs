@@ -25,7 +25,7 @@ pub use self::keeper::LeaseSettings;
 use self::keeper::{Entry, Keeper, QueueKey};
 use self::settler::SettleQueue;
 pub use self::settler::Unsettled;
-use crate::batching::Batching;
+use crate::linger::Linger;
 
 /// The maximum number of concurrent requests of one [`LeaseTable::settle_all`].
 const MAX_CONCURRENT_BATCHES: usize = 16;
@@ -45,18 +45,18 @@ impl LeaseTable {
         clock: Arc<dyn Clock>,
         settings: LeaseSettings,
     ) -> Arc<Self> {
-        Self::start_with_batching(source, clock, settings, Arc::default())
+        Self::start_with_linger(source, clock, settings, Arc::default())
     }
 
-    /// Starts a table whose settlements wait briefly for those that `batching` expects, so that
+    /// Starts a table whose settlements wait briefly for those that `linger` expects, so that
     /// they can share a request.
-    pub(crate) fn start_with_batching(
+    pub(crate) fn start_with_linger(
         source: Arc<dyn Source>,
         clock: Arc<dyn Clock>,
         settings: LeaseSettings,
-        batching: Arc<Batching>,
+        linger: Arc<Linger>,
     ) -> Arc<Self> {
-        let settle_queue = SettleQueue::start(source.clone(), clock.clone(), settings, batching);
+        let settle_queue = SettleQueue::start(source.clone(), clock.clone(), settings, linger);
         let keeper = Arc::new(Keeper::new(source, clock, settings));
         let _keeper_task = AbortOnDropHandle::new(tokio::spawn(keeper.clone().run()));
         Arc::new(Self { keeper, _keeper_task, settle_queue })

@@ -13,7 +13,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::keeper::LeaseSettings;
-use crate::batching::{Batching, SHORT_LINGER};
+use crate::linger::{Linger, SHORT_LINGER};
 
 /// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
 /// pump receives less.
@@ -59,10 +59,10 @@ impl SettleQueue {
         source: Arc<dyn Source>,
         clock: Arc<dyn Clock>,
         settings: LeaseSettings,
-        batching: Arc<Batching>,
+        linger: Arc<Linger>,
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_QUEUED);
-        let settler = Arc::new(Settler { source, clock, settings, batching });
+        let settler = Arc::new(Settler { source, clock, settings, linger });
         Self { sender, settler: settler.clone(), task: tokio::spawn(settler.run(queue)) }
     }
 
@@ -119,7 +119,7 @@ struct Settler {
     source: Arc<dyn Source>,
     clock: Arc<dyn Clock>,
     settings: LeaseSettings,
-    batching: Arc<Batching>,
+    linger: Arc<Linger>,
 }
 
 impl Settler {
@@ -158,7 +158,7 @@ impl Settler {
         while batch.len() < max {
             if let Ok(next) = queue.try_recv() {
                 batch.push(next);
-            } else if linger.is_zero() || self.batching.expected_settlements() == 0 {
+            } else if linger.is_zero() || self.linger.expected_settlements() == 0 {
                 break;
             } else {
                 match timeout_at(until, queue.recv()).await {
@@ -173,8 +173,8 @@ impl Settler {
     fn max_linger(&self) -> Duration {
         match self.source.capabilities().ordering {
             // The source delivers the next message of a key only after this settlement.
-            Ordering::Key => self.batching.max_linger(),
-            Ordering::None => self.batching.max_linger().max(SHORT_LINGER),
+            Ordering::Key => self.linger.max_linger(),
+            Ordering::None => self.linger.max_linger().max(SHORT_LINGER),
         }
     }
 

@@ -4,6 +4,9 @@
 //! as soon as it arrives. Some of a slot's permits belong to limits that other subscriptions share.
 //! A message that has to wait frees those permits, and acquires them again before its call. It
 //! still counts towards its own subscription's `concurrency`.
+//!
+//! The shared limits count calls. So with `batch`, a receive doesn't reserve them: each batch has
+//! a slot for its call.
 
 pub(crate) mod hold;
 pub(crate) mod memory;
@@ -15,6 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::select_all;
+use pumphouse_contract::batch::BatchSettings;
 use tokio::sync::OwnedSemaphorePermit;
 
 use self::memory::ReceivedMessages;
@@ -29,24 +33,21 @@ const MIN_MESSAGES_WITHOUT_CALL: usize = 100;
 /// The right to process one message. Dropping it lets the next message start.
 #[derive(Debug, Default)]
 pub(crate) struct Slot {
-    /// A permit of the subscription's `concurrency`. `None` for a redriven message.
+    /// A permit of the subscription's `concurrency`. `None` for a redriven message or a batch.
     own: Option<OwnedSemaphorePermit>,
     /// A permit of [`BindingLimits::calls`], from just before the call.
     call: Option<OwnedSemaphorePermit>,
     /// A permit of [`BindingLimits::handler`], from just before the call.
     handler: Option<OwnedSemaphorePermit>,
-    /// One permit of each shared limit. `None` while the message waits without them.
-    shared: Option<Vec<OwnedSemaphorePermit>>,
+    /// One permit of each shared limit. Empty while the message waits without them.
+    shared: Vec<OwnedSemaphorePermit>,
     /// Whether the rate limits already expect the message's next call. A receive announces one call
     /// for each of its messages, and [`BindingLimits::expect_call`] announces all others.
     is_call_expected: bool,
 }
 
 impl Slot {
-    pub(crate) fn new(
-        own: OwnedSemaphorePermit,
-        shared: Option<Vec<OwnedSemaphorePermit>>,
-    ) -> Self {
+    pub(crate) fn new(own: OwnedSemaphorePermit, shared: Vec<OwnedSemaphorePermit>) -> Self {
         Self { own: Some(own), call: None, handler: None, shared, is_call_expected: true }
     }
 
@@ -54,7 +55,7 @@ impl Slot {
     /// that waits for another one must call this, because the other one may need them.
     pub(crate) fn free_shared(&mut self) {
         self.end_call();
-        self.shared = None;
+        self.shared.clear();
     }
 
     /// Frees all permits.
@@ -82,8 +83,11 @@ impl Slot {
 
 /// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The subscription's `concurrency`, or a handler's if that is lower.
+    /// The subscription's `concurrency`, or the messages of a handler's calls if those are fewer.
     concurrency: usize,
+    /// The subscription's `concurrency`, as it is configured.
+    max_concurrency: usize,
+    batch: Option<BatchSettings>,
     /// The handler's limit if there is only one handler, and the tenant's. All subscriptions
     /// acquire a handler's limit before the tenant's, to avoid deadlocks.
     shared: Vec<Arc<SharedLimit>>,
@@ -113,7 +117,7 @@ impl BindingLimits {
         carryover: &Carryover,
     ) -> Self {
         let limits = [binding.handler.max_calls(), binding.grants.max_connections];
-        let max = limits.into_iter().flatten().fold(subscription.settings.concurrency, usize::min);
+        let max = limits.into_iter().flatten().fold(of_subscription.own_max_calls(), usize::min);
         let handler = if subscription.bindings.len() > 1 { binding.limit.clone() } else { None };
         let calls = carryover.call_limit_of(&binding.handler_name(), max);
         Self { subscription: of_subscription, calls, handler }
@@ -133,13 +137,13 @@ impl BindingLimits {
         if let (Some(limit), None) = (&self.handler, &slot.handler) {
             slot.handler = limit.try_acquire();
             if slot.handler.is_none() {
-                slot.shared = None; // the handler's limit comes before the tenant's
+                slot.shared.clear(); // the handler's limit comes before the tenant's
                 slot.handler = Some(Box::pin(limit.acquire()).await);
             }
         }
 
-        if slot.shared.is_none() {
-            slot.shared = Some(Box::pin(self.subscription.acquire_shared()).await);
+        if slot.shared.len() < self.subscription.shared.len() {
+            slot.shared = Box::pin(acquire_all(&self.subscription.shared)).await;
         }
     }
 
@@ -178,8 +182,13 @@ impl Limits {
             shared.insert(0, limit.clone());
         }
 
+        let batch = subscription.settings.batch;
+        let max_messages =
+            max_calls.map(|calls| calls.saturating_mul(batch.map_or(1, |it| it.size)));
         Self {
-            concurrency: max_calls.fold(subscription.settings.concurrency, usize::min).max(1),
+            concurrency: max_messages.fold(subscription.settings.concurrency, usize::min).max(1),
+            max_concurrency: subscription.settings.concurrency,
+            batch,
             shared,
             rate_limiters: subscription.rate_limiters.clone(),
             memory: ReceivedMessages::new(&subscription.message_memory),
@@ -201,15 +210,30 @@ impl Limits {
         self.messages_without_call.load(Relaxed) < MIN_MESSAGES_WITHOUT_CALL
     }
 
-    /// The maximum number of concurrent calls, apart from the shared limits.
+    /// The maximum number of messages in progress, apart from the shared limits.
     pub(crate) fn concurrency(&self) -> usize {
         self.concurrency
+    }
+
+    /// The maximum number of messages in progress.
+    pub(crate) fn max_messages(&self) -> usize {
+        self.reserved().iter().map(|limit| limit.max()).fold(self.concurrency, usize::min)
     }
 
     /// The maximum number of concurrent calls.
     pub(crate) fn max_calls(&self) -> usize {
         let shared = self.shared.iter().map(|limit| limit.max());
-        shared.fold(self.concurrency, usize::min)
+        shared.fold(self.own_max_calls().min(self.concurrency), usize::min)
+    }
+
+    /// The maximum number of concurrent calls that the subscription's own settings allow.
+    fn own_max_calls(&self) -> usize {
+        self.batch.map_or(self.max_concurrency, |batch| batch.max_calls(self.max_concurrency))
+    }
+
+    /// The number of messages that this many calls can take.
+    pub(crate) fn messages_in(&self, calls: usize) -> usize {
+        calls.saturating_mul(self.batch.map_or(1, |batch| batch.size))
     }
 
     /// The number of calls that the rate limits let start within this time.
@@ -242,30 +266,39 @@ impl Limits {
         self.rate_limiters.iter().for_each(|limiter| limiter.remove_received());
     }
 
-    pub(crate) fn try_acquire_shared(&self) -> Option<Vec<OwnedSemaphorePermit>> {
-        self.shared.iter().map(|limit| limit.try_acquire()).collect()
+    /// The shared limits that a receive reserves for each message.
+    fn reserved(&self) -> &[Arc<SharedLimit>] {
+        if self.batch.is_some() { &[] } else { &self.shared }
     }
 
-    pub(crate) async fn acquire_shared(&self) -> Vec<OwnedSemaphorePermit> {
-        let mut permits = Vec::with_capacity(self.shared.len());
-        for limit in &self.shared {
-            permits.push(limit.acquire().await);
-        }
-        permits
+    pub(crate) fn try_reserve_shared(&self) -> Option<Vec<OwnedSemaphorePermit>> {
+        self.reserved().iter().map(|limit| limit.try_acquire()).collect()
     }
 
-    /// Whether other subscriptions share some of the limits.
+    pub(crate) async fn reserve_shared(&self) -> Vec<OwnedSemaphorePermit> {
+        acquire_all(self.reserved()).await
+    }
+
+    /// Whether a receive reserves limits that other subscriptions share.
     pub(crate) fn are_shared(&self) -> bool {
-        !self.shared.is_empty()
+        !self.reserved().is_empty()
     }
 
-    /// Whether someone waits for a shared limit.
+    /// Whether someone waits for such a limit.
     pub(crate) fn are_wanted(&self) -> bool {
-        self.shared.iter().any(|limit| limit.is_wanted())
+        self.reserved().iter().any(|limit| limit.is_wanted())
     }
 
-    /// Waits until someone waits for a shared limit. There must be one.
+    /// Waits until someone waits for such a limit. There must be one.
     pub(crate) async fn wait_until_wanted(&self) {
-        select_all(self.shared.iter().map(|limit| Box::pin(limit.wanted()))).await;
+        select_all(self.reserved().iter().map(|limit| Box::pin(limit.wanted()))).await;
     }
+}
+
+async fn acquire_all(limits: &[Arc<SharedLimit>]) -> Vec<OwnedSemaphorePermit> {
+    let mut permits = Vec::with_capacity(limits.len());
+    for limit in limits {
+        permits.push(limit.acquire().await);
+    }
+    permits
 }

@@ -6,7 +6,7 @@ use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::PublishedMessage;
 
 /// The maximum size of all messages of one call.
-pub(super) const MAX_BYTES: usize = 10 << 20;
+pub(crate) const MAX_BYTES: usize = 10 << 20;
 
 /// A handler's message, exactly as it will be published.
 #[derive(Debug, Clone, PartialEq, Eq)]

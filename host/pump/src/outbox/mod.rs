@@ -17,8 +17,7 @@ use sha2::{Digest, Sha256};
 
 pub use self::headers::is_host_metadata;
 pub use self::message::AddressedMessage;
-use self::message::MAX_BYTES;
-pub(crate) use self::stored::encode;
+pub(crate) use self::message::MAX_BYTES;
 
 const MAX_MESSAGES: usize = 1_000;
 /// Counted for each header, because empty ones need memory too.
@@ -29,7 +28,7 @@ const MAX_NAME_BYTES: usize = 100;
 /// The destinations of `grants.publish`, by name.
 pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 
-/// The outbox of one call. It checks and completes each message, but publishes nothing.
+/// The outbox of one message in one call. It checks and completes each message, but publishes nothing.
 pub struct CallOutbox {
     incoming: Arc<Message>,
     /// The hash state after the input that all identities of this call share.
@@ -105,7 +104,7 @@ impl CallOutbox {
     }
 
     /// Makes the messages continue this context instead of the incoming one.
-    pub(crate) fn set_trace(&self, context: TraceContext) {
+    pub fn set_trace(&self, context: TraceContext) {
         self.trace.get_or_init(|| context);
     }
 
@@ -115,6 +114,16 @@ impl CallOutbox {
             Some(memory) => memory.wait_until_needed().await,
             None => std::future::pending().await,
         }
+    }
+
+    /// The size of all messages that were added, in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.contents.lock().bytes
+    }
+
+    /// The messages in the format of a mark.
+    pub(crate) fn encode(&self) -> Bytes {
+        stored::encode(&self.contents.lock().messages)
     }
 
     /// Removes the messages, and returns them in the handler's order.

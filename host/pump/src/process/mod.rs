@@ -8,6 +8,7 @@
 mod reject;
 pub(crate) mod schedule;
 
+use std::slice;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -20,13 +21,13 @@ use tokio::time::sleep;
 
 use self::reject::Rejected;
 use self::schedule::Schedule;
-use crate::batching::ExpectedSettlement;
 use crate::binding::{Attempt, Binding};
 use crate::context::Context;
 use crate::incoming::Incoming;
 use crate::lanes::{Place, Unfinished};
 use crate::leases::LeasedDelivery;
 use crate::limits::Slot;
+use crate::linger::ExpectedSettlement;
 use crate::record::Recorder;
 use crate::record::attempt::AttemptRecord;
 use crate::record::log::{self, FirstTime};
@@ -49,8 +50,7 @@ const REMOVAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots: Vec<Slot>) {
     // A settlement waits briefly for others that are expected soon, so that they can share one
     // request to the broker. So announce all of them before any task starts.
-    let expected: Vec<_> =
-        deliveries.iter().map(|_| context.batching.expect_settlement()).collect();
+    let expected: Vec<_> = deliveries.iter().map(|_| context.linger.expect_settlement()).collect();
 
     let counted = context.limits.memory.add(&deliveries);
     let guards = expected.into_iter().zip(counted);
@@ -58,7 +58,7 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
     for ((delivery, slot), guards) in deliveries.into_iter().zip(slots).zip(guards) {
         // Join the queue of its ordering key (its *lane*) now, because tasks start in any order.
         let place = context.enter_lane(&delivery.message);
-        let leased = context.leases.insert(delivery);
+        let leased = Arc::new(context.leases.insert(delivery));
 
         // Boxed, because spawning would copy the large future several times.
         context.tasks.spawn(Box::pin(run_task(context.clone(), leased, place, slot, guards)));
@@ -68,13 +68,13 @@ pub(crate) fn dispatch(context: &Arc<Context>, deliveries: Vec<Delivery>, slots:
 /// The task of one message. It has a `place` in a lane if its source keeps the order of its key.
 async fn run_task(
     context: Arc<Context>,
-    leased: LeasedDelivery,
+    leased: Arc<LeasedDelivery>,
     place: Option<Place>,
     mut slot: Slot,
     (expected_settlement, _memory): (ExpectedSettlement, CountedBytes),
 ) {
     let _in_progress = context.progress.begin(leased.message(), context.now());
-    let recall = Recall::new(context.name(), &context.signals, Some(&leased));
+    let recall = Recall::new(context.name(), &context.signals, slice::from_ref(&leased));
     let mut waiter = Waiter { recall, slot: &mut slot };
 
     let incoming = Incoming::received(&context.subscription, &leased);
@@ -114,7 +114,7 @@ impl Processor<'_> {
             // also be released in their order.
             self.expected_settlement.withdraw();
             place.wait_for_turn().await;
-            self.expected_settlement = self.context.batching.expect_settlement();
+            self.expected_settlement = self.context.linger.expect_settlement();
         }
 
         // If an earlier message may come back, release this one too, to keep their order.
@@ -194,7 +194,7 @@ impl Processor<'_> {
         if let Ok(decision) = binding.handle(attempt).await {
             let waited =
                 attempt.record.call.as_ref().map_or(Duration::ZERO, |call| call.report.waited);
-            self.context.batching.record_message(self.context.now().since(began), waited);
+            self.context.linger.record_message(self.context.now().since(began), waited);
             return decision;
         }
 

@@ -91,9 +91,9 @@ impl Capacity {
         let allowed = self.limits().wait_for_rate().await;
 
         let shared = if self.is_connecting() && self.extends_lease {
-            self.limits().try_acquire_shared()
+            self.limits().try_reserve_shared().unwrap_or_default()
         } else {
-            Some(self.limits().acquire_shared().await)
+            self.limits().reserve_shared().await
         };
 
         let mut slots = vec![Slot::new(own, shared)];
@@ -108,8 +108,8 @@ impl Capacity {
         !self.context.health.is_connected()
     }
 
-    /// Waits for *room*: the number of further calls that the sandbox can run for this tenant
-    /// without making them queue. Unlike a slot, room can't be reserved. So if it is limited, this
+    /// Waits for *room*: the number of further messages whose calls the sandbox can run for this
+    /// tenant without making them queue. Unlike a slot, room can't be reserved. So if it is limited, this
     /// function also returns a lock that keeps other receives from counting on the same room.
     async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
         if self.handler_room().await.is_none() || !self.limits().messages_need_calls() {
@@ -119,7 +119,7 @@ impl Capacity {
         let lock = self.room_lock.clone().lock_owned().await;
         sleep(DISPATCH_DELAY).await;
         let room = self.handler_room().await;
-        (room.map_or(usize::MAX, NonZeroUsize::get), Some(lock))
+        (room.map_or(usize::MAX, |calls| self.limits().messages_in(calls.get())), Some(lock))
     }
 
     /// The smallest room that any of the handlers reports. `None` means that there is no limit.
@@ -145,16 +145,16 @@ impl Capacity {
             self.add_free(slots, max);
         }
 
-        let batching = &self.context.batching;
-        let linger = batching.max_linger();
-        if linger.is_zero() {
+        let linger = &self.context.linger;
+        let max_linger = linger.max_linger();
+        if max_linger.is_zero() {
             return;
         }
 
         // Collect no more slots than there are running messages. Those keep the processors busy until
         // the broker answers.
-        let until = Instant::now() + linger;
-        while slots.len() < max && slots.len() < batching.expected_settlements() {
+        let until = Instant::now() + max_linger;
+        while slots.len() < max && slots.len() < linger.expected_settlements() {
             let Ok(slot) = timeout_at(until, self.wait_for_slot()).await else { break };
             slots.push(slot);
             self.add_free(slots, max);
@@ -163,15 +163,15 @@ impl Capacity {
 
     async fn wait_for_slot(&self) -> Slot {
         let own = acquire(&self.own).await;
-        Slot::new(own, Some(self.limits().acquire_shared().await))
+        Slot::new(own, self.limits().reserve_shared().await)
     }
 
     fn add_free(&self, slots: &mut Vec<Slot>, max: usize) {
         while slots.len() < max
             && let Ok(own) = self.own.clone().try_acquire_owned()
-            && let Some(shared) = self.limits().try_acquire_shared()
+            && let Some(shared) = self.limits().try_reserve_shared()
         {
-            slots.push(Slot::new(own, Some(shared)));
+            slots.push(Slot::new(own, shared));
         }
     }
 

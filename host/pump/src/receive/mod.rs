@@ -68,7 +68,7 @@ impl Receiver {
 
     /// The number of concurrent receives that the current limits need.
     pub(crate) fn loops_needed(&self) -> usize {
-        self.loops_for(self.context.limits.max_calls())
+        self.loops_for(self.context.limits.max_messages())
     }
 
     /// The number of concurrent receives if a reload raises the tenant's limit far enough.
@@ -157,7 +157,7 @@ impl Receiver {
             observer.record(Event::ReceiveFailed { kind: error.label(), took });
         })?;
         limits.expect_calls(deliveries.len());
-        self.context.batching.record_receive(request.max, deliveries.len());
+        self.context.linger.record_receive(request.max, deliveries.len());
         observer.record(Event::Received { messages: deliveries.len(), took });
         health.receive_succeeded(clock.mono());
         Ok(deliveries)

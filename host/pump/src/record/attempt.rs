@@ -38,6 +38,8 @@ pub(crate) struct AttemptRecord<'a> {
     pub(crate) unfinished_call_since: Option<Mono>,
     /// The call that has led to the decision.
     pub(crate) call: Option<TimedReport>,
+    /// The number of messages in the latest call.
+    pub(crate) batch_size: usize,
     pub(crate) has_committed: bool,
     /// The size in bytes at which the host has aborted the last call, if it has.
     pub(crate) aborted_at_size: Option<u64>,
@@ -58,6 +60,7 @@ impl<'a> AttemptRecord<'a> {
             version: None,
             unfinished_call_since: None,
             call: None,
+            batch_size: 1,
             has_committed: false,
             aborted_at_size: None,
             has_unpublished_commit: false,

@@ -117,6 +117,22 @@ pub(crate) fn canary_failed(
     }
 }
 
+/// Logs why the messages of a batch run alone, if the tenant's log rate allows it.
+pub(crate) fn batch_failed(subscription: &str, size: usize, fault: &Fault, version: &dyn Version) {
+    let error = shorten(&fault.detail, MAX_TEXT_BYTES);
+    if version.may_log_fault(fault.kind, error.len()) {
+        tracing::warn!(
+            subscription,
+            batch_size = size,
+            error,
+            fault = fault.kind.label(),
+            handler = version.name(),
+            version = short_digest(version.digest()),
+            "batch failed; its messages run alone"
+        );
+    }
+}
+
 pub(crate) fn call_repeated(fault: &Fault, version: &dyn Version, span: impl Fn() -> Span) {
     if version.may_log_fault(fault.kind, fault.detail.len()) {
         let _span = span().entered();

@@ -17,7 +17,7 @@ pub(crate) mod log;
 pub(crate) mod oldest;
 pub(crate) mod removals;
 pub(crate) mod results;
-mod spans;
+pub(crate) mod spans;
 pub(crate) mod streak;
 pub(crate) mod subscription;
 pub(crate) mod tail;
@@ -29,7 +29,8 @@ use pumphouse_contract::activity::{CallRecord, DeliveryRecord};
 use pumphouse_contract::canary::CanaryFailure;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::ports::{
-    Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause, Version,
+    Action, DeliveryResult, Event, Handler, Interruption, Observer, Ordering, RetryCause,
+    SpanSubject, Version,
 };
 use pumphouse_contract::{
     CallReport, Decision, Fault, FaultKind, Message, Mono, Outcome, Rejection,
@@ -91,6 +92,7 @@ impl Recorder {
         }
 
         self.observer.record(Event::CallEnded {
+            message_id: &record.incoming.message.id,
             decision,
             fault: call.fault().map(|fault| fault.kind),
             count: record.incoming.count,
@@ -211,6 +213,11 @@ impl Recorder {
         self.retry(record, call, RetryCause::NotStarted, Duration::ZERO);
     }
 
+    /// Reports a message's part in a batch that has failed. The batch logs why.
+    pub(crate) fn retry_after_batch(&self, record: &mut AttemptRecord<'_>, call: TimedReport) {
+        self.retry(record, call, RetryCause::Batch, Duration::ZERO);
+    }
+
     fn retry(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -242,7 +249,8 @@ impl Recorder {
     /// Starts the attempt's span in the trace, unless it has already started.
     pub(crate) fn start_span(&self, record: &mut AttemptRecord<'_>) {
         let incoming = record.incoming;
-        record.span.start(self.subscription(), &self.name, incoming.message, incoming.count);
+        let subject = SpanSubject::Message(incoming.message, incoming.count);
+        record.span.start(self.subscription(), &self.name, subject);
     }
 
     /// The version that got the message, or the current one if the message didn't get that far.
@@ -344,6 +352,7 @@ impl Recorder {
 
         let call = record.call.as_ref().map(|call| CallRecord {
             took: call.took,
+            batch_size: record.batch_size,
             fault: call.fault().map(|fault| (fault.kind, fault.detail.clone())),
             output: call.report.output.clone(),
         });

@@ -1,11 +1,11 @@
-//! The span of a delivery. Without a tracer, it stays an empty pointer.
+//! The span of a delivery or a batch. Without a tracer, it stays an empty pointer.
 
 use std::sync::Arc;
 
 use pumphouse_contract::ports::{
-    ChildSpan, DeliveryResult, Operation, ProcessSpan, TracedDelivery,
+    ChildSpan, DeliveryResult, Operation, ProcessSpan, SpanSubject, TracedDelivery,
 };
-use pumphouse_contract::{Count, Decision, Message, TraceContext};
+use pumphouse_contract::{Decision, TraceContext};
 
 use crate::settings::Subscription;
 
@@ -28,8 +28,7 @@ impl DeliverySpan {
         &mut self,
         subscription: &Subscription,
         handler: &str,
-        message: &Message,
-        count: Count,
+        subject: SpanSubject<'_>,
     ) {
         let (Some(tracer), None) = (&subscription.tracer, &self.0) else { return };
 
@@ -38,8 +37,7 @@ impl DeliverySpan {
             handler,
             system: subscription.source.capabilities().system,
             source: &subscription.source_name,
-            message,
-            count,
+            subject,
         });
         self.0 = span.map(|span| Box::new(StartedSpan(span)));
     }

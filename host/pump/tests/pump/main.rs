@@ -5,7 +5,7 @@
 mod common;
 
 mod activity;
-mod batching;
+mod batches;
 mod binding;
 mod canary;
 mod capacity;
@@ -16,6 +16,7 @@ mod health;
 mod holding;
 mod lease_table;
 mod leases;
+mod linger;
 mod never_lost;
 mod pausing;
 mod pump;

@@ -177,12 +177,12 @@ impl Proposal {
         let (activator, mut after) = (&self.handler.activator, self.before.clone());
         self.request.apply(&mut after, Timestamp(0))?;
 
-        match activator.check_start(version, &after.settings).await {
+        match activator.check_restart(version, &after.settings).await {
             // The missing values may be those that the tenant is setting.
             Ok(()) | Err(ComponentError::MissingGrants(_)) => Ok(()),
             Err(error @ ComponentError::NotStarted(_)) => {
                 // If it doesn't start now either, the change may be the first step of a repair.
-                match activator.check_start(version, &self.before.settings).await {
+                match activator.check_restart(version, &self.before.settings).await {
                     Err(ComponentError::NotStarted(_)) => Ok(()),
                     _ => Err(DeploymentError::SettingRefused(error.to_string())),
                 }
@@ -199,15 +199,26 @@ impl Proposal {
     }
 }
 
+const TAKES_NO_BATCHES: &str = "this version takes no batches, so each batch fails, and its \
+    messages run alone; remove `batch` from the subscription";
+
 /// A warning, unless the version that a rollback has activated starts.
 async fn check_rollback(
     handler: &ManagedHandler,
     version: &PreparedVersion,
     settings: &Settings,
 ) -> Option<String> {
-    match timeout(ROLLBACK_CHECK_TIMEOUT, handler.activator.check_start(version, settings)).await {
-        Ok(Ok(())) => None,
-        Ok(Err(error)) => Some(format!("its messages wait for now, because the component {error}")),
+    let activator = &handler.activator;
+    let check = async {
+        let error = activator.check_start(version, settings).await.err()?;
+        if activator.needs_batches() && activator.check_restart(version, settings).await.is_ok() {
+            return Some(TAKES_NO_BATCHES.to_owned());
+        }
+        Some(format!("its messages wait for now, because the component {error}"))
+    };
+
+    match timeout(ROLLBACK_CHECK_TIMEOUT, check).await {
+        Ok(warning) => warning,
         Err(_) => Some(format!(
             "the component hasn't started within {} s; `pumphouse status` shows whether it handles messages",
             ROLLBACK_CHECK_TIMEOUT.as_secs()

@@ -20,7 +20,7 @@ use futures_util::future::{Either, select};
 use parking_lot::Mutex;
 use pumphouse_config::HandlerConfig;
 use pumphouse_contract::ports::Version;
-use pumphouse_sandbox::{ComponentError, LoadedHandler, LoadedVersion, PreparedVersion};
+use pumphouse_sandbox::{ComponentError, Grants, LoadedHandler, LoadedVersion, PreparedVersion};
 use pumphouse_store::versions::{Permissions, Settings};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -178,7 +178,10 @@ impl Activator {
         // outage would leave them on different versions.
         if self.runs_file() || self.loaded.current().is_none() {
             let settings = self.settings_of_new(&version, &purpose, &self.data())?;
-            self.check_start(&version, &settings).await?;
+            match code {
+                Code::File(_) => self.check_start(&version, &settings).await?,
+                _ => self.check_restart(&version, &settings).await?,
+            }
         }
         self.activate(&mut self.values.lock(), Some((version, purpose)))?;
 
@@ -211,9 +214,22 @@ impl Activator {
         version: &PreparedVersion,
         settings: &Settings,
     ) -> Result<()> {
+        self.loaded.check_start(version, self.grants_with(settings)).await
+    }
+
+    /// The same for a version that was accepted earlier, and needn't take batches.
+    pub(crate) async fn check_restart(
+        &self,
+        version: &PreparedVersion,
+        settings: &Settings,
+    ) -> Result<()> {
+        self.loaded.check_restart(version, self.grants_with(settings)).await
+    }
+
+    /// The current secrets and grants, with these settings.
+    fn grants_with(&self, settings: &Settings) -> Grants {
         let grants = self.values.lock().operator.to_grants(&self.config);
-        let grants = add_tenant_values(grants, &self.config, settings, &self.data());
-        self.loaded.check_start(version, grants).await
+        add_tenant_values(grants, &self.config, settings, &self.data())
     }
 
     /// Gives later calls this version, its settings and the latest secrets, in one step. Without a
@@ -339,6 +355,10 @@ impl Activator {
         };
         let (settings, config) = (values.settings.clone(), Arc::new(self.config.clone()));
         Some(Predecessor { version, settings, config })
+    }
+
+    pub(crate) fn needs_batches(&self) -> bool {
+        self.config.needs_batches
     }
 
     fn runs_file(&self) -> bool {

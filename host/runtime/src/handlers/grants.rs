@@ -170,6 +170,7 @@ pub(super) fn spec_with(handler: &HandlerConfig, grants: Grants) -> HandlerSpec 
         limits: handler.limits,
         grants,
         lambda_trigger: handler.lambda_trigger,
+        needs_batches: handler.needs_batches,
         instances: handler
             .reuse_instances
             .map(|reuse| if reuse { InstancePolicy::Reused } else { InstancePolicy::Fresh }),

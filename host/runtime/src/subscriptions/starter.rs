@@ -425,6 +425,7 @@ impl Starter {
         let subscription = &self.state.config;
         Settings {
             concurrency: subscription.concurrency,
+            batch: subscription.batch,
             policy: subscription.policy.clone(),
             reads_dead_letters: subscription.reads_dead_letters,
             lease: subscription.lease(&self.active.config.handlers),

@@ -6,13 +6,14 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, Database, DatabaseGrant, DatabaseUnavailable, Databases, Mark,
+    Begun, BegunBatch, BoxFuture, Database, DatabaseGrant, DatabaseUnavailable, Databases, Mark,
 };
 use pumphouse_runtime::{Brokers, Builder, EmbeddedBroker, Host};
 use pumphouse_test_support::eventually;
 use tempfile::TempDir;
 
 const GRANT: &str = "database.url.file = 'url'";
+const NO_MESSAGES: &str = "these tests send no messages";
 
 /// Remembers the pools that it has opened. A pool works if its URL can be read.
 #[derive(Default)]
@@ -41,9 +42,11 @@ struct Pool(DatabaseGrant);
 
 impl Database for Pool {
     fn begin(&self, _: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
-        Box::pin(async {
-            Err(DatabaseUnavailable::Other("these tests send no messages".to_owned()))
-        })
+        Box::pin(async { Err(DatabaseUnavailable::Other(NO_MESSAGES.to_owned())) })
+    }
+
+    fn begin_batch(&self, _: Vec<Mark>) -> BoxFuture<'_, Result<BegunBatch, DatabaseUnavailable>> {
+        Box::pin(async { Err(DatabaseUnavailable::Other(NO_MESSAGES.to_owned())) })
     }
 
     fn check(&self, _: bool) -> BoxFuture<'_, Result<(), DatabaseUnavailable>> {

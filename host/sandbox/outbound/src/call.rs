@@ -16,8 +16,8 @@ use crate::traffic::Traffic;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
-/// Maximum number of requests of one call that are sent or wait for their response's headers.
-/// Further requests wait.
+/// Maximum number of requests that are sent or wait for their response's headers, for each message
+/// of a call. Further requests wait.
 const MAX_PENDING_REQUESTS: usize = 16;
 
 pub(crate) struct Call {
@@ -40,13 +40,14 @@ impl Call {
         requests: Arc<OpenRequests>,
         trace: CallTrace,
         deadline: Instant,
+        messages: usize,
         log: Arc<dyn RequestLog>,
     ) -> Self {
         Self {
             client,
             requests,
             deadline,
-            pending_requests: Semaphore::new(MAX_PENDING_REQUESTS),
+            pending_requests: Semaphore::new(MAX_PENDING_REQUESTS * messages),
             traffic: Arc::default(),
             trace,
             log,

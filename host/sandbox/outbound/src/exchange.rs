@@ -160,8 +160,8 @@ impl Exchange<'_> {
         let (mut head, mut source) = request.into_parts();
         let body =
             RequestBody::read(&head.method, &mut head.headers, &mut source, &call.traffic).await?;
-        if let Some((response, change)) = receipt_handles::answer(&head.headers, body.start()) {
-            call.message_requests.lock().add(change);
+        if let Some((response, changes)) = receipt_handles::answer(&head.headers, body.start()) {
+            call.message_requests.lock().add(changes);
             return Ok(without_connection(response.map(|body| count_bytes(&call.requests, body))));
         }
         if let Some(mock) = &call.client.mock {

@@ -53,7 +53,7 @@
 //! let deadline = Instant::now() + Duration::from_secs(30);
 //! let trace = CallTrace::default();
 //! let (client, requests) = (client.into(), OpenRequests::default().into());
-//! let call = HttpState::new(client, requests, trace, deadline, Arc::new(()));
+//! let call = HttpState::new(client, requests, trace, deadline, 1, Arc::new(()));
 //!
 //! let url = "https://api.example.com/prices".to_owned();
 //! let request = FetchRequest { method: "GET".into(), url, headers: Vec::new(), body: Vec::new() };

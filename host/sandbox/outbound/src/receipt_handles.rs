@@ -3,12 +3,13 @@
 //! Such a request never reaches SQS, because only the call's outcome settles a message. A request
 //! that this module doesn't recognize is safe too: SQS refuses the host's receipt handles.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::Response;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
-use pumphouse_contract::lambda::RECEIPT_HANDLE_PREFIX;
+use pumphouse_contract::lambda::position_in_receipt_handle;
 use pumphouse_contract::{Fault, Outcome};
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ const MAX_VISIBILITY_SECONDS: u64 = 12 * 60 * 60;
 const DELETION_IGNORED: &str =
     "; the function had deleted its message, but only returning removes it";
 
-/// One request about the call's own message.
+/// One request about one of the call's own messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Change {
     Delete,
@@ -43,30 +44,42 @@ impl Change {
     }
 }
 
-/// What a call has asked SQS to do with its own message.
-#[derive(Debug, Clone, Copy, Default)]
+/// The changes in one request, each with the position of its message in the call's batch.
+type Changes = Vec<(usize, Change)>;
+
+/// What a call has asked SQS to do with its own messages, by their positions in its batch.
+#[derive(Debug, Default)]
 pub struct MessageRequests {
-    visibility: Option<Duration>,
-    is_deleted: bool,
+    visibilities: BTreeMap<usize, Duration>,
+    has_deleted: bool,
 }
 
 impl MessageRequests {
-    pub(crate) fn add(&mut self, change: Change) {
-        match change {
-            Change::Delete => self.is_deleted = true,
-            Change::Visibility(timeout) => self.visibility = Some(timeout),
+    pub(crate) fn add(&mut self, changes: Changes) {
+        for (position, change) in changes {
+            match change {
+                Change::Delete => self.has_deleted = true,
+                Change::Visibility(timeout) => _ = self.visibilities.insert(position, timeout),
+            }
         }
     }
 
-    /// Makes the last visibility timeout the delay of the message's retry. Explains why a deleted
+    /// Makes a message's last visibility timeout the delay of its retry. Explains why a deleted
     /// message returns.
-    pub fn apply_to(self, result: &mut Result<Outcome, Fault>) {
+    pub fn apply_to(self, result: &mut Result<Vec<Outcome>, Fault>) {
+        let visibility = |position| self.visibilities.get(&position).copied();
         match result {
-            Ok(Outcome::Defer(delay)) => *delay = delay.or(self.visibility),
-            Ok(Outcome::Ack | Outcome::Reject(_)) => {}
+            Ok(outcomes) => {
+                for (position, outcome) in outcomes.iter_mut().enumerate() {
+                    if let Outcome::Defer(delay) = outcome {
+                        *delay = delay.or(visibility(position));
+                    }
+                }
+            }
+            // A fault decides only about a message that ran alone.
             Err(fault) => {
-                fault.retry_delay = self.visibility;
-                if self.is_deleted {
+                fault.retry_delay = visibility(0);
+                if self.has_deleted {
                     fault.detail.push_str(DELETION_IGNORED);
                 }
             }
@@ -75,12 +88,12 @@ impl MessageRequests {
 }
 
 /// Returns `None` unless this is a request to SQS whose receipt handles are all from the host.
-pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<(Response<Bytes>, Change)> {
+pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<(Response<Bytes>, Changes)> {
     if body.len() > MAX_BODY_BYTES {
         return None;
     }
 
-    let (content_type, (text, change)) = if let Some(target) = headers.get("x-amz-target") {
+    let (content_type, (text, changes)) = if let Some(target) = headers.get("x-amz-target") {
         let action = target.to_str().ok()?.strip_prefix("AmazonSQS.")?;
         ("application/x-amz-json-1.0", answer_json(action, body)?)
     } else if headers.get(AUTHORIZATION)?.to_str().ok()?.contains("/sqs/aws4_request") {
@@ -91,54 +104,53 @@ pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<(Response<Bytes
 
     let mut response = Response::new(text.into());
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    Some((response, change))
+    Some((response, changes))
 }
 
-fn answer_json(action: &str, body: &[u8]) -> Option<(String, Change)> {
+fn answer_json(action: &str, body: &[u8]) -> Option<(String, Changes)> {
     // Saves parsing the requests of other actions.
     Change::parse(action, None)?;
 
     let request: Value = serde_json::from_slice(body).ok()?;
     let change_in = |entry: &Value| {
-        Change::parse(action, entry.get("VisibilityTimeout").map(Value::to_string).as_deref())
+        let timeout = entry.get("VisibilityTimeout").map(Value::to_string);
+        parse_entry(action, entry.get("ReceiptHandle")?.as_str()?, timeout.as_deref())
     };
     let Some(entries) = request.get("Entries").and_then(Value::as_array) else {
-        let change = change_in(&request)?;
-        return are_from_host(&[handle_in(&request)]).then(|| ("{}".to_owned(), change));
+        return Some(("{}".to_owned(), vec![change_in(&request)?]));
     };
 
-    let change = change_in(entries.last()?)?;
-    let handles: Vec<_> = entries.iter().map(handle_in).collect();
+    let changes = all_or_none(entries.iter().map(change_in))?;
     let successful: Vec<_> = entries.iter().map(|entry| json!({ "Id": entry.get("Id") })).collect();
-    are_from_host(&handles)
-        .then(|| (json!({ "Successful": successful, "Failed": [] }).to_string(), change))
+    Some((json!({ "Successful": successful, "Failed": [] }).to_string(), changes))
 }
 
-fn handle_in(entry: &Value) -> &str {
-    entry.get("ReceiptHandle").and_then(Value::as_str).unwrap_or_default()
-}
+/// SDKs from before November 2023 send a form, and expect XML. The fields of an entry share a prefix,
+/// such as `DeleteMessageBatchRequestEntry.1.`. Actions, ids, numbers and the parts of a handle that
+/// we read have no characters that need decoding.
+fn answer_query(form: &str) -> Option<(String, Changes)> {
+    let fields: BTreeMap<_, _> = form.split('&').filter_map(|it| it.split_once('=')).collect();
+    let action = *fields.get("Action")?;
+    let ending_with = |name: &'static str| {
+        fields.iter().filter_map(move |(key, value)| Some((key.strip_suffix(name)?, *value)))
+    };
 
-/// SDKs from before November 2023 send a form, and expect XML.
-fn answer_query(form: &str) -> Option<(String, Change)> {
-    let action = *values_in(form, "Action").first()?;
-    let change = Change::parse(action, values_in(form, "VisibilityTimeout").pop())?;
-    if !are_from_host(&values_in(form, "ReceiptHandle")) {
-        return None;
-    }
+    let changes = all_or_none(ending_with("ReceiptHandle").map(|(prefix, handle)| {
+        let timeout = fields.get(format!("{prefix}VisibilityTimeout").as_str());
+        parse_entry(action, handle, timeout.copied())
+    }))?;
 
-    let entry = |id| format!("<{action}ResultEntry><Id>{id}</Id></{action}ResultEntry>");
-    let entries: String = values_in(form, "Id").into_iter().map(entry).collect();
+    let entry = |(_, id)| format!("<{action}ResultEntry><Id>{id}</Id></{action}ResultEntry>");
+    let entries: String = ending_with(".Id").map(entry).collect();
     let result = format!("<{action}Result>{entries}</{action}Result>");
-    Some((format!("<{action}Response>{result}</{action}Response>"), change))
+    Some((format!("<{action}Response>{result}</{action}Response>"), changes))
 }
 
-/// The values of `name`, also in entries such as `DeleteMessageBatchRequestEntry.1.Id`. Actions,
-/// ids, numbers and the prefix of handles have no characters that need decoding.
-fn values_in<'a>(form: &'a str, name: &str) -> Vec<&'a str> {
-    let fields = form.split('&').filter_map(|field| field.split_once('='));
-    fields.filter(|(key, _)| key.rsplit('.').next() == Some(name)).map(|(_, value)| value).collect()
+fn parse_entry(action: &str, handle: &str, timeout: Option<&str>) -> Option<(usize, Change)> {
+    Some((position_in_receipt_handle(handle)?, Change::parse(action, timeout)?))
 }
 
-fn are_from_host(handles: &[&str]) -> bool {
-    !handles.is_empty() && handles.iter().all(|handle| handle.starts_with(RECEIPT_HANDLE_PREFIX))
+/// `None` if there are no entries, or if one isn't about a message of the call.
+fn all_or_none(entries: impl Iterator<Item = Option<(usize, Change)>>) -> Option<Changes> {
+    entries.collect::<Option<Changes>>().filter(|changes| !changes.is_empty())
 }

@@ -55,17 +55,19 @@ pub struct HttpState {
 }
 
 impl HttpState {
-    /// Requests belong to `trace`, and are reported to `log`. `deadline` is the call's.
+    /// Requests belong to `trace`, and are reported to `log`. `deadline` and the number of
+    /// `messages` are the call's.
     pub fn new(
         client: Arc<HttpClient>,
         requests: Arc<OpenRequests>,
         trace: CallTrace,
         deadline: Instant,
+        messages: usize,
         log: Arc<dyn RequestLog>,
     ) -> Self {
         let mut ctx = WasiHttpCtx::new();
         ctx.set_field_size_limit(errors::MAX_HEADER_BYTES);
-        let call = Call::new(client, requests, trace, deadline.into(), log);
+        let call = Call::new(client, requests, trace, deadline.into(), messages, log);
         Self { ctx, hooks: Hooks { call: Arc::new(call) }, host_calls: 0 }
     }
 
@@ -100,9 +102,9 @@ impl HttpState {
         self.hooks.call.traffic.sent()
     }
 
-    /// What the call has asked SQS to do with its own message.
-    pub fn message_requests(&self) -> MessageRequests {
-        *self.hooks.call.message_requests.lock()
+    /// What the call has asked SQS to do with its own messages.
+    pub fn take_message_requests(&self) -> MessageRequests {
+        std::mem::take(&mut self.hooks.call.message_requests.lock())
     }
 
     /// The bytes that this call's requests have received.

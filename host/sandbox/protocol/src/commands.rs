@@ -117,8 +117,8 @@ pub struct CallData {
     pub instance: Option<Id>,
     /// What the call does with its instance.
     pub purpose: Purpose,
-    /// The message and its delivery.
-    pub invocation: InvocationData,
+    /// The messages and their deliveries. A call without a message has one that is empty.
+    pub batch: Vec<InvocationData>,
     /// Whether the worker sends a log entry for each HTTP request.
     pub logs_requests: bool,
     /// If the instance gets larger than this many bytes, it waits for a `Request::Memory`.
@@ -132,18 +132,25 @@ pub struct CallData {
 /// What a call does with its instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// Passes it a message. Keeps it only for its last call.
+    /// Passes it the batch. Keeps it only for its last call.
     HandleOnce,
-    /// Passes it a message, and keeps it for the next one if it is healthy.
+    /// Passes it the batch, and keeps it for the next one if it is healthy.
     HandleAndKeep,
     /// Only starts it. The answer `ack` means that it has started.
     CheckStart,
+    /// Like `CheckStart`, but also fails if it takes no batches.
+    CheckBatches,
     /// Lets it finish its background work, and drops it. The answer `ack` means that it has finished.
     /// It takes no longer than this.
     LastCall(Duration),
 }
 
 impl Purpose {
+    /// Whether the call only checks a version.
+    pub fn is_check(self) -> bool {
+        matches!(self, Self::CheckStart | Self::CheckBatches)
+    }
+
     /// How long the call may take, for a handler with this `limits.deadline`.
     pub fn time_limit(self, deadline: Duration) -> Duration {
         if let Self::LastCall(max_time) = self { deadline.min(max_time) } else { deadline }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use pumphouse_contract::batch::MAX_BATCH_SIZE;
 use pumphouse_contract::isolation::{ConfinementPart, MissingPart};
 use pumphouse_contract::ports::{GoogleTokenKind, Parameter};
 use pumphouse_contract::{CallUsage, FaultKind, MissingGrant, Outcome};
@@ -94,11 +95,13 @@ pub enum Event {
 /// cancelled, or lacks the outbox, database or trace that the request needs.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Adds a message to the call's outbox, which checks the destination and limits the number and
-    /// size of messages. The host sends them only if the call acknowledges.
+    /// Adds a message to one of the call's outboxes, which checks the destination and limits the
+    /// number and size of messages. The host sends them only if their cause is acknowledged.
     Publish {
         /// The call whose outbox gets the message.
         call: Id,
+        /// The position of the incoming message in the call's batch. Each has an outbox.
+        cause: usize,
         /// A name that the handler was granted.
         destination: String,
         /// The message to send.
@@ -223,8 +226,9 @@ pub enum SpanResult {
 /// How a call ended, according to its worker.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Answer {
-    /// The handler's outcome, or its fault. The supervisor can't verify either.
-    pub result: Result<Outcome, FaultData>,
+    /// The outcome of each message, or the handler's fault. The supervisor can't verify either. A
+    /// list of the wrong length becomes a fault.
+    pub result: Result<Bounded<Outcome, MAX_BATCH_SIZE>, FaultData>,
     /// What the call used. The supervisor caps the counts, and limits times to the call's duration.
     pub usage: CallUsage,
     /// The last lines of the guest's output. Dropped unless the handler may log.

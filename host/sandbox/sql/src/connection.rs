@@ -244,16 +244,24 @@ impl DatabaseConnection {
         Ok(reply)
     }
 
-    /// Runs a last statement, if there is one, and commits. The reset is sent with it, but its reply
-    /// is read later.
-    pub(crate) async fn commit(
+    /// Commits. The reset is sent with it, but its reply is read later.
+    pub(crate) async fn commit(&mut self) -> Result<Reply, WireError> {
+        self.execute(BEFORE_COMMIT, &[&[0]]);
+        self.send_commit().await
+    }
+
+    /// Like [`commit`](Self::commit), after the statements that `add_last` adds. Those run with the
+    /// role of the login.
+    pub(crate) async fn commit_after(
         &mut self,
-        last: Option<(HostStatement<'_>, &[&[u8]])>,
+        add_last: impl FnOnce(&mut Self),
     ) -> Result<Reply, WireError> {
-        self.execute(BEFORE_COMMIT, &[&[u8::from(last.is_some())]]);
-        if let Some((statement, values)) = last {
-            self.execute(statement, values);
-        }
+        self.execute(BEFORE_COMMIT, &[&[1]]);
+        add_last(self);
+        self.send_commit().await
+    }
+
+    async fn send_commit(&mut self) -> Result<Reply, WireError> {
         self.wire().execute_once("COMMIT", &[]);
         self.wire().end_batch();
 

@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement, StoredMark,
-    TransactionMode,
+    Begun, BegunBatch, BoxFuture, Database, DatabaseUnavailable, LockWait, Mark, RunawayStatement,
+    StoredMark, TransactionMode,
 };
 use pumphouse_contract::store::IdHash;
 use tokio::time::{Instant, sleep};
@@ -24,13 +24,49 @@ const TIMEOUTS: [&str; 2] = ["55P03", "57014"];
 
 pub(crate) struct PostgresDatabase(pub(crate) Arc<Pool>);
 
+/// What to do about a key that already has a mark.
+#[derive(Clone, Copy)]
+enum Insert {
+    /// Return that mark, or replace it if it has expired. This is for a single message.
+    OrFind,
+    /// Leave it as it is.
+    OnlyNew,
+}
+
+/// What the insertion of marks has found.
+#[derive(Default)]
+struct Found {
+    /// After [`Insert::OrFind`]: the mark that stops the message. Then the transaction has ended.
+    stored: Option<StoredMark>,
+    /// After [`Insert::OnlyNew`]: whether each mark was inserted.
+    is_new: Vec<bool>,
+}
+
 impl Database for PostgresDatabase {
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>> {
         Box::pin(async move {
-            let mark = mark.map(MarkRow::new);
-            Ok(match self.begin_with_retries(mark.as_ref()).await? {
-                (_, Some(found)) => Begun::Handled(found),
-                (pooled, None) => Begun::Open(Arc::new(PostgresTransaction::new(pooled, mark))),
+            let marks = Vec::from_iter(mark.map(MarkRow::new));
+            Ok(match self.begin_with_retries(&marks, Insert::OrFind).await? {
+                (_, Found { stored: Some(mark), .. }) => Begun::Handled(mark),
+                (pooled, _) => Begun::Open(Arc::new(PostgresTransaction::new(pooled, marks))),
+            })
+        })
+    }
+
+    fn begin_batch(
+        &self,
+        marks: Vec<Mark>,
+    ) -> BoxFuture<'_, Result<BegunBatch, DatabaseUnavailable>> {
+        Box::pin(async move {
+            let marks = Vec::from_iter(marks.into_iter().map(MarkRow::new));
+            let (pooled, Found { is_new, .. }) =
+                self.begin_with_retries(&marks, Insert::OnlyNew).await?;
+
+            let inserted = marks.into_iter().zip(&is_new).filter(|(_, is_new)| **is_new);
+            let inserted = inserted.map(|(mark, _)| mark).collect();
+            Ok(BegunBatch {
+                transaction: Arc::new(PostgresTransaction::new(pooled, inserted)),
+                is_new,
             })
         })
     }
@@ -46,7 +82,7 @@ impl Database for PostgresDatabase {
                     ttl: Duration::ZERO,
                 })
             });
-            self.begin_with_retries(mark.as_ref()).await.map(drop)
+            self.begin_with_retries(mark.as_slice(), Insert::OrFind).await.map(drop)
         })
     }
 
@@ -64,12 +100,12 @@ impl Database for PostgresDatabase {
 }
 
 impl PostgresDatabase {
-    /// Also returns the mark that stops the message, if any. Then the transaction has ended.
     async fn begin_with_retries(
         &self,
-        mark: Option<&MarkRow>,
-    ) -> Result<(PooledConnection, Option<StoredMark>), DatabaseUnavailable> {
-        if mark.is_some() && self.transactions() == TransactionMode::Manual {
+        marks: &[MarkRow],
+        insert: Insert,
+    ) -> Result<(PooledConnection, Found), DatabaseUnavailable> {
+        if !marks.is_empty() && self.transactions() == TransactionMode::Manual {
             let text = "`deduplicate` doesn't work with manual transactions";
             return Err(DatabaseUnavailable::Other(text.to_owned()));
         }
@@ -79,7 +115,7 @@ impl PostgresDatabase {
             let mut pooled = self.0.acquire().await?;
             let start = *first_attempt.get_or_insert_with(Instant::now);
             let watcher = LockWatcher::new(&pooled);
-            let error = match watcher.run(begin(&mut pooled, mark), |_| {}).await {
+            let error = match watcher.run(begin(&mut pooled, marks, insert), |_| {}).await {
                 // The session was reset, so the handler didn't cause that. A failover did.
                 Ok(_) if pooled.backend.wire.became_read_only && !pooled.backend.is_read_only => {
                     WireError::ReadOnly
@@ -121,30 +157,36 @@ impl PostgresDatabase {
 
 async fn begin(
     pooled: &mut PooledConnection,
-    mark: Option<&MarkRow>,
-) -> Result<Option<StoredMark>, WireError> {
+    marks: &[MarkRow],
+    insert: Insert,
+) -> Result<Found, WireError> {
     let cache_generation = pooled.pool.cache_generation.load(Ordering::Relaxed);
-    let Some(mark) = mark else {
+    if marks.is_empty() {
         let mode = pooled.pool.grant.transactions;
         pooled.begin(mode, cache_generation);
-        return pooled.run(MAX_REPLY_BYTES).await.map(|_| None);
-    };
+        return pooled.run(MAX_REPLY_BYTES).await.map(|_| Found::default());
+    }
 
     let deadline = pooled.pool.grant.deadline;
-    marks::with_timeout(deadline, begin_with_mark(pooled, mark, cache_generation)).await
+    marks::with_timeout(deadline, begin_with_marks(pooled, marks, insert, cache_generation)).await
 }
 
-async fn begin_with_mark(
+async fn begin_with_marks(
     pooled: &mut PooledConnection,
-    mark: &MarkRow,
+    marks: &[MarkRow],
+    insert: Insert,
     cache_generation: u64,
-) -> Result<Option<StoredMark>, WireError> {
+) -> Result<Found, WireError> {
     let statements = marks::prepare(pooled).await?;
     pooled.begin(TransactionMode::PerCall, cache_generation);
-    let found = statements.insert(pooled, mark).await?;
-    if found.is_some() {
+    let (Insert::OrFind, [mark]) = (insert, marks) else {
+        return Ok(Found { stored: None, is_new: statements.insert_new(pooled, marks).await? });
+    };
+
+    let stored = statements.insert(pooled, mark).await?;
+    if stored.is_some() {
         // Commits the mark's new `kept_until`.
-        pooled.commit(None).await?;
+        pooled.commit().await?;
     }
-    Ok(found)
+    Ok(Found { stored, is_new: Vec::new() })
 }

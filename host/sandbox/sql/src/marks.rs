@@ -7,14 +7,20 @@
 //! The prepared statements schema-qualify every name, because the server resolves their names again
 //! when the handler changes its `search_path`.
 
+use std::collections::HashSet;
+use std::error::Error;
+use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use postgres_protocol::IsNull;
+use postgres_protocol::types::{ArrayDimension, array_to_sql};
 use pumphouse_contract::ports::{Mark, StoredMark};
 use pumphouse_contract::store::IdHash;
 use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep, timeout};
+use tokio_postgres::types::Type;
 
 use crate::address::ANSWER_TIMEOUT;
 use crate::connection::DatabaseConnection;
@@ -158,19 +164,76 @@ impl MarkStatements {
         connection.run(MAX_REPLY_BYTES).await.map(drop)
     }
 
-    /// Stores the messages in the mark, and commits.
+    /// Inserts the marks whose keys have no row, and returns for each mark whether it is among them.
+    /// The marks have the same scope and `ttl`.
+    pub(crate) async fn insert_new(
+        &self,
+        connection: &mut DatabaseConnection,
+        marks: &[MarkRow],
+    ) -> Result<Vec<bool>, WireError> {
+        let Some(first) = marks.first() else { return Ok(Vec::new()) };
+        // All hosts lock the keys in the same order, so that two batches can't deadlock.
+        let mut sorted = Vec::from_iter(marks);
+        sorted.sort_unstable_by_key(|mark| &mark.key);
+        let keys = to_array(Type::TEXT.oid(), sorted.iter().map(|mark| mark.key.as_bytes()))?;
+        let ids = to_array(Type::INT8.oid(), sorted.iter().map(|mark| mark.id.0.to_be_bytes()))?;
+
+        let table = &self.table.name;
+        let text = format!(
+            "INSERT INTO {table} (scope, key, expires_at, id_hash)
+             SELECT $1::pg_catalog.text, new.key, {EXPIRY}, new.id_hash
+             FROM ROWS FROM (pg_catalog.unnest($2::pg_catalog.text[]),
+                pg_catalog.unnest($4::pg_catalog.int8[])) AS new (key, id_hash)
+             ON CONFLICT (scope, key) DO NOTHING RETURNING key"
+        );
+        let ttl = to_interval(first.ttl);
+        connection.wire().execute_once(&text, &[first.scope.as_bytes(), &keys, &ttl, &ids]);
+
+        let reply = connection.run(MAX_REPLY_BYTES).await;
+        let reply = reply.map_err(|error| self.table.advise(error))?;
+        let mut inserted = HashSet::<&[u8]>::from_iter(reply.column(0));
+        Ok(marks.iter().map(|mark| inserted.remove(mark.key.as_bytes())).collect())
+    }
+
+    /// Stores the messages in their marks, and commits.
     pub(crate) async fn commit(
         &self,
         connection: &mut DatabaseConnection,
-        mark: &MarkRow,
-        messages: &[u8],
+        marks: &[(&MarkRow, &[u8])],
     ) -> Result<Reply, WireError> {
         let [_, store] = self.all();
-        let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
-        let renews = [u8::from(mark.needs_renewal())];
-        let values = [mark.scope.as_bytes(), mark.key.as_bytes(), &ttl, &id, messages, &renews];
-        connection.commit(Some((store, &values))).await
+        let store_all = |connection: &mut DatabaseConnection| {
+            for (mark, messages) in marks {
+                let (ttl, id) = (to_interval(mark.ttl), mark.id.0.to_be_bytes());
+                let renews = [u8::from(mark.needs_renewal())];
+                let (scope, key) = (mark.scope.as_bytes(), mark.key.as_bytes());
+                connection.execute(store, &[scope, key, &ttl, &id, messages, &renews]);
+            }
+        };
+        connection.commit_after(store_all).await
     }
+}
+
+/// The binary form of an array, from those of its elements.
+fn to_array(
+    element_type: u32,
+    elements: impl ExactSizeIterator<Item = impl AsRef<[u8]>>,
+) -> io::Result<BytesMut> {
+    let len = i32::try_from(elements.len()).map_err(io::Error::other)?;
+    let mut array = BytesMut::new();
+    let dimension = ArrayDimension { len, lower_bound: 1 };
+    array_to_sql([dimension], element_type, elements, write_element, &mut array)
+        .map_err(io::Error::other)?;
+    Ok(array)
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "`array_to_sql` needs a result")]
+fn write_element(
+    element: impl AsRef<[u8]>,
+    array: &mut BytesMut,
+) -> Result<IsNull, Box<dyn Error + Send + Sync>> {
+    array.extend_from_slice(element.as_ref());
+    Ok(IsNull::No)
 }
 
 /// Reads a row that starts with `id_hash` and `messages`.
@@ -311,6 +374,6 @@ async fn delete(
     let age = to_interval(min_age());
     connection.wire().execute_once(&text, &[&age, scope.as_bytes()]);
     let deleted = connection.run(MAX_REPLY_BYTES).await?.row_count();
-    connection.commit(None).await?;
+    connection.commit().await?;
     Ok(deleted)
 }

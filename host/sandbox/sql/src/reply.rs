@@ -89,8 +89,15 @@ impl Reply {
 
     /// A value in the last row. Empty if it is `NULL` or missing.
     pub(crate) fn value(&self, column: usize) -> &[u8] {
-        let find = |row: &DataRowBody| row.ranges().nth(column).ok()??;
-        self.rows.last().and_then(|row| row.buffer().get(find(row)?)).unwrap_or_default()
+        self.column(column).next_back().unwrap_or_default()
+    }
+
+    /// The same for each row.
+    pub(crate) fn column(&self, column: usize) -> impl DoubleEndedIterator<Item = &[u8]> {
+        self.rows.iter().map(move |row| {
+            let range = row.ranges().nth(column).ok().flatten().flatten();
+            range.and_then(|range| row.buffer().get(range)).unwrap_or_default()
+        })
     }
 
     pub(crate) fn text(&self, column: usize) -> String {

@@ -1,6 +1,7 @@
 //! The transaction of one call. With manual transactions, the handler begins and ends its own on the
 //! call's connection (ADR 74).
 
+use std::iter::repeat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -33,7 +34,8 @@ const COMMIT_AFTER_FAILURE: &str =
 
 pub(crate) struct PostgresTransaction {
     mode: TransactionMode,
-    mark: Option<MarkRow>,
+    /// One for each message, if the subscription deduplicates.
+    marks: Vec<MarkRow>,
     state: Mutex<TransactionState>,
     /// Lets one statement run at a time.
     running: tokio::sync::Mutex<()>,
@@ -96,7 +98,7 @@ impl Transaction for PostgresTransaction {
         self.state.lock().lock_wait
     }
 
-    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+    fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
             // A statement that is still running has the connection, so this fails immediately.
             let pooled = self.state.lock().pooled.take();
@@ -127,10 +129,10 @@ impl Transaction for PostgresTransaction {
 }
 
 impl PostgresTransaction {
-    pub(crate) fn new(pooled: PooledConnection, mark: Option<MarkRow>) -> Self {
+    pub(crate) fn new(pooled: PooledConnection, marks: Vec<MarkRow>) -> Self {
         Self {
             mode: pooled.pool.grant.transactions,
-            mark,
+            marks,
             state: Mutex::new(TransactionState {
                 pooled: Some(pooled),
                 ..TransactionState::default()
@@ -217,29 +219,33 @@ impl PostgresTransaction {
     async fn commit_open(
         &self,
         mut pooled: PooledConnection,
-        messages: &[u8],
+        messages: &[Bytes],
     ) -> Result<(), CommitError> {
-        let reply = match (&self.mark, pooled.marks.clone()) {
-            (Some(_), _) if messages.len() > MAX_MESSAGES_BYTES => {
+        let all_messages = messages.iter().map(|it| &**it).chain(repeat(&[][..]));
+        let mut changed = Vec::from_iter(self.marks.iter().zip(all_messages));
+        changed.retain(|(mark, messages)| !messages.is_empty() || mark.needs_renewal());
+
+        let reply = match pooled.marks.clone() {
+            _ if changed.iter().any(|(_, messages)| messages.len() > MAX_MESSAGES_BYTES) => {
                 let text = "the outgoing messages need more than 32 MiB in the table of marks";
                 return Err(CommitError::Refused(text.to_owned()));
             }
-            (Some(mark), Some(statements)) if !messages.is_empty() || mark.needs_renewal() => {
-                statements.commit(&mut pooled, mark, messages).await
+            Some(statements) if !changed.is_empty() => {
+                statements.commit(&mut pooled, &changed).await
             }
             // Drivers begin a transaction even to read, and many programs never end that one. A
             // rollback would drop its `NOTIFY`.
             _ if self.is_manual() => match pooled.has_changes().await {
                 Ok(true) => return Err(CommitError::Refused(LEFT_OPEN.to_owned())),
-                Ok(false) => pooled.commit(None).await,
+                Ok(false) => pooled.commit().await,
                 Err(error) => Err(error),
             },
-            _ => pooled.commit(None).await,
+            _ => pooled.commit().await,
         };
 
         match reply {
             Ok(reply) if reply.tag == "COMMIT" => {
-                if let Some(mark) = &self.mark {
+                if let Some(mark) = self.marks.first() {
                     marks::schedule_purge(&pooled.pool, mark);
                 }
                 Ok(())

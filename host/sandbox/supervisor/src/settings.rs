@@ -184,6 +184,8 @@ pub struct HandlerSpec {
     pub instances: Option<InstancePolicy>,
     /// The event that the handler gets if it's a function for AWS Lambda.
     pub lambda_trigger: LambdaTrigger,
+    /// Whether one of its subscriptions has `batch`, so that a new version must take batches.
+    pub needs_batches: bool,
 }
 
 impl HandlerSpec {
@@ -196,6 +198,7 @@ impl HandlerSpec {
             grants: Grants::default(),
             instances: None,
             lambda_trigger: LambdaTrigger::default(),
+            needs_batches: false,
         }
     }
 

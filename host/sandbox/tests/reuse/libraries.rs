@@ -2,6 +2,7 @@
 //! ID says.
 
 mod background;
+mod batches;
 mod c;
 mod compiled;
 mod go;

@@ -272,6 +272,7 @@ async fn pump(
         settings: Settings {
             concurrency: 32,
             policy: Policy::default(),
+            batch: None,
             reads_dead_letters: false,
             lease: LeaseBudget {
                 deadline: Duration::from_secs(60),

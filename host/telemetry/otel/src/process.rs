@@ -10,13 +10,13 @@ use parking_lot::Mutex;
 use pumphouse_contract::copy::{names, shorten};
 use pumphouse_contract::names::{short_digest, tenant_of};
 use pumphouse_contract::ports::{
-    ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, TracedDelivery,
-    Tracer,
+    ChildSpan, DeliveryResult, Operation, ParentSpan, ProcessSpan, RetryCause, SpanSubject,
+    TracedDelivery, Tracer,
 };
-use pumphouse_contract::{Decision, TraceContext};
+use pumphouse_contract::{Decision, Message, TraceContext};
 
 use crate::operation::{OperationSpan, describe};
-use crate::span::{MAX_TEXT_BYTES, as_parent, context_of, link_to, set_error};
+use crate::span::{MAX_TEXT_BYTES, as_parent, context_of, link_to, set_error, to_span_context};
 
 /// The conventions for messaging are still in development.
 const SCHEMA_URL: &str = "https://opentelemetry.io/schemas/1.44.0";
@@ -41,10 +41,14 @@ struct HostTracer(SdkTracer);
 
 impl Tracer for HostTracer {
     fn start(&self, delivery: TracedDelivery<'_>) -> Option<Arc<dyn ProcessSpan>> {
-        let headers = &delivery.message.headers;
-        let creation = TraceContext::of(headers);
+        let (creation, is_redriven) = match delivery.subject {
+            SpanSubject::Message(Message { headers, .. }, _) => {
+                (TraceContext::of(headers), headers.get(names::REDRIVEN_FROM).is_some())
+            }
+            SpanSubject::Batch(_) => (None, false),
+        };
         // A redrive may come days after the original trace has ended.
-        let parent = if headers.get(names::REDRIVEN_FROM).is_some() { None } else { creation };
+        let parent = if is_redriven { None } else { creation };
 
         let mut span = SpanBuilder::from_name(format!("process {}", delivery.source))
             .with_kind(SpanKind::Consumer)
@@ -67,18 +71,27 @@ impl Tracer for HostTracer {
     }
 }
 
-fn attributes(delivery: TracedDelivery<'_>) -> [KeyValue; 8] {
-    let TracedDelivery { subscription, handler, system, source, message, count } = delivery;
-    [
+fn attributes(delivery: TracedDelivery<'_>) -> Vec<KeyValue> {
+    let TracedDelivery { subscription, handler, system, source, subject } = delivery;
+    let mut attributes = vec![
         KeyValue::new("messaging.system", system),
         KeyValue::new("messaging.operation.name", "process"),
         KeyValue::new("messaging.operation.type", "process"),
         KeyValue::new("messaging.destination.name", source.to_owned()),
         KeyValue::new("messaging.destination.subscription.name", subscription.to_owned()),
-        KeyValue::new("messaging.message.id", shorten(&message.id, MAX_TEXT_BYTES)),
-        KeyValue::new("messaging.pumphouse.delivery_count", i64::from(count.0)),
         KeyValue::new("pumphouse.handler", handler.to_owned()),
-    ]
+    ];
+    match subject {
+        SpanSubject::Message(message, count) => attributes.extend([
+            KeyValue::new("messaging.message.id", shorten(&message.id, MAX_TEXT_BYTES)),
+            KeyValue::new("messaging.pumphouse.delivery_count", i64::from(count.0)),
+        ]),
+        SpanSubject::Batch(size) => {
+            let size = i64::try_from(size).unwrap_or(i64::MAX);
+            attributes.push(KeyValue::new("messaging.batch.message_count", size));
+        }
+    }
+    attributes
 }
 
 struct Delivery {
@@ -114,9 +127,14 @@ impl ProcessSpan for Delivery {
             RetryCause::Outage => "outage",
             RetryCause::Shortage => "shortage",
             RetryCause::NotStarted => "not-started",
+            RetryCause::Batch => "batch",
         };
         let attributes = vec![KeyValue::new("pumphouse.retry.cause", cause), version(digest)];
         self.span.lock().add_event("pumphouse.retry", attributes);
+    }
+
+    fn add_link(&self, other: TraceContext) {
+        self.span.lock().add_link(to_span_context(other, false), Vec::new());
     }
 
     fn end(&self, result: DeliveryResult<'_>) {
@@ -125,19 +143,23 @@ impl ProcessSpan for Delivery {
             return;
         }
 
-        let (DeliveryResult::Called { decision, .. } | DeliveryResult::NotCalled(decision)) =
-            result;
-        if let Decision::Reject(reason, _) = decision {
+        if let DeliveryResult::Called { decision: Decision::Reject(reason, _), .. }
+        | DeliveryResult::NotCalled(Decision::Reject(reason, _)) = result
+        {
             span.set_attribute(KeyValue::new("pumphouse.reject.reason", reason.label()));
         }
-        if let DeliveryResult::Called { version: digest, .. } = result {
+        if let DeliveryResult::Called { version: digest, .. }
+        | DeliveryResult::Batch { version: digest, .. } = result
+        {
             span.set_attribute(version(digest));
         }
         if let dropped @ 1.. = self.children.dropped() {
             span.set_attribute(KeyValue::new("pumphouse.dropped_spans", dropped));
         }
 
-        span.set_attribute(KeyValue::new("pumphouse.outcome", outcome(result)));
+        if let Some(outcome) = outcome(result) {
+            span.set_attribute(KeyValue::new("pumphouse.outcome", outcome));
+        }
         if let Some(kind) = error_type(result) {
             set_error(&mut span, kind.to_owned());
         }
@@ -145,17 +167,18 @@ impl ProcessSpan for Delivery {
     }
 }
 
-/// The same values as in the metrics.
-fn outcome(result: DeliveryResult<'_>) -> &'static str {
-    use DeliveryResult::{Called, NotCalled};
+/// The same values as in the metrics. A batch has none.
+fn outcome(result: DeliveryResult<'_>) -> Option<&'static str> {
+    use DeliveryResult::{Batch, Called, NotCalled};
 
-    match result {
+    Some(match result {
         Called { decision: Decision::Ack, .. } => "ack",
         Called { decision: Decision::Release { .. }, .. } => "defer",
         Called { decision: Decision::Reject(..), .. } | NotCalled(Decision::Reject(..)) => "reject",
         NotCalled(Decision::Ack) => "duplicate",
         NotCalled(Decision::Release { .. }) => "released",
-    }
+        Batch { .. } => return None,
+    })
 }
 
 fn error_type(result: DeliveryResult<'_>) -> Option<&'static str> {
@@ -163,6 +186,7 @@ fn error_type(result: DeliveryResult<'_>) -> Option<&'static str> {
         DeliveryResult::Called { decision, fault, .. } => (decision, fault),
         DeliveryResult::NotCalled(Decision::Release { .. }) => return Some("aborted"),
         DeliveryResult::NotCalled(decision) => (decision, None),
+        DeliveryResult::Batch { fault, .. } => return fault.map(|kind| kind.label()),
     };
     match fault {
         Some(kind) => Some(kind.label()),

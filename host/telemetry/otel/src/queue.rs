@@ -134,7 +134,7 @@ fn tenant_of(span: &SpanData) -> StringValue {
 #[cfg(test)]
 mod tests {
     use opentelemetry_sdk::trace::SdkTracerProvider;
-    use pumphouse_contract::ports::{DeliveryResult, TracedDelivery};
+    use pumphouse_contract::ports::{DeliveryResult, SpanSubject, TracedDelivery};
     use pumphouse_contract::{Count, Decision, Message};
 
     use super::*;
@@ -165,8 +165,7 @@ mod tests {
                 handler,
                 system: "",
                 source: "",
-                message,
-                count,
+                subject: SpanSubject::Message(message, count),
             };
             for _ in 0..times {
                 tracer.start(delivery).unwrap().end(DeliveryResult::NotCalled(&Decision::Ack));

@@ -34,7 +34,7 @@ pub(crate) fn as_parent(context: Option<TraceContext>, is_remote: bool) -> Conte
     })
 }
 
-fn to_span_context(context: TraceContext, is_remote: bool) -> SpanContext {
+pub(crate) fn to_span_context(context: TraceContext, is_remote: bool) -> SpanContext {
     let TraceContext { trace_id, parent_id, sampled } = context;
     let flags = TraceFlags::default().with_sampled(sampled);
     SpanContext::new(trace_id.into(), parent_id.into(), flags, is_remote, TraceState::NONE)

@@ -57,6 +57,12 @@ pub(super) static MEMORY: Buckets = Buckets {
 pub(super) static COUNTS: Buckets =
     Buckets { bounds: &[0.0, 1.0, 2.0, 3.0, 4.0, 5.0, 10.0, 20.0, 50.0, 100.0], divisor: 1.0 };
 
+/// For numbers of messages in a call.
+pub(super) static BATCH_SIZES: Buckets = Buckets {
+    bounds: &[1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 500.0, 1000.0],
+    divisor: 1.0,
+};
+
 /// Clones record to the same histogram.
 #[derive(Debug, Clone)]
 pub(super) struct Histogram(Arc<Inner>);

@@ -20,7 +20,14 @@ const TOOK: Duration = Duration::from_millis(3);
 
 fn call(fault: Option<FaultKind>) -> Event<'static> {
     let usage = CallUsage::default();
-    Event::CallEnded { decision: &Decision::Ack, fault, count: Count(0), took: TOOK, usage }
+    Event::CallEnded {
+        message_id: "m",
+        decision: &Decision::Ack,
+        fault,
+        count: Count(0),
+        took: TOOK,
+        usage,
+    }
 }
 
 fn healthy_host() -> String {

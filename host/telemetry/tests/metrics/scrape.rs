@@ -108,7 +108,7 @@ pub(crate) fn tenant() -> TenantStatus {
     let mut usage =
         Usage { calls: 1, acks: 1, log_dropped: 1, background_failures: 1, ..Usage::default() };
     let fault = Fault::new(FaultKind::Memory, "");
-    usage.add(&CallReport::fault(fault));
+    usage.add(&CallReport::fault(fault).into());
     TenantStatus {
         name: ORDERS.tenant.into(),
         usage,
@@ -139,7 +139,15 @@ pub(crate) fn encode_all_metrics() -> String {
     for event in [
         Event::Received { messages: 1, took },
         Event::ReceiveFailed { kind: "unavailable", took },
-        Event::CallEnded { decision, fault: Some(FaultKind::Trap), count: Count(0), took, usage },
+        Event::BatchEnded { messages: 2, has_failed: false },
+        Event::CallEnded {
+            message_id: "m",
+            decision,
+            fault: Some(FaultKind::Trap),
+            count: Count(0),
+            took,
+            usage,
+        },
         Event::CopyPublished { to: Destination::DeadLetter, reason, took },
         Event::Settled { action: "ack", failure: Some(SettleFailure::Retry), took },
     ] {

@@ -17,6 +17,7 @@ const DELIVERIES: &str = "pumphouse_deliveries_total";
 
 fn call_ended(decision: &Decision, count: u32, fault: Option<FaultKind>) -> Event<'_> {
     Event::CallEnded {
+        message_id: "m",
         decision,
         fault,
         count: Count(count),
@@ -125,6 +126,10 @@ fn each_event_increments_its_metrics() {
             Event::Duplicate,
             &[(DELIVERIES, r#"outcome="duplicate""#), ("pumphouse_dedup_hits_total", "")],
         ),
+        (
+            Event::BatchEnded { messages: 1, has_failed: true },
+            &[("pumphouse_batch_size_count", ""), ("pumphouse_failed_batches_total", "")],
+        ),
         (Event::KeyMissing, &[("pumphouse_dedup_missing_keys_total", "")]),
         (
             Event::ReleasedWithoutCall,
@@ -230,6 +235,7 @@ fn unmeasured_usage_is_not_recorded() {
     };
     let decision = &Decision::Ack;
     recorder.record(Event::CallEnded {
+        message_id: "m",
         decision,
         fault: None,
         count: Count(0),

@@ -2,7 +2,9 @@
 
 use pumphouse_config::Code;
 
-use crate::common::{at_key, diagnostics, errors, parse_invalid, with_rocketmq};
+use crate::common::{
+    at_key, diagnostics, errors, parse_invalid, parse_valid, with_rocketmq, with_subscription,
+};
 
 const DEAD: &str = "dead_letter = { rocketmq.topic = \"orders-dead\" }\n";
 
@@ -37,4 +39,19 @@ fn mistakes_on_rocketmq_are_shown() {
     let output: Vec<String> =
         [many, policy].iter().map(|text| diagnostics(text).render(false)).collect();
     insta::assert_snapshot!(output.join("\n---\n"));
+}
+
+#[test]
+fn b_8_only_a_lease_that_cannot_be_extended_covers_the_calls_after_a_failure() {
+    let lease = |text: &str| {
+        let config = parse_valid(text);
+        config.subscriptions[0].lease(&config.handlers).length().as_secs()
+    };
+    let batch = "batch = { size = 32, wait = '1s' }\n";
+    assert_eq!(lease(&with_subscription(batch)), 30 + 10);
+    // Sixteen calls at a time need eight turns for four batches.
+    assert_eq!(lease(&(valid_source("") + batch)), 1 + 30 + 8 * 30 + 10);
+
+    let slow = "batch.size = 1000\n[tenants.acme.limits]\ndeadline = '1h'";
+    assert!(errors(&(valid_source("") + slow)).contains(&at_key("batch", Code::Lease)[0]));
 }

@@ -2,6 +2,7 @@
 //! its servers. If a configuration lacks the feature that a case tests, the case checks the
 //! behaviour without it.
 
+mod batches;
 mod bindings;
 mod budget;
 mod copies;
@@ -94,6 +95,7 @@ pub(crate) use case;
 /// Returns all cases, sorted by rule.
 pub(crate) fn all() -> Vec<Case> {
     let mut all = [
+        batches::CASES,
         bindings::CASES,
         budget::CASES,
         copy_contents::CASES,

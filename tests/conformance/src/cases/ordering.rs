@@ -59,7 +59,7 @@ async fn keeps_order(fixture: Fixture) -> Result<Verdict> {
 }
 
 /// Checks that the calls of a key ran one after another and in the order of the messages.
-fn check_order(host: &Host, key: &str) -> Result<()> {
+pub(super) fn check_order(host: &Host, key: &str) -> Result<()> {
     let mut calls = host.calls.all();
     calls.retain(|call| call.tag.starts_with(key));
     let actual: Vec<&str> = calls.iter().map(|call| call.tag.as_str()).collect();

@@ -64,9 +64,9 @@ pub(super) const CASES: &[Case] = &[
 
 /// The queue of the destination `next`. Every trial has this queue anyway, so its host has no
 /// `invalid_message`.
-const NEXT: Role = Role::Invalid;
+pub(super) const NEXT: Role = Role::Invalid;
 
-fn publisher() -> HostOptions {
+pub(super) fn publisher() -> HostOptions {
     HostOptions {
         publishes_to: vec![("next", NEXT)],
         invalid_message: None,
@@ -80,7 +80,7 @@ async fn start(fixture: &Fixture, options: HostOptions) -> Result<(Queues, Arc<H
     Ok((queues, host))
 }
 
-fn publish(body: &str, then: &Value) -> Value {
+pub(super) fn publish(body: &str, then: &Value) -> Value {
     json!({ "do": "publish", "to": "next", "body": body, "then": then })
 }
 
@@ -94,7 +94,11 @@ fn identity(headers: &Headers) -> Result<String> {
 
 /// Removes messages from a queue until it has seen `number` identities. Returns the first message
 /// of each, in the order of their arrival.
-async fn take_published(queues: &Queues, role: Role, number: usize) -> Result<Vec<Message>> {
+pub(super) async fn take_published(
+    queues: &Queues,
+    role: Role,
+    number: usize,
+) -> Result<Vec<Message>> {
     let source = queues.direct_source(role).await?;
     let started = Instant::now();
     let (mut messages, mut identities) = (Vec::new(), BTreeSet::new());

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | `PUMPHOUSE_TEST_GROUPS=quick,sqs` | runs only these groups of [`BROKERS`]; ignores other words |
 //! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations; the embedded broker runs all its trials |
-//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; brokers that didn't run keep their columns |
+//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; trials that didn't run keep their results |
 //!
 //! The number in `tests/conformance/sample-seed` selects the sample. Add one to it with each issue,
 //! so that all trials get their turn.
@@ -136,7 +136,7 @@ fn main() -> Result<ExitCode> {
     let results = suite.run()?;
     #[cfg(feature = "pgmq")]
     pgmq::stop_server();
-    if !results.is_filtered() {
+    if is_writing || !results.is_filtered() {
         report::write_and_compare(
             &results,
             &Coverage { columns, has_all_features },

@@ -32,6 +32,8 @@ fn main() -> std::process::ExitCode {
             develop::new_project::TESTS,
             guides::any_component::TESTS,
             guides::pages::TESTS,
+            #[cfg(feature = "cloud")]
+            guides::batches::TESTS,
             guides::consumers::TESTS,
             operate::leaks::TESTS,
             #[cfg(feature = "cloud")]
@@ -43,6 +45,7 @@ fn main() -> std::process::ExitCode {
             admin_api::access::TESTS,
             watch::activity::TESTS,
             admin_api::bodies::TESTS,
+            deploy::batches::TESTS,
             deploy::changes::TESTS,
             operate::commands::TESTS,
             deploy::components::TESTS,

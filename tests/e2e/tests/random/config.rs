@@ -78,9 +78,10 @@ impl File<'_> {
     }
 
     /// The first value is the highest. Large runs always get that one.
-    fn add_limit(&mut self, key: &str, values: &[usize]) {
+    fn add_limit(&mut self, key: &str, values: &[usize]) -> usize {
         let value = if self.plan.is_large() { values[0] } else { one_of(&mut self.random, values) };
         self.add(format!("{key} = {value}"));
+        value
     }
 
     fn add_tenants(&mut self) {
@@ -179,7 +180,12 @@ impl File<'_> {
         self.add(format!("[subscriptions.orders]\nhandlers = {names:?}"));
         self.add(self.broker.source(Queue::Orders));
         self.add(format!("dead_letter.{}", self.broker.destination(Queue::DeadLetters)));
-        self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
+        let concurrency = self.add_limit("concurrency", &[MAX_CONCURRENCY, 16, 16, 8, 4, 1]);
+        if features.has_batches {
+            self.add_limit("batch.size", &[10, 5, 2].map(|size| concurrency.min(size)));
+            let wait = one_of(&mut self.random, &["0s", "20ms", "200ms"]);
+            self.add(format!("batch.wait = '{wait}'"));
+        }
 
         // Without a delay, a window would allow thousands of calls.
         let backoff = match features.retry_limit {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::Timestamp;
-use pumphouse_e2e::Line;
+use pumphouse_e2e::{Line, Log};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 
@@ -106,6 +106,15 @@ impl Call {
     fn is_quoted_in(&self, failure: &Line) -> bool {
         failure.field("last_logs").contains(&format!(r#""began_at":{}"#, self.began_at))
     }
+}
+
+/// How many batches have failed without the handler's doing, perhaps after their last log line.
+fn late_batches(log: &Log) -> usize {
+    let failures = log.with_message("batch failed; its messages run alone");
+    failures
+        .iter()
+        .filter(|it| matches!(it.field("fault"), "deadline" | "starved" | "host"))
+        .count()
 }
 
 impl Run<'_> {
@@ -233,7 +242,7 @@ impl Evidence {
                 // A call can fail between its last log line and its answer.
                 let failures = log.with_message("handler failed");
                 background.lost.retain(|call| !failures.iter().any(|line| call.is_quoted_in(line)));
-                background.aborted = count("call will be repeated");
+                background.aborted = count("call will be repeated") + late_batches(&log);
                 background.reported = count("background work failed");
                 self.clean_stops.push(background);
             }

@@ -38,6 +38,8 @@ pub(crate) struct Features {
     /// Whether those begin and end their own transactions.
     pub(crate) has_manual_transactions: bool,
     pub(crate) publishes: bool,
+    /// Whether the orders have `batch`. Only with one handler.
+    pub(crate) has_batches: bool,
     /// Whether the first handler deletes its message, like a function for Lambda.
     pub(crate) deletes: bool,
     /// Whether the first handler keeps a connection to the echo server.
@@ -124,6 +126,7 @@ impl Features {
                 && random.random_bool(0.5),
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
+            has_batches: false,
             has_socket: false,
             has_short_memory: false,
             has_sns_trigger: false,
@@ -202,6 +205,7 @@ impl Features {
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),
             (self.publishes, "publishes"),
+            (self.has_batches, "batches"),
             (self.deletes, "deletes"),
             (self.has_socket, "socket"),
             (self.has_short_memory, "short-memory"),

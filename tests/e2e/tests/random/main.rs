@@ -42,7 +42,7 @@ use run::Run;
 ///
 /// The search for a seed starts at the number. If a new choice has changed what that seed means, the
 /// search can take a minute, so enter the seed that the run prints.
-const FIXED_RUNS: [(u64, &str); 13] = [
+const FIXED_RUNS: [(u64, &str); 14] = [
     (
         14_399,
         "sqs,isolation,hosts=3,shared-store,key=header,database,publishes,deletes,destination-outage,lose-commit-answers",
@@ -89,6 +89,7 @@ const FIXED_RUNS: [(u64, &str); 13] = [
         18_401,
         "embedded,isolation,manual-transactions,publishes,kill,crash-database,lose-commit-answers",
     ),
+    (474, "embedded,isolation,batches,database,key=header,publishes,kill,lose-commit-answers"),
 ];
 
 const MESSAGES: u64 = 180;

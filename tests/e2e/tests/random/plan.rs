@@ -65,7 +65,13 @@ impl Plan {
         // Large runs would be too slow. Without workers, the budget can't tell whose memory it is.
         let has_short_memory =
             random.random_bool(0.25) && features.has_workers && messages <= MAX_MESSAGES_OF_A_ROUND;
+        // The events for SNS and Google have only one message.
+        let has_batches = random.random_bool(0.7)
+            && features.handlers.len() == 1
+            && !has_sns_trigger
+            && !reads_cloud_event;
         let features = Features {
+            has_batches,
             has_socket,
             has_short_memory,
             has_sns_trigger,

@@ -1,6 +1,7 @@
 //! The rows of the table, by kind of attack.
 
 mod answers;
+mod batches;
 pub(crate) mod credentials;
 mod deploy;
 mod effects;
@@ -21,6 +22,7 @@ pub(crate) fn all() -> Vec<Row> {
     [
         resources::rows(),
         answers::rows(),
+        batches::rows(),
         last_call::rows(),
         isolation::rows(),
         network::rows(),

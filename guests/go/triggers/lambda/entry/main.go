@@ -14,7 +14,7 @@ func init() {
 	}
 
 	pumphouse_lambda.Start(main)
-	pumphouse_sdk.Handle(func(*pumphouse_sdk.Message) error {
+	pumphouse_sdk.HandleBatch(func(messages []*pumphouse_sdk.Message) error {
 		event, err := pumphouse_lambda.Event()
 		if err != nil {
 			return pumphouse_sdk.Unacceptable("%v", err)
@@ -26,9 +26,19 @@ func init() {
 		}
 
 		err = pumphouse_lambda.Invoke(event)
-		if err == pumphouse_lambda.ErrBatchItemFailure {
-			return pumphouse_sdk.Defer()
+		failures, isReport := err.(pumphouse_lambda.ItemFailures)
+		if !isReport {
+			return err
 		}
-		return err
+
+		ids := make([]string, len(messages))
+		for at, message := range messages {
+			ids[at] = message.ID
+		}
+		results, err := failures.ToResults(ids, pumphouse_sdk.Defer())
+		if err != nil {
+			return err
+		}
+		return pumphouse_sdk.Results(results)
 	})
 }

@@ -8,6 +8,7 @@
 import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
+import { batch } from "../../../engine/batch.js";
 import { dropPollable, requests, watch } from "../../../engine/event-loop.js";
 import { isOwnScope } from "../../../engine/owners.js";
 import { scope } from "../../../engine/promise.js";
@@ -29,8 +30,8 @@ const READ_SIZE = 64n * 1024n;
 const MAX_READS_IN_A_ROW = 4;
 
 /**
- * The host sends at most this many requests concurrently. Further ones wait in `queue`. If they waited in the host, a
- * large `Promise.all` could use up the handles that an instance may have.
+ * The host sends at most this many requests concurrently, for each message of the call. Further ones wait in `queue`.
+ * If they waited in the host, a large `Promise.all` could use up the handles that an instance may have.
  */
 const MAX_UNANSWERED = 16;
 let unanswered = 0;
@@ -101,7 +102,7 @@ export class Exchange {
   start() {
     if (this.#isClosed) return;
     requests.add(this);
-    if (unanswered >= MAX_UNANSWERED) return void queue.add(this);
+    if (unanswered >= MAX_UNANSWERED * batch.size) return void queue.add(this);
 
     unanswered++;
     this.#isCounted = true;
@@ -229,7 +230,7 @@ export class Exchange {
 
 function startNext() {
   const [next] = queue;
-  if (next && unanswered < MAX_UNANSWERED && queue.delete(next)) next.start();
+  if (next && unanswered < MAX_UNANSWERED * batch.size && queue.delete(next)) next.start();
 }
 
 /** Returns the body as `client.start` takes it, or undefined if it is too large or incomplete. */

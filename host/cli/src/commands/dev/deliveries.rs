@@ -1,7 +1,7 @@
 //! Follows each message from its publication to its outcome.
 //!
-//! The host handles one message at a time. So the log lines between the start of a call and the
-//! host's decision belong to that message.
+//! The host makes one call at a time. So the log lines between the start of a call and the
+//! host's decision belong to that call's messages.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,9 +11,11 @@ use anyhow::Result;
 use parking_lot::Mutex;
 use pumphouse_admin::{CallResult, JsonOutcome};
 use pumphouse_contract::ports::{
-    BoxFuture, Call, Event, Handler, Invocation, Observer, Queues, Version,
+    Batch, BatchCall, BoxFuture, Call, Event, Handler, Observer, Queues, Version,
 };
-use pumphouse_contract::{CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection};
+use pumphouse_contract::{
+    BatchReport, CallReport, Decision, Fault, FaultKind, Outcome, Outgoing, Rejection,
+};
 
 use super::input::Reply;
 use super::screen;
@@ -39,8 +41,14 @@ pub(super) struct Deliveries {
 struct Progress {
     /// The messages that are still in the queue, by id.
     open: HashMap<String, OpenMessage>,
-    /// The call that waits for the host's decision, with its message's id.
-    finished: Option<(String, CallReport)>,
+    /// The messages whose calls have ended, and that wait for the host's decision, by id.
+    finished: HashMap<String, Finished>,
+}
+
+struct Finished {
+    report: CallReport,
+    /// Whether it has shared its call, so that its outcome must name it.
+    is_shared: bool,
 }
 
 struct OpenMessage {
@@ -72,31 +80,46 @@ impl Deliveries {
         Ok(())
     }
 
-    async fn show_call(self, invocation: Invocation) -> CallReport {
+    async fn show_call(self, batch: Batch) -> BatchReport {
         drop(self.publishing.lock().await);
-        let id = invocation.message.id.clone();
-        let number = self.progress.lock().open.get(&id).map_or(0, |message| message.number);
-        screen::message(number, invocation.count, &invocation.message.body);
+        let ids = Vec::from_iter(batch.iter().map(|invocation| invocation.message.id.clone()));
+        screen::start_of_call();
+        for (invocation, id) in batch.iter().zip(&ids) {
+            let number = self.progress.lock().open.get(id).map_or(0, |message| message.number);
+            screen::message(number, invocation.count, &invocation.message.body);
+        }
 
-        let report = match self.effects.call(self.version.as_ref(), invocation).await {
-            Ok(call) => {
-                screen::published(&call, self.granted.as_deref());
-                screen::missing_database(&call);
-                call.report
+        let report = match self.effects.call_batch(self.version.as_ref(), batch).await {
+            Ok((report, calls)) => {
+                calls.iter().for_each(|call| screen::published(call, self.granted.as_deref()));
+                calls.iter().take(1).for_each(screen::missing_database);
+                report
             }
-            Err(error) => CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))),
+            Err(error) => {
+                CallReport::fault(Fault::new(FaultKind::Host, format!("{error:#}"))).into()
+            }
         };
-        self.progress.lock().finished = Some((id, report.clone()));
+
+        let is_shared = ids.len() > 1;
+        if let Err(fault) = &report.result
+            && is_shared
+        {
+            screen::failed_batch(fault);
+        }
+        let parts = report.clone().split(ids.len()).into_iter();
+        let finished = parts.map(|report| Finished { report, is_shared });
+        self.progress.lock().finished.extend(ids.into_iter().zip(finished));
         report
     }
 
-    fn show_decision(&self, decision: &Decision, took: Duration) {
+    fn show_decision(&self, id: &str, decision: &Decision, took: Duration) {
         let mut progress = self.progress.lock();
-        let Some((id, report)) = progress.finished.take() else { return };
-        let Some(mut message) = progress.open.remove(&id) else { return };
+        let Some(Finished { report, is_shared }) = progress.finished.remove(id) else { return };
+        let Some(mut message) = progress.open.remove(id) else { return };
 
         let text = describe(decision, &report);
-        screen::outcome(decision, report.result.as_ref().err(), &text, took);
+        let line = if is_shared { format!("#{} {text}", message.number) } else { text.clone() };
+        screen::outcome(decision, report.result.as_ref().err(), &line, took);
         if let Err(fault) = report.result
             && fault.backtrace != message.backtrace
         {
@@ -109,7 +132,7 @@ impl Deliveries {
             let _ = reply.try_send(Ok(format!("#{} {text}", message.number)));
         }
         if matches!(decision, Decision::Release { .. }) {
-            progress.open.insert(id, message);
+            progress.open.insert(id.to_owned(), message);
         }
     }
 }
@@ -153,15 +176,15 @@ impl Version for Deliveries {
 
     fn ready(&self) -> BoxFuture<'_, Result<Box<dyn Call>, Fault>> {
         let this = self.clone();
-        let call: Box<dyn Call> = Box::new(move |invocation| this.show_call(invocation));
+        let call: Box<dyn Call> = Box::new(BatchCall(move |batch| this.show_call(batch)));
         Box::pin(std::future::ready(Ok(call)))
     }
 }
 
 impl Observer for Deliveries {
     fn record(&self, event: Event<'_>) {
-        if let Event::CallEnded { decision, took, .. } = event {
-            self.show_decision(decision, took);
+        if let Event::CallEnded { message_id, decision, took, .. } = event {
+            self.show_decision(message_id, decision, took);
         }
     }
 }

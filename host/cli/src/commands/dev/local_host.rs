@@ -104,8 +104,8 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
     }
 }
 
-/// The grants are in the loaded handler. This takes only the limits and the retry policy from the
-/// project. The handler gets every message, whatever its `when` says.
+/// The grants are in the loaded handler. This takes only the limits, `batch` and the retry policy
+/// from the project. The handler gets every message, whatever its `when` says.
 fn local_config(
     folder: &Path,
     spec: &HandlerSpec,
@@ -130,6 +130,8 @@ fn local_config(
     config.handlers.values_mut().for_each(|handler| handler.limits = spec.limits);
     for (local, configured) in config.subscriptions.iter_mut().zip(subscription) {
         local.policy = configured.policy.clone();
+        local.batch = configured.batch;
+        local.concurrency = configured.batch.map_or(1, |batch| batch.size);
     }
     Ok(config)
 }

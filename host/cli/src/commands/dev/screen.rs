@@ -85,13 +85,17 @@ pub(super) fn not_replaced(error: &anyhow::Error, has_old_version: bool) {
     });
 }
 
-/// The first line of a delivery.
+pub(super) fn start_of_call() {
+    print("");
+}
+
+/// A call starts with one such line for each of its messages.
 pub(super) fn message(number: u64, count: Count, body: &[u8]) {
     let about = match count.deliveries() {
         1 => start_of(body),
         delivery => paint(Style::Dim, &format!("delivery {delivery}")),
     };
-    print(format!("\n{} {about}", paint(Style::Bold, &format!("#{number}"))));
+    print(format!("{} {about}", paint(Style::Bold, &format!("#{number}"))));
 }
 
 fn start_of(body: &[u8]) -> String {
@@ -151,6 +155,13 @@ pub(super) fn outcome(decision: &Decision, fault: Option<&Fault>, text: &str, to
             "    hint: `dev` doesn't get the values on your host; add the line to this project's pumphouse.toml",
         );
     }
+}
+
+pub(super) fn failed_batch(fault: &Fault) {
+    let text =
+        format!("↻ the batch failed, so each message runs alone: {}", Escaped(&fault.detail));
+    print(format!("  {}", paint(Style::Yellow, &text)));
+    backtrace(fault.frames_to_show());
 }
 
 pub(super) fn missing_database(call: &LocalCall) {

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode, Uri};
 use ignore::WalkBuilder;
+use pumphouse_contract::batch::MAX_BATCH_SIZE;
 use pumphouse_contract::{Count, Message, Reason, TextError, Timestamp};
 use pumphouse_reader::parser::{duration, integer, one_of, string};
 use pumphouse_reader::{Code, Diagnostics, Parser, Problem, Report, Table, read_document};
@@ -22,11 +23,17 @@ pub(super) struct Case {
     /// The file's path in the folder of cases, without `.toml`.
     pub(super) name: String,
     pub(super) path: PathBuf,
-    pub(super) message: SavedMessage,
-    pub(super) expected: Expected,
+    /// One, or those of `[[batch]]`.
+    pub(super) messages: Vec<CaseMessage>,
     pub(super) settings: BTreeMap<String, String>,
     pub(super) secrets: BTreeMap<String, String>,
     pub(super) exchanges: Vec<Exchange>,
+}
+
+/// `[message]` and `[expect]`
+pub(super) struct CaseMessage {
+    pub(super) saved: SavedMessage,
+    pub(super) expected: Expected,
 }
 
 /// `[expect]`
@@ -120,11 +127,11 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
     let case = read_document(&report, |root| {
         let mut exchanges = Vec::new();
         root.table_list("http", |table| exchanges.extend(read_exchange(table)));
-        let message = read_message(&root.table("message"));
+        let messages = read_messages(root);
         let settings = root.named_values("settings", any_text());
         let secrets = root.named_values("secrets", any_text());
-        let expected = read_expected(&root.table("expect"))?;
-        Some(Case { name, path: path.to_owned(), message, expected, settings, secrets, exchanges })
+        let (path, messages) = (path.to_owned(), messages?);
+        Some(Case { name, path, messages, settings, secrets, exchanges })
     });
 
     let mistakes = report.finish();
@@ -134,7 +141,26 @@ fn parse(name: String, path: &Path, text: &str) -> Result<Case, Diagnostics> {
     }
 }
 
-fn read_message(table: &Table<'_>) -> SavedMessage {
+/// A case has `message` and `expect` either at its top, or in each table of `batch`.
+fn read_messages(root: &Table<'_>) -> Option<Vec<CaseMessage>> {
+    let read = |table: &Table<'_>, number: usize| {
+        let saved = read_message(&table.table("message"), number);
+        Some(CaseMessage { saved, expected: read_expected(&table.table("expect"))? })
+    };
+
+    let mut messages = Vec::new();
+    root.table_list("batch", |table| messages.push(read(table, messages.len() + 1)));
+    if messages.is_empty() {
+        messages.push(read(root, 1));
+    } else if messages.len() > MAX_BATCH_SIZE {
+        let problem = format!("a batch can have at most {MAX_BATCH_SIZE} messages");
+        root.key_error("batch", Problem::wrong_value(problem));
+    }
+    messages.into_iter().collect()
+}
+
+/// `number` is for the default id.
+fn read_message(table: &Table<'_>, number: usize) -> SavedMessage {
     if table.has("file") {
         return read_message_file(table).unwrap_or_default();
     }
@@ -146,7 +172,7 @@ fn read_message(table: &Table<'_>) -> SavedMessage {
     let message = Message {
         body: read_body(table).unwrap_or_default(),
         headers: read_headers(table).into_iter().collect(),
-        id: table.optional("id", any_text()).unwrap_or_else(|| "test-1".to_owned()),
+        id: table.optional("id", any_text()).unwrap_or_else(|| format!("test-{number}")),
         content_type: table.optional("content_type", any_text()),
         ordering_key: table.optional("ordering_key", any_text()),
         published_at: table.optional("published_at", date),

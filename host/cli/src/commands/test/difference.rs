@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use http::{HeaderValue, Request};
 use pumphouse_config::format_duration;
-use pumphouse_contract::{CallReport, MissingGrant, Outcome, Outgoing};
+use pumphouse_contract::{CallReport, Fault, MissingGrant, Outcome, Outgoing};
 use pumphouse_pump::AddressedMessage;
 use pumphouse_telemetry::Escaped;
 use serde_json::Value;
@@ -46,6 +46,13 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
         part.unwrap_or_default(),
         render::backtrace(call),
     ))
+}
+
+/// A host would handle such messages, but call the handler twice for each.
+pub(super) fn of_failed_batch(fault: &Fault) -> String {
+    let call = CallReport::fault(fault.clone());
+    let (result, backtrace) = (render::result(&(&call).into()), render::backtrace(&call));
+    format!("each message succeeds alone, but their batch {result}{backtrace}")
 }
 
 /// Compares the messages in the order in which the handler published them.

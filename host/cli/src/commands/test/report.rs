@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use pumphouse_build::CASES_FOLDER;
-use pumphouse_contract::CallReport;
+use pumphouse_contract::BatchReport;
 use pumphouse_contract::activity::FailedRequest;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -28,7 +28,7 @@ impl CaseResult {
     pub(super) fn new(
         case: Case,
         problems: Vec<String>,
-        call: CallReport,
+        call: BatchReport,
         duration: Duration,
     ) -> Self {
         let log = call.result.err().map_or(call.output, |fault| fault.last_logs);

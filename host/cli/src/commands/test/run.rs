@@ -3,20 +3,20 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use pumphouse_config::{HandlerConfig, Setting};
-use pumphouse_contract::CallReport;
-use pumphouse_contract::ports::Handler as _;
+use pumphouse_contract::BatchReport;
+use pumphouse_contract::ports::{Batch, Handler as _};
 use pumphouse_runtime::to_spec;
 use pumphouse_sandbox::{HandlerSpec, LoadedHandler, Sandbox, SandboxSettings, SecretText};
 
-use super::case::Case;
+use super::case::{Case, Expected};
 use super::difference;
 use super::mock::{ExampleKeys, PreparedResponses};
 use crate::args::Test;
 use crate::commands::invoke;
 use crate::local::sandbox::{HANDLER, create_sandbox, load_into, sandbox_settings};
-use crate::local::{self, LocalEffects};
+use crate::local::{self, LocalCall, LocalEffects};
 use crate::output::progress::ProgressLines;
 use crate::remote::handler_name::read_project_config;
 
@@ -64,9 +64,12 @@ impl Runner {
     /// Each case gets a new handler, so that it doesn't depend on the cases before it.
     pub(super) async fn load(&self, case: &Case) -> Result<Arc<LoadedHandler>> {
         let mut spec = self.spec.clone();
-        if !self.is_configured {
-            spec.lambda_trigger = case.message.trigger;
+        if !self.is_configured
+            && let Some(first) = case.messages.first()
+        {
+            spec.lambda_trigger = first.saved.trigger;
         }
+        spec.needs_batches |= case.messages.len() > 1;
         if !case.settings.is_empty() {
             spec.grants.config.get_or_insert_default().extend(case.settings.clone());
         }
@@ -78,30 +81,59 @@ impl Runner {
         load_into(&self.sandbox, &self.component, spec).await
     }
 
-    /// Also returns the differences from what the case expects.
+    /// Returns the differences from what the case expects, and the report of its first call.
     pub(super) async fn call(
         &self,
         handler: &LoadedHandler,
         case: &Case,
-    ) -> Result<(Vec<String>, CallReport)> {
+    ) -> Result<(Vec<String>, BatchReport)> {
         self.responses.start_case(case.exchanges.clone());
-        let invocation = invoke::invocation(case.message.clone(), true);
-        let call = self.effects.call(handler.version().as_ref(), invocation).await?;
+        let invocations = case.messages.iter().map(|it| invoke::invocation(it.saved.clone(), true));
+        let batch = Batch::new(invocations).context("the case has no message")?;
+
+        let version = handler.version();
+        let (report, mut calls) = self.effects.call_batch(&*version, batch.clone()).await?;
+        // As on a host, the messages of a failed batch run alone, and only those calls decide (B-3).
+        let batch_fault = if batch.size() > 1 { report.result.as_ref().err() } else { None };
+        if batch_fault.is_some() {
+            calls.clear();
+            for invocation in batch.iter() {
+                calls.push(self.effects.call(&*version, invocation.clone()).await?);
+            }
+        }
         // The case also expects the requests that follow the answer.
         self.sandbox.finish_background_work().await;
 
         // A wrong request often causes a wrong outcome, so it comes first.
         let mut problems = self.responses.finish_case();
-        match difference::of_outcome(&case.expected, &call.report) {
-            Some(difference) => problems.push(difference),
-            None => problems.extend(difference::of_published(&case.expected, &call.published)),
+        for ((message, call), number) in case.messages.iter().zip(&calls).zip(1..) {
+            let prefix = match (calls.len(), batch_fault) {
+                (1, _) => String::new(),
+                (_, None) => format!("message {number}:\n"),
+                (_, Some(_)) => format!("message {number}, alone after its batch failed:\n"),
+            };
+            problems
+                .extend(compare(&message.expected, call).iter().map(|it| format!("{prefix}{it}")));
         }
-        if call.needs_database
+        if let Some(fault) = batch_fault
+            && calls.iter().all(LocalCall::is_ack)
+        {
+            problems.push(difference::of_failed_batch(fault));
+        }
+
+        if calls.iter().any(|call| call.needs_database)
             && let Some(last) = problems.last_mut()
         {
             *last = format!("{last}\nhint: {}", local::DATABASE_HINT);
         }
-        Ok((problems, call.report))
+        Ok((problems, report))
+    }
+}
+
+fn compare(expected: &Expected, call: &LocalCall) -> Vec<String> {
+    match difference::of_outcome(expected, &call.report) {
+        Some(difference) => vec![difference],
+        None => difference::of_published(expected, &call.published),
     }
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{
-    Begun, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
+    Begun, BegunBatch, BoxFuture, Call, CommitError, Database, DatabaseUnavailable, Depth, Handler,
     Interruption, Invocation, LockWait, Mark, PublishError, QueryResult, Queryable,
     RunawayStatement, RunningCanary, Sink, SqlError, Statement, StoredMark, Transaction,
     TransactionMode, Version,
@@ -151,6 +151,22 @@ impl Ledger {
             Has::MarksInStore | Has::MarksInDatabase => setup.with_deduplication(),
             Has::Nothing | Has::Database => setup,
         }
+    }
+
+    /// Begins a transaction that locks these marks.
+    fn open(
+        &self,
+        records: &mut Records,
+        marks: impl IntoIterator<Item = (String, IdHash)>,
+    ) -> Arc<dyn Transaction> {
+        let marks = Vec::from_iter(marks);
+        let keys = Vec::from_iter(marks.iter().map(|(key, _)| key.clone()));
+        records.writers.extend(marks);
+        records.locked.extend(keys.clone());
+        records.open_transactions += 1;
+
+        let open = Mutex::new(Some(Open { keys, call: None }));
+        Arc::new(FakeTransaction { ledger: self.clone(), open })
     }
 
     async fn handle(self, Invocation { message, effects, .. }: Invocation) -> CallReport {
@@ -306,12 +322,26 @@ impl Database for Ledger {
                 let id = records.writers.get(key).copied().unwrap_or(IdHash::of(key));
                 return Ok(Begun::Handled(StoredMark { id, messages }));
             }
-            records.writers.extend(key.clone().zip(id));
-            records.locked.extend(key.clone());
-            records.open_transactions += 1;
+            Ok(Begun::Open(self.open(&mut records, key.zip(id))))
+        })
+    }
 
-            let open = Mutex::new(Some(Open { key, call: None }));
-            Ok(Begun::Open(Arc::new(FakeTransaction { ledger: self.clone(), open })))
+    fn begin_batch(
+        &self,
+        marks: Vec<Mark>,
+    ) -> BoxFuture<'_, Result<BegunBatch, DatabaseUnavailable>> {
+        Box::pin(async move {
+            Database::check(self, true).await?;
+            while marks.iter().any(|mark| self.records().locked.contains(&mark.key)) {
+                sleep(STEP).await;
+            }
+
+            let mut records = self.records();
+            let is_new =
+                Vec::from_iter(marks.iter().map(|it| !records.marks.contains_key(&it.key)));
+            let new = marks.into_iter().zip(&is_new).filter(|(_, is_new)| **is_new);
+            let transaction = self.open(&mut records, new.map(|(mark, _)| (mark.key, mark.id)));
+            Ok(BegunBatch { transaction, is_new })
         })
     }
 
@@ -344,7 +374,7 @@ struct FakeTransaction {
 }
 
 struct Open {
-    key: Option<String>,
+    keys: Vec<String>,
     call: Option<usize>,
 }
 
@@ -355,15 +385,17 @@ impl FakeTransaction {
     }
 
     /// Commits if there are messages to store.
-    fn end(&self, stored: Option<Bytes>) {
-        let Some(Open { key, call }) = self.open.lock().unwrap().take() else { return };
+    fn end(&self, stored: Option<Vec<Bytes>>) {
+        let Some(Open { keys, call }) = self.open.lock().unwrap().take() else { return };
         let mut records = self.ledger.records();
         records.open_transactions -= 1;
-        records.locked.retain(|locked| Some(locked) != key.as_ref());
+        records.locked.retain(|locked| !keys.contains(locked));
 
         if let Some(stored) = stored {
             records.rows.extend(call);
-            records.marks.extend(key.map(|key| (key, stored)));
+            // A handler without destinations has no messages to store.
+            let stored = stored.into_iter().chain(std::iter::repeat(Bytes::new()));
+            records.marks.extend(keys.into_iter().zip(stored));
         }
     }
 }
@@ -384,7 +416,7 @@ impl Transaction for FakeTransaction {
         self.ledger.lock_wait
     }
 
-    fn commit(&self, messages: Bytes) -> BoxFuture<'_, Result<(), CommitError>> {
+    fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
             sleep(STEP).await;
             let ending = self.ending().unwrap_or(Ending::Ack);

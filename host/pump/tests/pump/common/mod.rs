@@ -183,6 +183,7 @@ pub fn settings(concurrency: usize) -> Settings {
             backoff: Backoff { jitter: pumphouse_contract::Jitter::None, ..Backoff::default() },
             ..Policy::default()
         },
+        batch: None,
         reads_dead_letters: false,
         lease: LeaseBudget {
             deadline: Duration::from_secs(30),

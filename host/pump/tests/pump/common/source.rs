@@ -124,6 +124,18 @@ impl FakeSource {
         *self.queue.lock().unwrap().deliveries.entry(id.to_owned()).or_default() += times;
     }
 
+    /// Makes the next delivery of a message its first.
+    pub fn forget_deliveries(&self, id: &str) {
+        self.queue.lock().unwrap().deliveries.remove(id);
+    }
+
+    /// Reports that the lease of a message in progress is lost.
+    pub fn lose(&self, id: &str) {
+        let queue = self.queue.lock().unwrap();
+        let (receipt, _) = queue.leased.iter().find(|(_, (leased, _))| leased == id).unwrap();
+        self.lost.send_replace(receipt.clone());
+    }
+
     /// Deletes a message in progress, as a purge does.
     pub fn delete(&self, id: &str) {
         self.queue.lock().unwrap().leased.retain(|_, (leased, _)| leased != id);

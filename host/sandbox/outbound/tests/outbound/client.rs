@@ -51,7 +51,8 @@ impl Handler {
         let runner = tokio::spawn(run_requests(requests.clone(), started.clone()));
 
         let (client, trace) = (self.0.clone(), CallTrace::default());
-        let state = HttpState::new(client, requests, trace, Instant::now() + MINUTE, Arc::new(()));
+        let state =
+            HttpState::new(client, requests, trace, Instant::now() + MINUTE, 1, Arc::new(()));
         Call { state, started, _runner: AbortOnDropHandle::new(runner) }
     }
 

@@ -44,17 +44,26 @@ async fn a_function_that_deletes_its_message_succeeds_without_reaching_sqs() {
 
 /// What becomes of a call's result after this request.
 async fn result_after(
+    header: Header,
+    body: &'static str,
+    result: Result<Outcome, Fault>,
+) -> Result<Outcome, Fault> {
+    let outcomes = outcomes_after(header, body, result.map(|outcome| vec![outcome])).await;
+    outcomes.map(|mut outcomes| outcomes.remove(0))
+}
+
+async fn outcomes_after(
     (name, value): Header,
     body: &'static str,
-    mut result: Result<Outcome, Fault>,
-) -> Result<Outcome, Fault> {
+    mut result: Result<Vec<Outcome>, Fault>,
+) -> Result<Vec<Outcome>, Fault> {
     let server = Server::start();
     let mut request = request("POST", &server.url("/"), body);
     request.headers_mut().insert(name, value.parse().unwrap());
 
     let mut call = Handler::of(&server).call();
     text(call.start(request).await.unwrap()).await;
-    call.state.message_requests().apply_to(&mut result);
+    call.state.take_message_requests().apply_to(&mut result);
     result
 }
 
@@ -83,6 +92,23 @@ async fn the_visibility_that_a_function_sets_is_the_delay_of_its_retry() {
         let deferred = result_after(header, body, Ok(Outcome::Defer(None))).await;
         assert_eq!(deferred, Ok(Outcome::Defer(delay)), "{body}");
         assert_eq!(result_after(header, body, Ok(Outcome::Ack)).await, Ok(Outcome::Ack));
+    }
+}
+
+#[tokio::test]
+async fn each_message_of_a_batch_has_its_own_visibility() {
+    let json = r#"{"Entries": [
+        {"ReceiptHandle": "pumphouse-receipt-m.1-0", "VisibilityTimeout": 7},
+        {"ReceiptHandle": "pumphouse-receipt-n-0.2", "VisibilityTimeout": 9}
+    ]}"#;
+    let form = "Action=ChangeMessageVisibilityBatch\
+        &Entry.1.ReceiptHandle=pumphouse-receipt-m.1-0&Entry.1.VisibilityTimeout=7\
+        &Entry.2.ReceiptHandle=pumphouse-receipt-n-0.2&Entry.2.VisibilityTimeout=9";
+    let expected = [Some(7), None, Some(9)].map(|it| Outcome::Defer(it.map(Duration::from_secs)));
+
+    for (header, body) in [(CHANGE_BATCH, json), (SIGNED, form)] {
+        let outcomes = outcomes_after(header, body, Ok(vec![Outcome::Defer(None); 3])).await;
+        assert_eq!(outcomes.unwrap(), expected, "{body}");
     }
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{self, BoxFuture, Invocation};
-use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
+use pumphouse_contract::ports::{self, Batch, BoxFuture, Invocation};
+use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind, Outcome};
 use pumphouse_protocol::Purpose;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinError;
@@ -43,13 +43,13 @@ impl VersionContext {
     ) -> FinishedCall {
         let reused = slot.begin_call();
         let outbox = slot.memory.as_mut().map(|memory| memory.begin_call(&call.abort));
-        if let Some((messages, memory)) =
-            call.invocation.effects.outbox.as_ref().zip(outbox.clone())
-        {
-            messages.count_in(memory);
+        for invocation in call.batch.iter() {
+            if let Some((messages, memory)) = invocation.effects.outbox.as_ref().zip(outbox.clone())
+            {
+                messages.count_in(memory);
+            }
         }
-        let (is_new_instance, has_message) =
-            (reused.is_none(), call.purpose != Purpose::CheckStart);
+        let (is_new_instance, has_message) = (reused.is_none(), !call.purpose.is_check());
         let log = call.log.clone();
         let (mut finished, kept) = code.run(call, reused, slot.memory.as_mut(), waited).await;
         if let Err(fault) = &mut finished.report.result {
@@ -58,7 +58,7 @@ impl VersionContext {
 
         if let Some(identity) = &self.remote.identity
             && let Some(tokens) = &identity.tokens
-            && matches!(finished.report.result, Err(_) | Ok(Outcome::Defer(_)))
+            && finished.report.needs_retry()
             // Boxed, so that this rare path doesn't enlarge every call's future.
             && let Some(outage) = Box::pin(tokens.outage()).await
         {
@@ -92,20 +92,20 @@ impl VersionContext {
     }
 
     /// A start has the limits and grants of a call, and uses its tenant's share of the host.
-    async fn start_instance(&self) -> Result<Outcome, Fault> {
+    async fn start_instance(&self, purpose: Purpose) -> Result<(), Fault> {
         let loaded = self.component.get().await?;
         let (slot, _) = self.instances.acquire_new(0).await;
-        let invocation = &no_message();
-        let log = Arc::new(CallLog::new(self.log.clone(), invocation));
-        let (purpose, abort) = (Purpose::CheckStart, AbortSignal::for_deployment());
-        let call = GuestCall { purpose, version: &self.remote, invocation, log, abort };
-        self.run(&loaded.code, call, slot, Duration::ZERO).await.report.result
+        let batch = &no_message();
+        let log = Arc::new(CallLog::new(self.log.clone(), batch));
+        let abort = AbortSignal::for_deployment();
+        let call = GuestCall { purpose, version: &self.remote, batch, log, abort };
+        self.run(&loaded.code, call, slot, Duration::ZERO).await.report.result.map(drop)
     }
 }
 
 /// Makes a failure or a deferral the host's fault, so that its message isn't rejected. A bad message
 /// can't loop, because the subscription receives nothing during the outage.
-fn blame_outage(result: &mut Result<Outcome, Fault>, outage: &str) {
+fn blame_outage(result: &mut Result<Vec<Outcome>, Fault>, outage: &str) {
     if let Err(fault) = result {
         fault.kind = FaultKind::Host;
         fault.detail = format!("{outage}; the call failed with: {}", fault.detail);
@@ -117,12 +117,16 @@ fn blame_outage(result: &mut Result<Outcome, Fault>, outage: &str) {
 
 /// Starts one instance of a new version, to find out whether it can take messages. Dropping the
 /// future aborts the start.
-pub(super) async fn check_start(version: Arc<VersionContext>) -> Result<(), ComponentError> {
+pub(super) async fn check_start(
+    version: Arc<VersionContext>,
+    purpose: Purpose,
+) -> Result<(), ComponentError> {
     let runtime = version.component.handler.resources.call_runtime.clone();
-    let task = AbortOnDropHandle::new(runtime.spawn(async move { version.start_instance().await }));
+    let task =
+        AbortOnDropHandle::new(runtime.spawn(async move { version.start_instance(purpose).await }));
 
     match task.await {
-        Ok(Ok(_)) => Ok(()),
+        Ok(Ok(())) => Ok(()),
         Ok(Err(fault)) if fault.kind.is_host_fault() => Err(ComponentError::Host(fault.detail)),
         Ok(Err(fault)) => Err(ComponentError::NotStarted(Box::new(fault))),
         Err(error) if error.is_cancelled() => Err(ComponentError::ShutDown),
@@ -206,8 +210,8 @@ impl Call {
         &mut self,
         mut slot: InstanceSlot,
         loaded: &LoadedComponent,
-        invocation: &Invocation,
-    ) -> CallReport {
+        batch: &Batch,
+    ) -> BatchReport {
         let VersionContext { component, instances, remote, log, .. } = &*self.version;
         let purpose = match instances.policy {
             InstancePolicy::Fresh => Purpose::HandleOnce,
@@ -217,17 +221,17 @@ impl Call {
         // Not in `reserve`, where a shutdown would release the message and cost it a delivery.
         if purpose == Purpose::HandleAndKeep {
             // A repeated call keeps its slot, which has the memory that it needs.
-            if invocation.may_start_late && !is_repeat {
+            if batch.first().may_start_late && !is_repeat {
                 slot = instances.prefer_reuse(slot, &remote.computing).await;
             } else {
                 remote.computing.add_starting();
             }
         }
 
-        let log = Arc::new(CallLog::new(log.clone(), invocation));
+        let log = Arc::new(CallLog::new(log.clone(), batch));
         let abort =
             if is_repeat { AbortSignal::for_repeated_call() } else { AbortSignal::for_call() };
-        let call = GuestCall { purpose, version: remote, invocation, log: log.clone(), abort };
+        let call = GuestCall { purpose, version: remote, batch, log: log.clone(), abort };
         let started = Instant::now();
         let FinishedCall { mut report, is_late } =
             self.version.run(&loaded.code, call, slot, started - self.created).await;
@@ -235,11 +239,11 @@ impl Call {
         if let Err(fault) = &report.result {
             log.keep_fault(fault);
         }
-        if !matches!(report.result, Ok(Outcome::Ack)) {
+        if !report.has_only_acks() {
             log.warn_if_commit_is_undone();
         }
-        report.usage.bytes_in += invocation_size(invocation);
-        report.usage.bytes_out += answer_size(&report.result);
+        report.usage.bytes_in += batch.iter().map(invocation_size).sum::<u64>();
+        report.usage.bytes_out += report.outcomes().iter().map(outcome_size).sum::<u64>();
         let (log_usage, now) = (log.usage(), Instant::now());
         let owner = &component.handler.owner;
         owner.record(|usage| usage.record_call(&report, now - started, log_usage, now));
@@ -270,23 +274,23 @@ pub(super) struct ReadyCall {
 }
 
 impl ReadyCall {
-    async fn run_inline(mut self, invocation: Invocation) -> CallReport {
-        self.call.run(self.slot, &self.component, &invocation).await
+    async fn run_inline(mut self, batch: Batch) -> BatchReport {
+        self.call.run(self.slot, &self.component, &batch).await
     }
 }
 
 impl ports::Call for ReadyCall {
     /// Moves a call with a transaction to the sandbox's runtime. Dropping the future aborts it.
-    fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
+    fn run_batch(self: Box<Self>, batch: Batch) -> BoxFuture<'static, BatchReport> {
         // Any other call only waits for its worker, so another thread would only delay it.
-        if invocation.effects.transaction.is_none() {
-            return Box::pin(self.run_inline(invocation).in_current_span());
+        if batch.first().effects.transaction.is_none() {
+            return Box::pin(self.run_inline(batch).in_current_span());
         }
 
         let handler = self.call.version.component.handler.clone();
-        let call = self.run_inline(invocation).in_current_span();
+        let call = self.run_inline(batch).in_current_span();
         let task = AbortOnDropHandle::new(handler.resources.call_runtime.spawn(call));
-        Box::pin(async { task.await.unwrap_or_else(|error| report_failed_task(&error)) })
+        Box::pin(async { task.await.unwrap_or_else(|error| report_failed_task(&error).into()) })
     }
 }
 
@@ -314,9 +318,9 @@ fn invocation_size(Invocation { message, source, .. }: &Invocation) -> u64 {
     (required + optional + headers.sum::<usize>()) as u64
 }
 
-fn answer_size(result: &Result<Outcome, Fault>) -> u64 {
-    match result {
-        Ok(Outcome::Reject(rejection)) => rejection.description.len() as u64,
-        Ok(Outcome::Ack | Outcome::Defer(_)) | Err(_) => 0,
+fn outcome_size(outcome: &Outcome) -> u64 {
+    match outcome {
+        Outcome::Reject(rejection) => rejection.description.len() as u64,
+        Outcome::Ack | Outcome::Defer(_) => 0,
     }
 }

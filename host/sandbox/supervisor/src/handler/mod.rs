@@ -20,6 +20,7 @@ use pumphouse_contract::names::short_digest;
 use pumphouse_contract::ports::{
     BoxFuture, CallMemory, Handler, HandlerStatus, RunningCanary, Version,
 };
+use pumphouse_protocol::Purpose;
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
@@ -161,11 +162,36 @@ impl LoadedHandler {
     /// grants don't change.
     ///
     /// # Errors
-    /// Secrets or keys are missing, or the instance doesn't start.
+    /// Secrets or keys are missing, the instance doesn't start, or it doesn't take the batches that
+    /// the handler needs.
     pub async fn check_start(
         &self,
         version: &PreparedVersion,
         grants: Grants,
+    ) -> Result<(), ComponentError> {
+        let needs_batches = self.context.spec.needs_batches;
+        let purpose = if needs_batches { Purpose::CheckBatches } else { Purpose::CheckStart };
+        self.start_instance(version, grants, purpose).await
+    }
+
+    /// Like [`Self::check_start`], for a version that was accepted earlier. It may be older than its
+    /// subscription's `batch`, as after a rollback. Its messages can still run alone.
+    ///
+    /// # Errors
+    /// Secrets or keys are missing, or the instance doesn't start.
+    pub async fn check_restart(
+        &self,
+        version: &PreparedVersion,
+        grants: Grants,
+    ) -> Result<(), ComponentError> {
+        self.start_instance(version, grants, Purpose::CheckStart).await
+    }
+
+    async fn start_instance(
+        &self,
+        version: &PreparedVersion,
+        grants: Grants,
+        purpose: Purpose,
     ) -> Result<(), ComponentError> {
         // Without its secrets, a correct component may fail to start.
         self.wait_for_credentials().await;
@@ -174,7 +200,8 @@ impl LoadedHandler {
         }
 
         let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&self.context.spec) });
-        call::check_start(LoadedVersion::new(version.0.clone(), &spec)?.context.clone()).await
+        let context = LoadedVersion::new(version.0.clone(), &spec)?.context.clone();
+        call::check_start(context, purpose).await
     }
 
     /// Starts one instance of the version in use, without waiting for it. If it doesn't start, the

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use pumphouse_contract::activity::FailedRequest;
 use pumphouse_contract::ports::{self, BoxFuture, Version};
 use pumphouse_contract::{Fault, FaultKind};
-use pumphouse_protocol::{VersionSpec, can_be_variable};
+use pumphouse_protocol::{Purpose, VersionSpec, can_be_variable};
 
 use super::call::{Call, VersionContext, check_start};
 use super::component::{HandlerContext, LazyComponent};
@@ -120,7 +120,7 @@ impl LoadedVersion {
     pub(super) fn spawn_start_check(&self, guard: impl Send + 'static) {
         let context = self.context.clone();
         self.component().handler.resources.call_runtime.spawn(async move {
-            let result = check_start(context.clone()).await;
+            let result = check_start(context.clone(), Purpose::CheckStart).await;
             context.starts.record(&context.spec.name, result);
             drop(guard);
         });
@@ -172,7 +172,7 @@ impl Version for LoadedVersion {
     }
 
     fn fails_to_start(&self) -> BoxFuture<'_, bool> {
-        let check = check_start(self.context.clone());
+        let check = check_start(self.context.clone(), Purpose::CheckStart);
         Box::pin(self.context.starts.check_if_in_doubt(self.name(), check))
     }
 

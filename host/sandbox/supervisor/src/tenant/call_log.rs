@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use parking_lot::Mutex;
 use pumphouse_contract::activity::{FailedRequest, MAX_FAILED_REQUESTS};
 use pumphouse_contract::names::short_digest;
-use pumphouse_contract::ports::{Effects, Invocation};
+use pumphouse_contract::ports::{Batch, Effects, Invocation};
 use pumphouse_contract::{CallUsage, Count, Fault, FaultKind, Message, Timestamp, TraceContext};
 use pumphouse_protocol::common::escape;
 use pumphouse_protocol::network::LoggedRequest;
@@ -108,8 +108,8 @@ impl VersionLog {
 }
 
 /// The context of the lines that a guest logs while it starts, and in its last call.
-pub(crate) fn no_message() -> Invocation {
-    Invocation {
+pub(crate) fn no_message() -> Batch {
+    Batch::from(Invocation {
         message: Arc::default(),
         source: "".into(),
         subscription: "".into(),
@@ -118,14 +118,16 @@ pub(crate) fn no_message() -> Invocation {
         lambda_metadata: None,
         may_start_late: true,
         effects: Effects::default(),
-    }
+    })
 }
 
 /// The log of one call. Entries come from a worker, so it limits and escapes every text.
 pub(crate) struct CallLog {
     version: Arc<VersionLog>,
     subscription: Arc<str>,
-    message: Arc<Message>,
+    /// `None` if the call has several. Its lines can't be attributed to one of them.
+    message: Option<Arc<Message>>,
+    batch_size: usize,
     count: Count,
     /// The context of the delivery's span, if traces are on.
     trace: Option<TraceContext>,
@@ -176,11 +178,13 @@ impl CallLog {
         tracing::enabled!(target: HTTP_TARGET, Level::DEBUG)
     }
 
-    pub(crate) fn new(version: Arc<VersionLog>, invocation: &Invocation) -> Self {
+    pub(crate) fn new(version: Arc<VersionLog>, batch: &Batch) -> Self {
+        let invocation = batch.first();
         Self {
             version,
             subscription: invocation.subscription.clone(),
-            message: invocation.message.clone(),
+            message: batch.only().map(|only| only.message.clone()),
+            batch_size: batch.size(),
             count: invocation.count,
             trace: invocation.effects.span.as_ref().map(|span| span.context()),
             caller: Span::current(),
@@ -240,17 +244,22 @@ impl CallLog {
 
     /// Creates the span for everything logged about the message.
     fn span(&self) -> Span {
-        let trace = self.trace.or_else(|| TraceContext::of(&self.message.headers));
+        let trace = self.trace.or_else(|| TraceContext::of(&self.message.as_ref()?.headers));
         tracing::error_span!(
             target: TARGET,
             parent: &self.caller,
             "process",
             subscription = &*self.subscription,
-            message_id = escape(&self.message.id, MAX_FIELD_BYTES),
+            message_id = self.message_id(MAX_FIELD_BYTES),
+            batch_size = self.message.is_none().then_some(self.batch_size),
             delivery = self.count.deliveries(),
             trace_id = trace.map(|trace| display(trace.trace())),
             parent_id = trace.map(|trace| display(trace.parent())),
         )
+    }
+
+    fn message_id(&self, max_bytes: usize) -> Option<String> {
+        self.message.as_ref().map(|message| escape(&message.id, max_bytes))
     }
 
     fn write_line(&self, level: LogLevel, context: String, text: String) {
@@ -303,7 +312,7 @@ impl CallLog {
     }
 
     fn to_line(&self, level: LogLevel, text: String) -> LogLine {
-        let message_id = escape(&self.message.id, MAX_KEPT_ID_BYTES);
+        let message_id = self.message_id(MAX_KEPT_ID_BYTES).unwrap_or_default();
         LogLine { message_id, ..self.version.to_line(level, text) }
     }
 
@@ -314,7 +323,7 @@ impl CallLog {
     fn emit(&self, level: LogLevel, context: &str, text: &str) {
         let handler = &*self.version.spec.name;
         let version = short_digest(&self.version.digest);
-        let message_id = escape(&self.message.id, MAX_FIELD_BYTES);
+        let message_id = self.message_id(MAX_FIELD_BYTES);
         // The log has no level above `ERROR`.
         let critical = (level == LogLevel::Critical).then_some(true);
         let _span = self.span().entered();

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use pumphouse_contract::{CallReport, CallUsage, Usage};
+use pumphouse_contract::{BatchReport, CallUsage, Usage};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -58,7 +58,7 @@ impl UsageRecorder {
     /// Records a call that ended.
     pub(crate) fn record_call(
         &self,
-        report: &CallReport,
+        report: &BatchReport,
         duration: Duration,
         log: LogUsage,
         now: Instant,
@@ -133,13 +133,11 @@ impl RecordedUsage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pumphouse_contract::Outcome;
+    use pumphouse_contract::{CallReport, Outcome};
 
-    fn report(memory_peak: u64) -> CallReport {
-        CallReport {
-            usage: CallUsage { memory_peak, ..CallUsage::default() },
-            ..CallReport::outcome(Outcome::Ack)
-        }
+    fn report(memory_peak: u64) -> BatchReport {
+        let usage = CallUsage { memory_peak, ..CallUsage::default() };
+        CallReport { usage, ..CallReport::outcome(Outcome::Ack) }.into()
     }
 
     #[test]

@@ -10,10 +10,13 @@ use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use pumphouse_contract::batch::check_length;
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::hold::{MAX_HOLD, MIN_HOLD};
 use pumphouse_contract::ports::{Operation, OperationResult, Statement};
-use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, Outcome, Outgoing, Rejection};
+use pumphouse_contract::{
+    BatchReport, CallReport, CallUsage, Fault, FaultKind, Outcome, Outgoing, Rejection,
+};
 use pumphouse_protocol::common::{Stopwatch, escape};
 use pumphouse_protocol::network::FAILURE_KINDS;
 use pumphouse_protocol::{
@@ -202,8 +205,8 @@ impl Reader<'_> {
         permit: OwnedSemaphorePermit,
     ) -> Result<(), Violation> {
         let reply = match request {
-            Request::Publish { call, destination, message } => {
-                let outbox = self.with_call(call, |call| call.effects.outbox.clone())?;
+            Request::Publish { call, cause, destination, message } => {
+                let outbox = self.with_call(call, |call| call.outboxes.get(cause).cloned())?;
                 outbox.map(|outbox| {
                     Reply::Published(outbox.add(&destination, check_publication(message)))
                 })
@@ -271,7 +274,7 @@ impl Reader<'_> {
 
 /// `start_child` limits the spans of a delivery.
 fn start_span(call: &mut OpenCall, id: Id, operation: &SpanOperation) -> Option<Reply> {
-    let span = call.effects.span.as_ref()?.start_child(match operation {
+    let span = call.span.as_ref()?.start_child(match operation {
         SpanOperation::Request { method, host, port } => {
             Operation::Request { method, host, port: *port }
         }
@@ -325,16 +328,11 @@ pub fn check_publication(message: Publication) -> Outgoing {
     Outgoing { headers, content_type, ordering_key, delay, body, ..Outgoing::default() }
 }
 
-/// Caps the sizes and times of a call that took `elapsed`. The outcome, the fault's kind and the
+/// Caps the sizes and times of a call with this many messages that took `elapsed`. The outcomes, the fault's kind and the
 /// usage remain the worker's claims.
-pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
+pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> BatchReport {
     let result = match answer.result {
-        Ok(Outcome::Ack) => Ok(Outcome::Ack),
-        Ok(Outcome::Defer(delay)) => Ok(Outcome::Defer(delay.map(|it| it.min(MAX_DELAY)))),
-        Ok(Outcome::Reject(Rejection { reason, description })) => {
-            let description = shorten(&description, MAX_RESULT_BYTES);
-            Ok(Outcome::Reject(Rejection { reason, description }))
-        }
+        Ok(outcomes) => check_length(outcomes.0.into_iter().map(check_outcome).collect(), messages),
         Err(FaultData { kind, detail, backtrace, last_logs, missing_grant, retry_delay }) => {
             Err(Fault {
                 kind,
@@ -364,6 +362,17 @@ pub fn check_answer(answer: Answer, elapsed: Duration) -> CallReport {
         output: escape_lines(&answer.output),
         hold,
         was_aborted: false,
+    }
+}
+
+fn check_outcome(outcome: Outcome) -> Outcome {
+    match outcome {
+        Outcome::Ack => Outcome::Ack,
+        Outcome::Defer(delay) => Outcome::Defer(delay.map(|it| it.min(MAX_DELAY))),
+        Outcome::Reject(Rejection { reason, description }) => {
+            let description = shorten(&description, MAX_RESULT_BYTES);
+            Outcome::Reject(Rejection { reason, description })
+        }
     }
 }
 

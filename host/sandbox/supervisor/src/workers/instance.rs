@@ -84,7 +84,7 @@ impl RemoteInstance {
 
     pub(super) fn record_answer(&mut self, answer: &Answer, assignment: Assignment) {
         self.set_next_due(answer.next_due);
-        self.has_acked |= answer.result.as_ref().is_ok_and(|it| *it == Outcome::Ack);
+        self.has_acked |= answer.result.as_ref().is_ok_and(|it| it.0.contains(&Outcome::Ack));
         self.is_spent = answer.is_spent;
         self.assignment = Some(assignment);
     }

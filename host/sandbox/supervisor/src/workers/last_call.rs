@@ -64,12 +64,11 @@ impl RemoteInstance {
         abort: AbortSignal,
     ) {
         let _outbox = memory.as_mut().map(|memory| memory.begin_call(&abort));
-        let (invocation, started) = (&no_message(), Instant::now());
-        let log = Arc::new(CallLog::new(self.log.clone(), invocation));
+        let (batch, started) = (&no_message(), Instant::now());
+        let log = Arc::new(CallLog::new(self.log.clone(), batch));
         let version = &self.version.clone();
         let max_time = if self.must_hurry { SHORT_TIME_LIMIT } else { MAX_LAST_CALL_TIME };
-        let call =
-            GuestCall { purpose: Purpose::LastCall(max_time), version, invocation, log, abort };
+        let call = GuestCall { purpose: Purpose::LastCall(max_time), version, batch, log, abort };
 
         let _running = self.worker.tenant.count_last_call();
         let data = code.describe_call(&call, Some(self), memory.as_deref(), started);
@@ -81,7 +80,7 @@ impl RemoteInstance {
 
         // A full last call has fired the timers that were due soon. What is left are heartbeats.
         self.set_next_due(if self.must_hurry { answer.next_due } else { None });
-        let report = check_answer(*answer, started.elapsed());
+        let report = check_answer(*answer, batch.size(), started.elapsed());
         call.log.record_last_call(&report.usage);
         let Err(fault) = report.result else { return };
 

@@ -7,8 +7,8 @@ use std::hash::BuildHasher as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::ports::{CallMemory as _, Invocation, Queryable, Statement};
-use pumphouse_contract::{CallReport, Fault, FaultKind, Outcome};
+use pumphouse_contract::ports::{Batch, CallMemory as _, Queryable, Statement};
+use pumphouse_contract::{BatchReport, CallReport, Fault, FaultKind, Outcome};
 use pumphouse_protocol::common::monotonic_time;
 use pumphouse_protocol::{Answer, CallData, Command, Id, Purpose, Reply};
 use tokio::sync::{mpsc, oneshot};
@@ -35,7 +35,7 @@ const CPU_OVERHEAD: Duration = Duration::from_millis(50);
 pub(crate) struct GuestCall<'a> {
     pub(crate) purpose: Purpose,
     pub(crate) version: &'a Arc<RemoteVersion>,
-    pub(crate) invocation: &'a Invocation,
+    pub(crate) batch: &'a Batch,
     pub(crate) log: Arc<CallLog>,
     /// Ends the call early, if its tenant lacks memory or connections.
     pub(crate) abort: AbortSignal,
@@ -43,7 +43,7 @@ pub(crate) struct GuestCall<'a> {
 
 /// The result of one call.
 pub(crate) struct FinishedCall {
-    pub(crate) report: CallReport,
+    pub(crate) report: BatchReport,
     /// Whether it waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
 }
@@ -62,7 +62,7 @@ impl RemoteCode {
             Ok((answer, instance)) => {
                 let elapsed = created.elapsed();
                 let is_late = answer.is_late;
-                let mut report = check_answer(*answer, elapsed);
+                let mut report = check_answer(*answer, call.batch.size(), elapsed);
                 if !call.version.spec.grants.logging {
                     report.output.clear();
                 }
@@ -74,7 +74,7 @@ impl RemoteCode {
                 let fault = reason.map_or(fault, |it| Fault::new(FaultKind::Starved, it));
                 let was_aborted = reason.is_some();
                 let report = CallReport { waited, was_aborted, ..CallReport::fault(fault) };
-                (FinishedCall { report, is_late: true }, None)
+                (FinishedCall { report: report.into(), is_late: true }, None)
             }
         }
     }
@@ -87,7 +87,11 @@ impl RemoteCode {
         created: Instant,
     ) -> Result<(Box<Answer>, Option<RemoteInstance>), Fault> {
         let workers = &self.handle.workers;
-        let message = HASHER.hash_one((&call.version.spec.name, &call.invocation.message.id));
+        // A batch is never repeated, so a worker's death is remembered only for a message that ran
+        // alone.
+        let id = call.batch.only().map(|invocation| &invocation.message.id);
+        let batch = id.is_none().then(new_id);
+        let message = HASHER.hash_one((&call.version.spec.name, id, batch));
         let assignment = workers.assign(message).await.map_err(host_fault)?;
         let worker = &assignment.worker;
         self.create_objects(worker, call.version).await?;
@@ -108,7 +112,8 @@ impl RemoteCode {
         }
 
         if let Some(tcp) = tcp {
-            let has_failed = !matches!(answer.result, Ok(Outcome::Ack | Outcome::Reject(_)));
+            let is_deferred = |outcome: &Outcome| matches!(outcome, Outcome::Defer(_));
+            let has_failed = answer.result.as_ref().map_or(true, |it| it.0.iter().any(is_deferred));
             // The worker checks this too, but doesn't know if its answer came too late.
             answer.keeps_instance &= !(has_failed && tcp.has_connected());
             tcp.end_call(match &instance {
@@ -136,7 +141,7 @@ impl RemoteCode {
             version: call.version.handle.id,
             instance: instance.map(RemoteInstance::id),
             purpose: call.purpose,
-            invocation: call.invocation.into(),
+            batch: call.batch.iter().map(Into::into).collect(),
             logs_requests: call.log.logs_requests(),
             memory_allowance: memory.map_or(0, |memory| memory.allowance),
             sent_at: monotonic_time(),
@@ -151,7 +156,7 @@ impl RemoteCode {
         call: &GuestCall<'_>,
         reused: Option<RemoteInstance>,
     ) -> Option<RemoteInstance> {
-        worker.state.lock().was_called |= call.purpose != Purpose::CheckStart;
+        worker.state.lock().was_called |= !call.purpose.is_check();
         // The idle instance may belong to another worker, or have lost its connections.
         let fits = |it: &RemoteInstance| {
             call.purpose == Purpose::HandleAndKeep
@@ -191,7 +196,7 @@ pub(super) async fn exchange(
     memory: Option<&mut InstanceReservation>,
 ) -> Result<Option<Box<Answer>>, Fault> {
     let id = new_id();
-    let effects = call.invocation.effects.clone();
+    let effects = &call.batch.first().effects;
     let (answer, mut answered) = oneshot::channel();
     let (queries, statements) = match effects.transaction.clone() {
         Some(transaction) => {
@@ -206,7 +211,8 @@ pub(super) async fn exchange(
         answer,
         memory_requests: memory_requests.clone(),
         log: call.log.clone(),
-        effects,
+        outboxes: call.batch.iter().map_while(|it| it.effects.outbox.clone()).collect(),
+        span: effects.span.clone(),
         queries,
         spans: HashMap::new(),
         tcp: tcp.map(|instance| TcpAccess {
@@ -281,14 +287,16 @@ async fn run_statements(
 
 /// An instance that outlives its call has its own limit for memory.
 fn task_limits(call: &GuestCall<'_>, keeps_instance: bool) -> TaskLimits {
-    let GuestCall { version, invocation, .. } = call;
+    let GuestCall { version, batch, .. } = call;
     let limits = &version.spec.limits;
     // A response can need half of the limit again, and its buffer grows by doubling.
-    let mut memory = limits.memory + invocation.message.footprint() as u64 * EXPANSION;
+    let messages: usize = batch.iter().map(|it| it.message.footprint()).sum();
+    let mut memory = limits.memory + messages as u64 * EXPANSION;
     if !keeps_instance {
         memory += limits.memory + INSTANCE_OVERHEAD;
     }
-    if invocation.effects.outbox.is_some() || invocation.effects.transaction.is_some() {
+    let effects = &batch.first().effects;
+    if effects.outbox.is_some() || effects.transaction.is_some() {
         memory += EFFECTS_OVERHEAD;
     }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pumphouse_contract::isolation::WorkerFailure;
-use pumphouse_contract::ports::{ChildSpan, Effects, Statement};
+use pumphouse_contract::ports::{ChildSpan, Outbox, ParentSpan, Statement};
 use pumphouse_net::Connector;
 use pumphouse_protocol::{Answer, Id, LoadError};
 use tokio::sync::{Notify, OwnedSemaphorePermit, SetOnce, mpsc, oneshot};
@@ -61,7 +61,10 @@ pub(super) struct WorkerState {
 pub(super) struct OpenCall {
     pub(super) answer: oneshot::Sender<Option<Box<Answer>>>,
     pub(super) log: Arc<CallLog>,
-    pub(super) effects: Effects,
+    /// One for each message. Empty without `grants.publish`.
+    pub(super) outboxes: Vec<Arc<dyn Outbox>>,
+    /// `None` if traces are off.
+    pub(super) span: Option<Arc<dyn ParentSpan>>,
     /// `None` without a transaction.
     pub(super) queries: Option<mpsc::Sender<(Id, Statement)>>,
     pub(super) memory_requests: Arc<MemoryRequests>,

@@ -71,7 +71,7 @@ extern "C" fn take_over(_signal: i32) {
         attacker.version = data.version;
         let attack = match data.purpose {
             Purpose::LastCall(_) => attacker.last_call_attack.clone(),
-            _ => str::from_utf8(&data.invocation.body).unwrap().to_owned(),
+            _ => str::from_utf8(&data.batch[0].body).unwrap().to_owned(),
         };
         attacker.run(&Vec::from_iter(attack.split(' ')));
     }
@@ -115,6 +115,13 @@ impl Attacker {
             ["hoard-tcp", port] => self.hoard_tcp(port),
             ["publish", destination] => self.report_reply(publish(call, destination, 0)),
             ["publish-as", call] => self.report_reply(publish(call.parse().unwrap(), "out", 0)),
+            ["publish-for", cause] => {
+                let Request::Publish { destination, message, .. } = publish(call, "out", 0) else {
+                    return;
+                };
+                let cause = cause.parse().unwrap();
+                self.report_reply(Request::Publish { call, cause, destination, message });
+            }
             ["token-as", version, audience] => self.report_token(version, audience),
             ["query"] => {
                 let (text, parameters) = ("SELECT 1".into(), Bounded(Vec::new()));
@@ -129,6 +136,10 @@ impl Attacker {
             ["answer-after", millis] => {
                 sleep(Duration::from_millis(millis.parse().unwrap()));
                 self.finish(call, answer(Outcome::Ack));
+            }
+            ["acks", length] => {
+                let result = Ok(Bounded(vec![Outcome::Ack; length.parse().unwrap()]));
+                self.finish(call, Answer { result, ..answer(Outcome::Ack) });
             }
             ["absurd-answer"] => self.finish(call, absurd_answer()),
             ["publish-and-answer-previous-call"] => {
@@ -312,12 +323,12 @@ fn dial_tcp(call: Id, host: &str, port: &str) -> Request {
 
 fn publish(call: Id, destination: &str, bytes: usize) -> Request {
     let message = Publication { body: vec![b'x'; bytes].into(), ..Publication::default() };
-    Request::Publish { call, destination: destination.into(), message }
+    Request::Publish { call, cause: 0, destination: destination.into(), message }
 }
 
 fn publish_headers(call: Id, headers: Vec<(String, String)>) -> Request {
     let message = Publication { headers: Bounded(headers), ..Publication::default() };
-    Request::Publish { call, destination: "out".into(), message }
+    Request::Publish { call, cause: 0, destination: "out".into(), message }
 }
 
 fn log(call: Id, text: String) -> Event {
@@ -326,7 +337,7 @@ fn log(call: Id, text: String) -> Event {
 
 fn answer(outcome: Outcome) -> Answer {
     Answer {
-        result: Ok(outcome),
+        result: Ok(Bounded(vec![outcome])),
         usage: CallUsage::default(),
         output: Bounded::default(),
         hold: None,

@@ -34,6 +34,7 @@ pub(super) fn trials() -> Vec<Trial> {
     let mut trials = trials![
         the_host_connects_only_to_granted_addresses,
         publishing_and_sql_need_their_grants,
+        a_worker_cannot_answer_or_publish_for_a_message_that_its_call_lacks,
         another_tenants_ids_are_useless,
         a_worker_gets_only_the_tokens_of_its_own_accounts,
         a_cancelled_call_has_no_more_effects,
@@ -124,6 +125,17 @@ async fn the_host_connects_only_to_granted_addresses() {
     ] {
         let reply = attacker.attack(&format!("dial {name} {port}")).await;
         assert!(reply.contains("NotAllowed"), "{name:?}, port {port}: {reply}");
+    }
+}
+
+async fn a_worker_cannot_answer_or_publish_for_a_message_that_its_call_lacks() {
+    let attacker = Host::new().attacker(no_deadline(), &[]).await;
+    let outbox = any_destination();
+    let report = attacker.call_with(with_outbox("publish-for 1", &outbox)).await;
+    assert_eq!((description(&report), outbox.take().len()), ("Refused", 0));
+
+    for attack in ["acks 0", "acks 2"] {
+        assert_eq!(attacker.call(attack).await.result.unwrap_err().kind, FaultKind::InvalidResult);
     }
 }
 

@@ -40,7 +40,7 @@ async fn a_source_file_is_not_bundled_and_the_error_says_what_is(language: &'sta
 }
 
 #[derive(Default)]
-struct Published(Mutex<Vec<(String, Outgoing)>>);
+pub(super) struct Published(pub(super) Mutex<Vec<(String, Outgoing)>>);
 
 impl Outbox for Published {
     fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {

@@ -20,6 +20,7 @@ const ALL: &[Capability] = &[
     config::CAPABILITY,
     secrets::CAPABILITY,
     publisher::CAPABILITY,
+    publisher::FOR_BATCHES,
     sql::CAPABILITY,
     subscription::CAPABILITY,
     background::CAPABILITY,

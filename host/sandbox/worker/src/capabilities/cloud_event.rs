@@ -11,6 +11,7 @@ use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::{TRACEPARENT, TRACESTATE};
 use serde_json::{Value, json};
 use wasmtime::component::Linker;
+use wasmtime::error::Context as _;
 
 use super::event_fields::{event_time, is_redriven, message_attributes, short_source_name};
 use super::{Capability, Versions};
@@ -31,7 +32,9 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
         |mut store, (): ()| {
             let guest = store.data_mut().count_host_call();
             guest.event_format = Some(EventFormat::Google);
-            Ok((cloud_event(&guest.invocation).to_string(),))
+            let message =
+                guest.batch.only().context("an event of Cloud Run has only one message")?;
+            Ok((cloud_event(message).to_string(),))
         },
     )
 }

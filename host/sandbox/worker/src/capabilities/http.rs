@@ -71,11 +71,14 @@ impl http::Host for Guest {
 impl Guest {
     /// Creates the state at the call's first request. `wasi:http` borrows the table along with it.
     fn http_state(&mut self) -> (&mut HttpState, &mut ResourceTable) {
-        let Self { http, table, log, requests, invocation, deadline, .. } = self;
+        let Self { http, table, log, requests, batch, deadline, .. } = self;
         let state = http.get_or_insert_with(|| {
             let client = log.services.http.clone();
-            let trace = CallTrace::new(&invocation.message, invocation.effects.span.clone());
-            Box::new(HttpState::new(client, requests.clone(), trace, *deadline, log.clone()))
+            // The requests of a batch belong to no single sender's trace.
+            let message = batch.only().map(|only| only.message.clone()).unwrap_or_default();
+            let trace = CallTrace::new(&message, batch.first().effects.span.clone());
+            let (requests, log) = (requests.clone(), log.clone());
+            Box::new(HttpState::new(client, requests, trace, *deadline, batch.size(), log))
         });
         (state, table)
     }

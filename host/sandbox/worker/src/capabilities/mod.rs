@@ -26,6 +26,7 @@ use crate::guest::Guest;
 
 pub(crate) use all::add_to_linker;
 pub(crate) use native::InputTooLarge;
+pub(crate) use publisher::MISSING_CAUSE;
 
 /// The supported version of the package `pumphouse:handler`.
 pub(crate) const WIT_VERSION: &str = "1.0.0";

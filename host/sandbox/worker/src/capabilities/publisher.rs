@@ -1,10 +1,11 @@
-//! Lets a handler add messages to the outbox of its call.
+//! Lets a handler add messages to the outboxes of its call. Each incoming message has one.
 
 use std::time::Duration;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::OutboxError;
-use wasmtime::component::HasSelf;
+use wasmtime::StoreContextMut;
+use wasmtime::component::{HasSelf, Linker};
 
 use super::{Capability, Versions, WIT_VERSION};
 use crate::guest::Guest;
@@ -17,8 +18,29 @@ pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| publisher::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
 
+pub(super) const FOR_BATCHES: Capability = Capability {
+    names: &["pumphouse:batch/batch-publisher"],
+    versions: Versions::Release("1.0.0"),
+    grant: Some("publish"),
+    link: link_for_batches,
+};
+
+/// Why a batch has failed whose handler has used the plain `publish`.
+pub(crate) const MISSING_CAUSE: &str = "a message that is published in a batch must name the message that has caused it, as with \
+    `causedBy` in JavaScript; see docs/guides/batches.md";
+
 const NOT_GRANTED: &str =
     "the handler may not publish; add `grants.publish.NAME` to its configuration";
+
+fn link_for_batches(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
+    let publish =
+        |mut store: StoreContextMut<'_, Guest>,
+         (cause, destination, message): (u32, String, OutgoingMessage)| {
+            let guest = store.data_mut().count_host_call();
+            Ok((guest.add_to_outbox(cause.try_into()?, &destination, message),))
+        };
+    linker.instance("pumphouse:batch/batch-publisher@1.0.0")?.func_wrap("publish", publish)
+}
 
 impl publisher::Host for Guest {
     fn publish(
@@ -26,12 +48,32 @@ impl publisher::Host for Guest {
         destination: String,
         message: OutgoingMessage,
     ) -> wasmtime::Result<Result<(), String>> {
-        if let Some(when) = self.without_message {
-            return Ok(Err(format!("nothing can be published {when}")));
+        if self.batch.size() > 1 {
+            // The call fails even if the guest catches the error, so that its messages run alone.
+            self.has_published_without_cause = true;
+            return Ok(Err(MISSING_CAUSE.to_owned()));
         }
-        let Some(outbox) = &self.invocation.effects.outbox else {
+        Ok(self.add_to_outbox(0, &destination, message))
+    }
+}
+
+impl Guest {
+    /// `cause` is the position of an incoming message in the call's batch.
+    fn add_to_outbox(
+        &mut self,
+        cause: usize,
+        destination: &str,
+        message: OutgoingMessage,
+    ) -> Result<(), String> {
+        if let Some(when) = self.without_message {
+            return Err(format!("nothing can be published {when}"));
+        }
+        let Some(invocation) = self.batch.get(cause) else {
+            return Err(format!("the call has no message at the position {cause}"));
+        };
+        let Some(outbox) = &invocation.effects.outbox else {
             self.log.warn_missing_grant(NOT_GRANTED);
-            return Ok(Err(NOT_GRANTED.to_owned()));
+            return Err(NOT_GRANTED.to_owned());
         };
 
         self.bytes_written += message.body.len();
@@ -43,12 +85,12 @@ impl publisher::Host for Guest {
             body: message.body.into(),
             ..Outgoing::default()
         };
-        let result = outbox.add(&destination, message);
+        let result = outbox.add(destination, message);
         if let Err(OutboxError::NotGranted(_)) = result {
             let problem =
                 format!("a destination is not granted; add `grants.publish.{destination}`");
             self.log.warn_missing_grant(&problem);
         }
-        Ok(result.map_err(|error| error.to_string()))
+        result.map_err(|error| error.to_string())
     }
 }

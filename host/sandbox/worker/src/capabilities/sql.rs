@@ -31,7 +31,7 @@ impl sql::Host for Guest {
             let problem = format!("SQL can't run {when}");
             return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, problem))));
         }
-        let Some(transaction) = self.invocation.effects.transaction.clone() else {
+        let Some(transaction) = self.effects().transaction.clone() else {
             self.log.warn_missing_grant(NOT_GRANTED);
             return Ok(Err(to_guest_error(SqlError::new(NO_CONNECTION, NOT_GRANTED))));
         };
@@ -42,7 +42,7 @@ impl sql::Host for Guest {
             .map(|sql::Parameter { type_oid, value }| Parameter { type_oid, value })
             .collect();
 
-        let parent = self.invocation.effects.span.as_ref();
+        let parent = self.effects().span.as_ref();
         let span = parent.and_then(|parent| parent.start_child(Operation::Statement(&text)));
         let result = transaction.query(Statement { text, parameters }).await;
         if let Some(span) = span {
@@ -60,7 +60,7 @@ impl sql::Host for Guest {
     }
 
     fn get_transaction_status(&mut self) -> wasmtime::Result<sql::TransactionStatus> {
-        Ok(match self.invocation.effects.transaction.as_ref().map(|it| it.status()) {
+        Ok(match self.effects().transaction.as_ref().map(|it| it.status()) {
             Some(TransactionStatus::PerCall) | None => sql::TransactionStatus::PerCall,
             Some(TransactionStatus::Idle) => sql::TransactionStatus::Idle,
             Some(TransactionStatus::Open) => sql::TransactionStatus::Open,
@@ -69,7 +69,7 @@ impl sql::Host for Guest {
     }
 
     fn report_commit(&mut self) -> wasmtime::Result<()> {
-        let transaction = self.invocation.effects.transaction.as_ref();
+        let transaction = self.effects().transaction.as_ref();
         if transaction.is_some_and(|it| it.status() == TransactionStatus::PerCall) {
             self.log.report_commit();
         }

@@ -3,7 +3,10 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use pumphouse_contract::{CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome};
+use pumphouse_contract::batch::check_length;
+use pumphouse_contract::{
+    BatchReport, CallReport, CallUsage, Fault, FaultKind, MissingGrant, Outcome,
+};
 use pumphouse_protocol::{Answer, Bounded, FaultData, Purpose};
 
 use super::advice::{add_advice, add_event_advice, add_refusal};
@@ -34,19 +37,20 @@ impl Code {
             // Pinned here because the future is large: passing it on by value would copy it.
             let guest = pin!(async {
                 let result = match call.purpose {
-                    Purpose::CheckStart => {
-                        return instance.start(&self.linked).await.map(|()| Outcome::Ack);
+                    Purpose::CheckStart | Purpose::CheckBatches => {
+                        let needs_batches = call.purpose == Purpose::CheckBatches;
+                        return instance.start(&self.linked, needs_batches).await.map(ack);
                     }
                     Purpose::LastCall(_) => {
                         instantiation_time = Some(Duration::ZERO);
                         // Boxed, so that this rare path doesn't enlarge every call's future.
-                        Box::pin(instance.run_last_call(time_limit)).await.map(|()| Outcome::Ack)
+                        Box::pin(instance.run_last_call(time_limit)).await.map(ack)
                     }
                     Purpose::HandleOnce | Purpose::HandleAndKeep => {
-                        instance.call(&self.linked, call.invocation, &mut instantiation_time).await
+                        instance.call(&self.linked, call.batch, &mut instantiation_time).await
                     }
                 };
-                if matches!(result, Ok(Outcome::Ack)) {
+                if result.as_ref().is_ok_and(|outcomes| outcomes.contains(&Outcome::Ack)) {
                     tcp.flush().await;
                 }
                 result
@@ -55,7 +59,8 @@ impl Code {
             let guest = pin!(run_within_allowance(guest, &memory, request_memory));
             slicer.run(pin!(self.executor.ticker.run(guest)), deadline).await
         };
-        if !matches!(result, Ok(Ok(Outcome::Ack))) {
+        let is_ack = |outcome: &Outcome| *outcome == Outcome::Ack;
+        if !matches!(&result, Ok(Ok(outcomes)) if outcomes.iter().all(is_ack)) {
             tcp.report_silent_servers();
         }
 
@@ -65,7 +70,10 @@ impl Code {
         instance.end_call();
         let is_sound = !matches!(call.purpose, Purpose::LastCall(_))
             && has_returned
-            && tcp.allows_reuse(report.result.as_ref().ok());
+            && match &report.result {
+                Ok(outcomes) => outcomes.iter().all(|outcome| tcp.allows_reuse(Some(outcome))),
+                Err(_) => tcp.allows_reuse(None),
+            };
         let is_spent = call.purpose != Purpose::HandleAndKeep
             || instance.guest().has_retired
             || instance.should_be_replaced();
@@ -82,12 +90,17 @@ impl Code {
     }
 }
 
+/// The answer of a call without a message that has succeeded.
+fn ack((): ()) -> Vec<Outcome> {
+    vec![Outcome::Ack]
+}
+
 fn report(
-    result: Result<wasmtime::Result<Outcome>, Overrun>,
+    result: Result<wasmtime::Result<Vec<Outcome>>, Overrun>,
     guest: &Guest,
     meter: &Meter,
     instantiation_time: Option<Duration>,
-) -> CallReport {
+) -> BatchReport {
     let Services { spec, redactor, .. } = guest.services();
     let context = || FaultContext {
         is_instantiated: instantiation_time.is_some(),
@@ -99,7 +112,7 @@ fn report(
         last_critical: guest.log.last_critical(),
     };
 
-    let mut result = match result {
+    let result = match result {
         Ok(answer) => answer.map_err(|error| {
             let mut fault = context().guest_fault(&error);
             if guest.log.has_missed_grant() {
@@ -115,8 +128,9 @@ fn report(
             Err(add_refusal(context().overrun_fault(overrun), guest.tcp.last_refusal()))
         }
     };
+    let mut result = result.and_then(|outcomes| check_length(outcomes, guest.batch.size()));
     if let Some(http) = &guest.http {
-        http.message_requests().apply_to(&mut result);
+        http.take_message_requests().apply_to(&mut result);
     }
     redactor.redact_result(&mut result);
 
@@ -134,9 +148,9 @@ fn report(
 }
 
 /// Leaves the fields about the instance empty.
-fn to_answer(report: CallReport, slicer: &TimeSlicer<'_>) -> Answer {
+fn to_answer(report: BatchReport, slicer: &TimeSlicer<'_>) -> Answer {
     let CallReport { result, usage, waited, output, hold, .. } = report;
-    let result = result.map_err(|fault| FaultData {
+    let result = result.map(Bounded::truncated).map_err(|fault| FaultData {
         kind: fault.kind,
         detail: fault.detail,
         backtrace: Bounded::truncated(fault.backtrace),

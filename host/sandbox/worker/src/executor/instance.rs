@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::Batch;
 use pumphouse_outbound::tcp::TcpDialer;
 use pumphouse_protocol::Purpose;
 use wasmtime::Store;
 
 use super::Code;
-use crate::guest::{Guest, LogSink, Services};
+use crate::guest::{Guest, LogSink, Services, limit_handles};
 use crate::worlds::{Functions, LinkedComponent};
 
-/// An instance's memory may grow during this many messages without counting as a leak.
-const WARM_UP_MESSAGES: u32 = 10;
+/// An instance's memory may grow during this many calls without counting as a leak.
+const WARM_UP_CALLS: u32 = 10;
 
 const DURING_START_CHECK: &str =
     "while the host checks a new version; move it from the setup into the handler";
@@ -24,7 +24,7 @@ const DURING_LAST_CALL: &str = "in the last call, which has no message; do that 
 pub(crate) struct GuestCall<'a> {
     pub(crate) purpose: Purpose,
     pub(crate) services: &'a Arc<Services>,
-    pub(crate) invocation: &'a Invocation,
+    pub(crate) batch: &'a Batch,
     pub(crate) log: Arc<dyn LogSink>,
     pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
     /// How many bytes it may use without asking the supervisor.
@@ -35,8 +35,8 @@ pub(crate) struct Instance {
     store: Store<Guest>,
     /// `None` before the first call.
     functions: Option<Functions>,
-    /// Number of messages that it has handled.
-    messages: u32,
+    /// Number of calls with messages that it has had.
+    calls: u32,
 }
 
 impl Instance {
@@ -47,48 +47,51 @@ impl Instance {
         call: &GuestCall<'_>,
         deadline: Instant,
     ) -> Self {
-        let (invocation, log, dialer) =
-            (call.invocation, call.log.clone(), call.tcp_dialer.clone());
+        let (batch, log, dialer) = (call.batch, call.log.clone(), call.tcp_dialer.clone());
         if let Some(mut instance) = reused {
-            instance.store.data_mut().reset(invocation, log, dialer, deadline);
+            instance.store.data_mut().reset(batch, log, dialer, deadline);
+            limit_handles(&mut instance.store);
             instance.store.set_epoch_deadline(1);
             return instance;
         }
 
-        let guest =
-            Guest::new(call.services.clone(), code.profile, invocation, log, dialer, deadline);
-        Self { store: guest.into_store(code.component.engine()), functions: None, messages: 0 }
+        let guest = Guest::new(call.services.clone(), code.profile, batch, log, dialer, deadline);
+        Self { store: guest.into_store(code.component.engine()), functions: None, calls: 0 }
     }
 
     pub(super) fn end_call(&mut self) {
         self.store.data_mut().end_call();
     }
 
-    /// Passes one message to the guest and returns its answer. The first call instantiates the
+    /// Passes messages to the guest and returns its outcomes. The first call instantiates the
     /// component.
     ///
-    /// Sets `instantiation_time` before the guest sees the message, so it is known even if the
+    /// Sets `instantiation_time` before the guest sees the messages, so it is known even if the
     /// future is dropped.
     pub(super) async fn call(
         &mut self,
         component: &LinkedComponent,
-        invocation: &Invocation,
+        batch: &Batch,
         instantiation_time: &mut Option<Duration>,
-    ) -> wasmtime::Result<Outcome> {
+    ) -> wasmtime::Result<Vec<Outcome>> {
         let start = Instant::now();
         let functions = match self.functions {
             Some(functions) => functions,
             None => *self.functions.insert(component.instantiate(&mut self.store).await?),
         };
         *instantiation_time = Some(start.elapsed());
-        self.messages = self.messages.saturating_add(1);
-        component.call(functions.handle, &mut self.store, invocation).await
+        self.calls = self.calls.saturating_add(1);
+        component.call(functions, &mut self.store, batch).await
     }
 
     /// Starts the component without a message. The instance can't be called afterwards.
-    pub(super) async fn start(&mut self, component: &LinkedComponent) -> wasmtime::Result<()> {
+    pub(super) async fn start(
+        &mut self,
+        component: &LinkedComponent,
+        needs_batches: bool,
+    ) -> wasmtime::Result<()> {
         self.store.data_mut().without_message = Some(DURING_START_CHECK);
-        component.start(&mut self.store).await
+        component.start(&mut self.store, needs_batches).await
     }
 
     pub(super) fn has_last_call(&self) -> bool {
@@ -112,6 +115,6 @@ impl Instance {
         let guest = self.store.data_mut();
         guest.limiter.denied().is_some()
             || guest.holds_many_handles()
-            || (self.messages > WARM_UP_MESSAGES && guest.is_running_out())
+            || (self.calls > WARM_UP_CALLS && guest.is_running_out())
     }
 }

@@ -20,4 +20,4 @@ pub(crate) use missing_value::MissingValue;
 pub(crate) use redactor::Redactor;
 pub(crate) use requests::{RequestsTooLarge, check_request_memory, run_with_requests};
 pub(crate) use services::Services;
-pub(crate) use state::{DeadlinePassed, Guest, ResultTooLarge, check_result_size};
+pub(crate) use state::{DeadlinePassed, Guest, ResultTooLarge, check_result_size, limit_handles};

@@ -108,12 +108,20 @@ impl Redactor {
 
     /// Redacts the text of a rejection or a fault, because it ends up in logs and dead letters. A
     /// fault's log lines were already redacted when they were written.
-    pub(crate) fn redact_result(&self, result: &mut Result<Outcome, Fault>) {
-        let text = match result {
-            Ok(Outcome::Reject(rejection)) => &mut rejection.description,
-            Err(fault) => &mut fault.detail,
-            Ok(Outcome::Ack | Outcome::Defer(_)) => return,
-        };
+    pub(crate) fn redact_result(&self, result: &mut Result<Vec<Outcome>, Fault>) {
+        match result {
+            Ok(outcomes) => {
+                for outcome in outcomes {
+                    if let Outcome::Reject(rejection) = outcome {
+                        self.redact_in_place(&mut rejection.description);
+                    }
+                }
+            }
+            Err(fault) => self.redact_in_place(&mut fault.detail),
+        }
+    }
+
+    fn redact_in_place(&self, text: &mut String) {
         if let Cow::Owned(redacted) = self.redact(text) {
             *text = redacted;
         }
@@ -252,9 +260,9 @@ mod tests {
             Outcome::Reject(Rejection { reason: Reason::None, description })
         };
 
-        let mut results = [Ok(rejection("abcdefgh-1234")), Ok(Outcome::Ack)];
-        results.iter_mut().for_each(|result| redactor.redact_result(result));
-        assert_eq!(results, [Ok(rejection("[secret token]")), Ok(Outcome::Ack)]);
+        let mut result = Ok(vec![Outcome::Ack, rejection("abcdefgh-1234")]);
+        redactor.redact_result(&mut result);
+        assert_eq!(result, Ok(vec![Outcome::Ack, rejection("[secret token]")]));
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use pumphouse_contract::CallUsage;
-use pumphouse_contract::ports::{Effects, Invocation};
+use pumphouse_contract::ports::{Batch, Effects, Invocation};
 use pumphouse_outbound::tcp::{TcpConnections, TcpDialer};
 use pumphouse_outbound::{HttpState, OpenRequests};
 use pumphouse_protocol::{MAX_RESULT_BYTES, Profile};
@@ -25,6 +25,8 @@ use crate::schedule::{is_slice_over, record_yield};
 const MAX_HANDLES: usize = 1_024;
 /// Maximum number of handles in the engine, including those that a component creates for its own types.
 const MAX_ENGINE_HANDLES: usize = 10_000;
+/// Each further message of a batch raises both limits by this, so that it can send requests too.
+const HANDLES_PER_MESSAGE: usize = 16;
 /// The same for a guest that may publish or run SQL: 10 MiB, and room for the list of parameters.
 /// The engine has one limit for all functions, so answers and log lines check their own size.
 const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
@@ -68,8 +70,11 @@ pub(crate) struct Guest {
     pub(crate) bytes_read: usize,
     /// The size of the messages and statements that the guest sent in this call.
     pub(crate) bytes_written: usize,
-    /// The current or the previous call. Its effects are empty between calls.
-    pub(crate) invocation: Invocation,
+    /// The messages of the current call. Between calls, it has one of the previous call, without
+    /// effects.
+    pub(crate) batch: Batch,
+    /// Whether the guest has tried to publish in a batch without naming a cause.
+    pub(crate) has_published_without_cause: bool,
     /// Set if the call has no message, and therefore no effects. The text completes the error for
     /// publishing and SQL.
     pub(crate) without_message: Option<&'static str>,
@@ -89,13 +94,11 @@ impl Guest {
     pub(crate) fn new(
         services: Arc<Services>,
         profile: Profile,
-        invocation: &Invocation,
+        batch: &Batch,
         log: Arc<dyn LogSink>,
         tcp_dialer: Arc<dyn TcpDialer>,
         deadline: Instant,
     ) -> Self {
-        let mut table = ResourceTable::new();
-        table.set_max_capacity(MAX_HANDLES);
         let log = Arc::new(GuestLog::new(services.clone(), log));
         Self {
             wasi: None,
@@ -104,7 +107,7 @@ impl Guest {
             tcp: Arc::new(TcpConnections::new(services.tcp.clone(), log.clone())),
             tcp_dialer,
             files: None,
-            table,
+            table: ResourceTable::new(),
             message_bytes: 0,
             created: Instant::now(),
             deadline,
@@ -113,7 +116,8 @@ impl Guest {
             host_calls: 0,
             bytes_read: 0,
             bytes_written: 0,
-            invocation: invocation.clone(),
+            batch: batch.clone(),
+            has_published_without_cause: false,
             without_message: None,
             next_due: None,
             has_retired: false,
@@ -126,7 +130,7 @@ impl Guest {
     /// Prepares a reused instance for its next message. The guest keeps its memory and handles.
     pub(crate) fn reset(
         &mut self,
-        invocation: &Invocation,
+        batch: &Batch,
         log: Arc<dyn LogSink>,
         tcp_dialer: Arc<dyn TcpDialer>,
         deadline: Instant,
@@ -135,7 +139,8 @@ impl Guest {
         self.host_calls = 0;
         self.bytes_read = 0;
         self.bytes_written = 0;
-        self.invocation = invocation.clone();
+        self.batch = batch.clone();
+        self.has_published_without_cause = false;
         self.hold = None;
         self.missing_value = None;
         self.event_format = None;
@@ -147,7 +152,8 @@ impl Guest {
 
     /// Ends the call's requests, although the guest may keep their handles.
     pub(crate) fn end_call(&mut self) {
-        self.invocation.effects = Effects::default();
+        self.batch =
+            Invocation { effects: Effects::default(), ..self.batch.first().clone() }.into();
         if self.http.take().is_some() {
             self.requests.count_handles(&mut self.table);
         }
@@ -163,6 +169,11 @@ impl Guest {
         if (1..=MAX_MISSING_NAME_BYTES).contains(&value.name().len()) {
             self.missing_value = Some(value);
         }
+    }
+
+    /// The transaction and the span, which all messages of the call share.
+    pub(crate) fn effects(&self) -> &Effects {
+        &self.batch.first().effects
     }
 
     pub(crate) fn services(&self) -> &Services {
@@ -186,7 +197,7 @@ impl Guest {
 
     /// How much data the guest may pass to the host in one host call.
     pub(crate) fn max_passed_bytes(&self) -> usize {
-        let Effects { outbox, transaction, .. } = &self.invocation.effects;
+        let Effects { outbox, transaction, .. } = self.effects();
         let has_effects = outbox.is_some() || transaction.is_some();
         if has_effects { MAX_EFFECT_BYTES } else { MAX_RESULT_BYTES }
     }
@@ -215,7 +226,7 @@ impl Guest {
         let mut store = Store::new(engine, self);
         store.limiter(|guest| &mut guest.limiter);
         store.set_hostcall_fuel(MAX_RESULT_BYTES);
-        store.set_max_component_handles(MAX_ENGINE_HANDLES);
+        limit_handles(&mut store);
 
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(|store| {
@@ -233,4 +244,11 @@ impl Guest {
         });
         store
     }
+}
+
+/// Sets the limits on handles for the store's current batch.
+pub(crate) fn limit_handles(store: &mut Store<Guest>) {
+    let for_batch = (store.data().batch.size() - 1) * HANDLES_PER_MESSAGE;
+    store.data_mut().table.set_max_capacity(MAX_HANDLES + for_batch);
+    store.set_max_component_handles(MAX_ENGINE_HANDLES + for_batch);
 }

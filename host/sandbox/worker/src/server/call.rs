@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use pumphouse_contract::ports::Effects;
+use pumphouse_contract::ports::{Batch, Effects, Invocation};
 use pumphouse_protocol::common::monotonic_time;
 use pumphouse_protocol::{
     Answer, CallData, Event, Id, InvocationData, MAX_START_DELAY, Purpose, Reply, Request, Setup,
@@ -18,7 +18,7 @@ use tokio::task::AbortHandle;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::SupervisorConnection;
-use super::proxies::{CallProxy, ParentSpanProxy, TransactionProxy};
+use super::proxies::{CallProxy, OutboxProxy, ParentSpanProxy, TransactionProxy};
 use crate::executor::{Code, GuestCall, Instance};
 use crate::guest::Services;
 use crate::schedule::{ComputingCalls, RunQueue, TimeSlicer, WaitingCalls};
@@ -105,8 +105,7 @@ impl Calls {
 
         let connection = self.connection.clone();
         let proxy = Arc::new(CallProxy { connection, call: id, logs_requests: data.logs_requests });
-        let effects = forward_effects(&data.invocation, &proxy);
-        let invocation = &data.invocation.with_effects(effects);
+        let batch = &rebuild_batch(data.batch, &proxy)?;
 
         // Other instances end with their call, so the supervisor needn't limit them.
         let computing = (data.purpose == Purpose::HandleAndKeep).then_some(&*services.computing);
@@ -119,7 +118,7 @@ impl Calls {
         let call = GuestCall {
             purpose: data.purpose,
             services: &services,
-            invocation,
+            batch,
             log: proxy.clone(),
             tcp_dialer: proxy,
             memory_allowance: data.memory_allowance,
@@ -141,13 +140,24 @@ impl Calls {
     }
 }
 
-/// Creates a proxy for each effect that the call has in the host.
-fn forward_effects(invocation: &InvocationData, proxy: &Arc<CallProxy>) -> Effects {
+/// Gives each message proxies for the effects that it has in the host.
+fn rebuild_batch(messages: Vec<InvocationData>, proxy: &CallProxy) -> Option<Batch> {
+    let shared = forward_shared_effects(messages.first()?, proxy);
+    let rebuild = |(cause, data): (usize, InvocationData)| -> Invocation {
+        let mut effects = shared.clone();
+        if data.has_outbox {
+            let connection = proxy.connection.clone();
+            effects.outbox = Some(Arc::new(OutboxProxy { connection, call: proxy.call, cause }));
+        }
+        data.with_effects(effects)
+    };
+    Batch::new(messages.into_iter().enumerate().map(rebuild))
+}
+
+/// Creates the proxies for the transaction and the span, which all messages of a call share.
+fn forward_shared_effects(invocation: &InvocationData, proxy: &CallProxy) -> Effects {
     let call = proxy.call;
     let mut effects = Effects::default();
-    if invocation.has_outbox {
-        effects.outbox = Some(proxy.clone());
-    }
     if let Some(status) = invocation.transaction {
         let connection = proxy.connection.clone();
         effects.transaction =

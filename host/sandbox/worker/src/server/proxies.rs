@@ -25,7 +25,7 @@ const LIMIT_EXCEEDED: &str = "54000";
 /// A span needs only the beginning of a text.
 const MAX_SPAN_TEXT_BYTES: usize = 1024;
 
-/// The log, the outbox and the TCP sockets of one call.
+/// The log and the TCP sockets of one call.
 pub(super) struct CallProxy {
     pub(super) connection: Arc<SupervisorConnection>,
     pub(super) call: Id,
@@ -42,7 +42,15 @@ impl LogSink for CallProxy {
     }
 }
 
-impl Outbox for CallProxy {
+/// The outbox of one message of a call.
+pub(super) struct OutboxProxy {
+    pub(super) connection: Arc<SupervisorConnection>,
+    pub(super) call: Id,
+    /// The message's position in the call's batch.
+    pub(super) cause: usize,
+}
+
+impl Outbox for OutboxProxy {
     fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError> {
         let Outgoing { headers, content_type, ordering_key, delay, body, .. } = message;
         let headers =
@@ -52,8 +60,9 @@ impl Outbox for CallProxy {
         })?;
         let message = Publication { headers, content_type, ordering_key, delay, body };
 
-        let (call, destination) = (self.call, destination.to_owned());
-        match self.connection.request_blocking(Request::Publish { call, destination, message }) {
+        let (call, cause, destination) = (self.call, self.cause, destination.to_owned());
+        let request = Request::Publish { call, cause, destination, message };
+        match self.connection.request_blocking(request) {
             (_, Reply::Published(result)) => result,
             _ => Err(OutboxError::Refused("the message is too large".to_owned())),
         }

@@ -23,6 +23,8 @@ const MESSAGING_TYPES: Interface<'_> =
 const LOADER: Interface<'_> = Interface { name: LOAD_EXPORT, version: "1.0.0" };
 /// The optional export with which an instance finishes its background work.
 const LAST_CALL: Interface<'_> = Interface { name: LAST_CALL_EXPORT, version: "1.0.0" };
+/// The optional export that takes batches.
+const BATCH: Interface<'_> = Interface { name: "pumphouse:batch/batch-handler", version: "1.0.0" };
 
 /// Ends every error about imports and exports.
 const SEE_GUIDE: &str = "see docs/guides/components.md";
@@ -213,23 +215,30 @@ pub(super) fn find_export<P: Lower, R: Lift>(
 pub(super) fn find_load(
     pre: &InstancePre<Guest>,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
-    find_optional::<()>(pre, LOADER, "load")
+    find_optional::<(), Result<(), String>>(pre, LOADER, "load")
 }
 
 /// The same for the function of the last call.
 pub(super) fn find_last_call(
     pre: &InstancePre<Guest>,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
-    find_optional::<(u32,)>(pre, LAST_CALL, "run")
+    find_optional::<(u32,), Result<(), String>>(pre, LAST_CALL, "run")
 }
 
-fn find_optional<P: ComponentNamedList + Lower>(
+/// The same for the function that takes batches, with its parameter `P` and its result `R`.
+pub(super) fn find_batch<P: Lower, R: Lift>(
+    pre: &InstancePre<Guest>,
+) -> wasmtime::Result<Option<ComponentExportIndex>> {
+    find_optional::<(P,), R>(pre, BATCH, "handle-batch")
+}
+
+fn find_optional<P: ComponentNamedList + Lower, R: Lift>(
     pre: &InstancePre<Guest>,
     export: Interface<'_>,
     name: &str,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
     let Some(interface) = export.find_in(pre.component()) else { return Ok(None) };
-    let function = find_function::<P, Result<(), String>>(pre, Some(&interface), name);
+    let function = find_function::<P, R>(pre, Some(&interface), name);
     function.map(Some).with_context(|| export.to_string())
 }
 
@@ -272,7 +281,7 @@ fn detect_world(exports: &[&str]) -> Result<World, Incompatibility> {
 /// calls, so ignoring it would be a silent failure. Exports for other hosts do no harm.
 fn check_export(name: &str) -> Result<(), Incompatibility> {
     let export = Interface::parse(name);
-    if let Some(optional) = [LOADER, LAST_CALL].iter().find(|it| it.name == export.name) {
+    if let Some(optional) = [LOADER, LAST_CALL, BATCH].iter().find(|it| it.name == export.name) {
         return export.check_version(optional.version);
     }
     // `detect_world` checks the handler's version. `types` has no function to call.

@@ -16,28 +16,56 @@ use crate::guest::bindings::pumphouse::handler::types as wit;
 pub(super) type Input<'a> = wit::Message<'a>;
 pub(super) type Output = Result<wit::Outcome, String>;
 
+pub(super) type BatchInput<'a> = &'a [wit::Message<'a>];
+pub(super) type BatchOutput = Result<Vec<wit::Outcome>, String>;
+
 /// Passes one message to the guest and returns its answer, or the text of its error.
 pub(super) async fn call(
     function: Func,
     store: &mut Store<Guest>,
     invocation: &Invocation,
 ) -> wasmtime::Result<Result<Outcome, String>> {
+    let texts = Vec::from_iter(headers_as_text(&invocation.message.headers));
+    let headers = borrow_all(&texts);
+
+    let function = function.typed::<(Input<'_>,), (Output,)>(&*store)?;
+    let (answer,) = function.call_async(store, (to_message(invocation, &headers),)).await?;
+    Ok(answer.map(to_outcome))
+}
+
+/// The same for any number of messages. The guest may return a list of the wrong length.
+pub(super) async fn call_batch(
+    function: Func,
+    store: &mut Store<Guest>,
+    batch: &[&Invocation],
+) -> wasmtime::Result<Result<Vec<Outcome>, String>> {
+    let texts = batch.iter().map(|it| Vec::from_iter(headers_as_text(&it.message.headers)));
+    let texts = Vec::from_iter(texts);
+    let headers = Vec::from_iter(texts.iter().map(|texts| borrow_all(texts)));
+    let messages =
+        Vec::from_iter(batch.iter().zip(&headers).map(|(it, headers)| to_message(it, headers)));
+
+    let function = function.typed::<(BatchInput<'_>,), (BatchOutput,)>(&*store)?;
+    let (answer,) = function.call_async(store, (&messages,)).await?;
+    Ok(answer.map(|outcomes| outcomes.into_iter().map(to_outcome).collect()))
+}
+
+fn borrow_all<'a>(headers: &'a [(&str, Cow<'_, str>)]) -> Vec<(&'a str, &'a str)> {
+    headers.iter().map(|(name, text)| (*name, &**text)).collect()
+}
+
+fn to_message<'a>(invocation: &'a Invocation, headers: &'a [(&str, &str)]) -> wit::Message<'a> {
     let message = &*invocation.message;
-    let texts: Vec<_> = headers_as_text(&message.headers).collect();
-    let headers: Vec<(&str, &str)> = texts.iter().map(|(name, text)| (*name, &**text)).collect();
-    let message = wit::Message {
+    wit::Message {
         id: &message.id,
         source: &invocation.source,
         delivery_count: invocation.count.0,
-        headers: &headers,
+        headers,
         content_type: message.content_type.as_deref(),
         ordering_key: message.ordering_key.as_deref(),
         published_at: message.published_at.map(|time| time.0),
         body: &message.body,
-    };
-    let function = function.typed::<(Input<'_>,), (Output,)>(&*store)?;
-    let (answer,) = function.call_async(store, (message,)).await?;
-    Ok(answer.map(to_outcome))
+    }
 }
 
 /// The names and values that a guest sees. Binary values are encoded as base64.

@@ -13,14 +13,14 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use pumphouse_contract::Outcome;
-use pumphouse_contract::ports::Invocation;
+use pumphouse_contract::ports::{Batch, Invocation};
 use pumphouse_protocol::{LoadError, Profile};
 use wasmtime::component::{Component, ComponentExportIndex, Func, HasSelf, InstancePre, Linker};
 use wasmtime::error::Context as _;
 use wasmtime::{Engine, Store};
 use wasmtime_wasi::I32Exit;
 
-use crate::capabilities;
+use crate::capabilities::{self, MISSING_CAUSE};
 use crate::guest::{Guest, check_result_size};
 use compat::{World, find_export};
 
@@ -28,6 +28,10 @@ use compat::{World, find_export};
 #[derive(Debug, thiserror::Error)]
 #[error("the handler returned an error")]
 pub(crate) struct HandlerError(pub(crate) String);
+
+const TAKES_NO_BATCHES: &str = "its subscription has `batch`, but it doesn't export \
+    pumphouse:batch/batch-handler; build it with a function for batches, or remove `batch`; see \
+    docs/guides/batches.md";
 
 type LinkerKey = (Profile, World);
 
@@ -77,6 +81,8 @@ pub(crate) struct LinkedComponent {
     world: World,
     /// The function that takes messages.
     export: ComponentExportIndex,
+    /// The optional function that takes batches.
+    batch: Option<ComponentExportIndex>,
     /// The optional function that checks a new version.
     load: Option<ComponentExportIndex>,
     /// The optional function that finishes background work.
@@ -86,7 +92,8 @@ pub(crate) struct LinkedComponent {
 /// The functions of one instance.
 #[derive(Clone, Copy)]
 pub(crate) struct Functions {
-    pub(crate) handle: Func,
+    handle: Func,
+    handle_batch: Option<Func>,
     pub(crate) last_call: Option<Func>,
 }
 
@@ -118,7 +125,8 @@ impl LinkedComponent {
             World::SpinSqs => find_export::<spin_sqs::Input, spin_sqs::Output>(&pre, world)?,
         };
         let (load, last_call) = (compat::find_load(&pre)?, compat::find_last_call(&pre)?);
-        Ok(Self { pre, world, export, load, last_call })
+        let batch = compat::find_batch::<handler::BatchInput<'_>, handler::BatchOutput>(&pre)?;
+        Ok(Self { pre, world, export, batch, load, last_call })
     }
 
     /// Creates an instance.
@@ -129,39 +137,82 @@ impl LinkedComponent {
         let instance = self.pre.instantiate_async(&mut *store).await?;
         let handle =
             instance.get_func(&mut *store, self.export).context("the export is missing")?;
+        let handle_batch = self.batch.and_then(|export| instance.get_func(&mut *store, export));
         let last_call = self.last_call.and_then(|export| instance.get_func(store, export));
-        Ok(Functions { handle, last_call })
+        Ok(Functions { handle, handle_batch, last_call })
     }
 
     /// Runs all code that an instance runs before it looks at its first message.
-    pub(crate) async fn start(&self, store: &mut Store<Guest>) -> wasmtime::Result<()> {
+    pub(crate) async fn start(
+        &self,
+        store: &mut Store<Guest>,
+        needs_batches: bool,
+    ) -> wasmtime::Result<()> {
+        if needs_batches && self.batch.is_none() {
+            return Err(HandlerError(TAKES_NO_BATCHES.to_owned()).into());
+        }
         let instance = self.pre.instantiate_async(&mut *store).await?;
-        let Some(load) = self.load else { return Ok(()) };
+        if let Some(load) = self.load {
+            let load = instance.get_typed_func::<(), (Result<(), String>,)>(&mut *store, load)?;
+            let (result,) = load.call_async(&mut *store, ()).await?;
+            result.map_err(HandlerError)?;
+        }
 
-        let load = instance.get_typed_func::<(), (Result<(), String>,)>(&mut *store, load)?;
-        let (result,) = load.call_async(store, ()).await?;
-        Ok(result.map_err(HandlerError)?)
+        // An interpreter always has the export. An empty batch shows whether its program takes any.
+        if needs_batches
+            && let Some(function) =
+                self.batch.and_then(|export| instance.get_func(&mut *store, export))
+        {
+            handler::call_batch(function, store, &[]).await?.map_err(HandlerError)?;
+        }
+        Ok(())
     }
 
-    /// Passes one message to the guest and returns its answer.
+    /// Passes messages to the guest and returns its outcomes, whose number may be wrong.
     pub(crate) async fn call(
+        &self,
+        functions: Functions,
+        store: &mut Store<Guest>,
+        batch: &Batch,
+    ) -> wasmtime::Result<Vec<Outcome>> {
+        store.set_hostcall_fuel(store.data().max_passed_bytes());
+        let mut answer = match (batch.only(), functions.handle_batch) {
+            (Some(only), _) => {
+                self.call_alone(functions.handle, store, only).await?.map(|it| vec![it])
+            }
+            (None, Some(function)) => {
+                handler::call_batch(function, store, &Vec::from_iter(batch.iter())).await?
+            }
+            (None, None) => Err(TAKES_NO_BATCHES.to_owned()),
+        };
+        if answer.is_ok() && store.data().has_published_without_cause {
+            answer = Err(MISSING_CAUSE.to_owned());
+        }
+
+        check_result_size(match &answer {
+            Ok(outcomes) => outcomes.iter().map(text_bytes).sum(),
+            Err(text) => text.len(),
+        })?;
+        Ok(answer.map_err(HandlerError)?)
+    }
+
+    async fn call_alone(
         &self,
         function: Func,
         store: &mut Store<Guest>,
         invocation: &Invocation,
-    ) -> wasmtime::Result<Outcome> {
-        store.set_hostcall_fuel(store.data().max_passed_bytes());
-        let answer = match self.world {
-            World::Handler => handler::call(function, store, invocation).await?,
-            World::Messaging => messaging::call(function, store, invocation).await?,
-            World::SpinSqs => spin_sqs::call(function, store, invocation).await?,
-        };
+    ) -> wasmtime::Result<Result<Outcome, String>> {
+        match self.world {
+            World::Handler => handler::call(function, store, invocation).await,
+            World::Messaging => messaging::call(function, store, invocation).await,
+            World::SpinSqs => spin_sqs::call(function, store, invocation).await,
+        }
+    }
+}
 
-        check_result_size(match &answer {
-            Ok(Outcome::Reject(rejection)) => rejection.description.len(),
-            Ok(Outcome::Ack | Outcome::Defer(_)) => 0,
-            Err(text) => text.len(),
-        })?;
-        Ok(answer.map_err(HandlerError)?)
+fn text_bytes(outcome: &Outcome) -> usize {
+    match outcome {
+        Outcome::Reject(rejection) => rejection.description.len(),
+        Outcome::Ack | Outcome::Defer(_) => 0,
     }
 }

@@ -5,7 +5,7 @@ use pumphouse_contract::ports::Event;
 use pumphouse_contract::{CallUsage, FaultKind};
 
 use super::labels::Subscription;
-use crate::metrics::histogram::{COUNTS, Histogram, MEMORY, SHORT_LATENCY};
+use crate::metrics::histogram::{BATCH_SIZES, COUNTS, Histogram, MEMORY, SHORT_LATENCY};
 use crate::metrics::series::{CounterVec, Scope, Timer};
 
 const TRANSACTION_RESULTS: [&str; 4] = ["committed", "rolled-back", "conflict", "outage"];
@@ -21,6 +21,8 @@ pub(super) struct CallMetrics {
     cpu_time: Histogram,
     memory_peak: Histogram,
     instantiation: Histogram,
+    batch_size: Histogram,
+    failed_batches: Counter,
 
     published: Counter,
     publish_failures: Counter,
@@ -74,6 +76,15 @@ impl CallMetrics {
                 "Time to create a handler instance",
                 &SHORT_LATENCY,
             ),
+            batch_size: scope.histogram(
+                "pumphouse_batch_size",
+                "Number of messages in each batch",
+                &BATCH_SIZES,
+            ),
+            failed_batches: scope.counter(
+                "pumphouse_failed_batches_total",
+                "Batches whose messages had to run again alone",
+            ),
 
             published: scope.counter(
                 "pumphouse_published_messages_total",
@@ -105,6 +116,10 @@ impl CallMetrics {
             Event::CallInterrupted { took, usage } => {
                 self.record_usage(usage);
                 self.call_duration.observe(took, Some(FaultKind::Host.label()));
+            }
+            Event::BatchEnded { messages, has_failed } => {
+                self.batch_size.observe(messages as u64);
+                self.failed_batches.inc_by(has_failed.into());
             }
             Event::CallAborted => _ = self.aborted.inc(),
             Event::Duplicate => _ = self.dedup_hits.inc(),

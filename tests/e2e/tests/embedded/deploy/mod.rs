@@ -1,5 +1,6 @@
 //! Changes of a handler's code, settings and secrets.
 
+pub(crate) mod batches;
 pub(crate) mod canary;
 pub(crate) mod changes;
 pub(crate) mod components;

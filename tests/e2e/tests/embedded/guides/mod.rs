@@ -1,6 +1,8 @@
 //! The documentation and the packages agree with the program.
 
 pub(crate) mod any_component;
+#[cfg(feature = "cloud")]
+pub(crate) mod batches;
 pub(crate) mod consumers;
 #[cfg(feature = "cloud")]
 pub(crate) mod packages;

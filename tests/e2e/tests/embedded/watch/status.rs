@@ -17,13 +17,13 @@ pumphouse_e2e::tests! {
 }
 
 /// Checks that a line of the text has all these parts. Ignores the alignment of columns.
-fn assert_line(text: &str, parts: &[&str]) {
+pub(crate) fn assert_line(text: &str, parts: &[&str]) {
     let mut lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));
     assert!(lines.any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?} in\n{text}");
 }
 
 /// Returns the process, which ends with the host, and a function that reads its output.
-fn start_tail(env: &TestEnv, host: &Host) -> (Child, impl Fn() -> String + use<>) {
+pub(crate) fn start_tail(env: &TestEnv, host: &Host) -> (Child, impl Fn() -> String + use<>) {
     let path = env.path("tail");
     let file = File::create(&path).unwrap();
     let mut tail = env.pumphouse(&["tail", "--subscription", "work"]);

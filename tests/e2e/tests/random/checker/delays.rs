@@ -12,7 +12,9 @@ const ROUNDING_SECONDS: i64 = 1;
 pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
     for [deferred, next] in history.calls.array_windows() {
         let Some(Failure::Delay { seconds }) = deferred.failure else { continue };
-        if checker.evidence.is_repeat_after_abort(deferred, next) {
+        // B-3: the answer of a batch that has failed doesn't count.
+        let is_repeat_after_batch = deferred.batch_size > 1 && next.count == deferred.count;
+        if is_repeat_after_batch || checker.evidence.is_repeat_after_abort(deferred, next) {
             continue;
         }
         let wait = Period { from: deferred.time(), to: next.time() };

@@ -27,6 +27,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
             no_delivery_is_wasted(checker, &calls);
         }
         delays::check(checker, history);
+        only_first_deliveries_share_a_call(checker, history);
         for dead_letter in &history.dead_letters {
             nothing_is_rejected_early(checker, history, dead_letter);
         }
@@ -46,6 +47,16 @@ fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
         } else {
             checker.fail_run("a worker failed, and no step explains it", line.text.clone());
         }
+    }
+}
+
+/// B-3.
+fn only_first_deliveries_share_a_call(checker: &mut Checker<'_>, history: &History) {
+    for call in history.calls.iter().filter(|call| call.batch_size > 1) {
+        if call.count > 0 || call.is_redriven {
+            checker.fail_call("a retry or a redrive has shared its call", call);
+        }
+        checker.figures.add("messages in batches", 1);
     }
 }
 

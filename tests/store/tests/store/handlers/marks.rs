@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use pumphouse_contract::ports::{Begun, Database, Mark};
+use pumphouse_contract::ports::{Begun, BegunBatch, Database, Mark};
 use pumphouse_contract::store::IdHash;
 use pumphouse_sql::databases;
 
@@ -36,7 +36,7 @@ async fn a_duplicate_waits_for_the_first_call_and_gets_its_messages() {
             let finish = async {
                 role.wait_for_event("transactionid").await;
                 if commits {
-                    first.0.commit(sent.clone()).await.unwrap();
+                    first.0.commit(vec![sent.clone()]).await.unwrap();
                 }
                 first.0.roll_back();
             };
@@ -44,6 +44,28 @@ async fn a_duplicate_waits_for_the_first_call_and_gets_its_messages() {
             let (found, ()) = tokio::join!(messages(&b, mark(isolation)), finish);
             assert_eq!(found, commits.then(|| sent.clone()), "{isolation}");
         }
+    }
+}
+
+#[tokio::test]
+async fn b_2_a_batch_gets_only_the_new_marks_and_stores_the_messages_of_each() {
+    let role = Role::new().await;
+    let pool = role.pool(1);
+    Call::with_mark(&pool, mark("b")).await.0.commit(vec!["old".into()]).await.unwrap();
+
+    let keys = ["z", "b", "a\0", "ä"];
+    for commits in [false, true] {
+        let BegunBatch { transaction, is_new } =
+            pool.begin_batch(keys.map(mark).into()).await.unwrap();
+        assert_eq!(is_new, [true, false, true, true]);
+        if commits {
+            transaction.commit(vec!["first".into(), "".into(), "third".into()]).await.unwrap();
+        }
+        transaction.roll_back();
+    }
+
+    for (key, expected) in keys.into_iter().zip(["first", "old", "", "third"]) {
+        assert_eq!(messages(&pool, mark(key)).await.unwrap(), expected, "{key}");
     }
 }
 
@@ -59,7 +81,7 @@ async fn every_key_and_scope_has_its_own_mark() {
 
     for (number, mark) in marks.iter().enumerate() {
         let call = Call::with_mark(&pool, mark.clone()).await;
-        call.0.commit("x".repeat(number).into()).await.unwrap();
+        call.0.commit(vec!["x".repeat(number).into()]).await.unwrap();
     }
     for (number, mark) in marks.into_iter().enumerate() {
         assert_eq!(messages(&pool, mark).await.unwrap().len(), number);
@@ -173,7 +195,7 @@ async fn an_expired_mark_stops_only_its_own_message() {
         let call = Call::with_mark(&a, of(id)).await;
         let commit = async {
             role.wait_for_event("transactionid").await;
-            call.0.commit(sent.into()).await.unwrap();
+            call.0.commit(vec![sent.into()]).await.unwrap();
         };
         let (found, ()) = tokio::join!(b.begin(Some(Mark { ttl: HOUR * 9, ..of(99) })), commit);
         assert!(matches!(found, Ok(Begun::Handled(it)) if it.id.0 == id && it.messages == sent));

@@ -12,7 +12,6 @@ mod statements;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use pumphouse_contract::ports::{
     Begun, CommitError, Database, DatabaseGrant, Databases, Mark, Parameter, QueryResult, ReadUrl,
     SqlError, Statement, Transaction, TransactionMode,
@@ -167,6 +166,6 @@ impl Call {
     }
 
     async fn commit(&self) -> Result<(), CommitError> {
-        self.0.commit(Bytes::new()).await
+        self.0.commit(Vec::new()).await
     }
 }

@@ -57,7 +57,7 @@ async fn no_state_reaches_the_next_call() {
             let backend = call.value(BACKEND).await;
             call.run(attack).await;
             if commits {
-                call.0.commit(Bytes::from("sent")).await.unwrap();
+                call.0.commit(vec![Bytes::from("sent")]).await.unwrap();
             }
             drop(call);
 

@@ -23,37 +23,46 @@ pub(super) const CAPABILITY: Capability = Capability {
 };
 
 impl Guest {
-    /// Returns the current message as a record, and the JSON pointer to its body.
-    fn lambda_record(&mut self) -> Result<(Value, &'static str), String> {
+    /// Returns a record for each of the call's messages.
+    fn lambda_records(&mut self) -> Result<Vec<Value>, String> {
         self.event_format = Some(EventFormat::Lambda);
         let Services { spec, identity, .. } = self.services();
         let region = environment::region(spec, identity.as_deref()).unwrap_or_default();
 
-        match spec.lambda_trigger {
-            LambdaTrigger::Sqs => Ok((sqs::record(&self.invocation, region)?, "/body")),
-            LambdaTrigger::Sns => Ok((sns::record(&self.invocation, region)?, "/Sns/Message")),
-        }
+        let record = |(position, invocation)| match spec.lambda_trigger {
+            LambdaTrigger::Sqs => sqs::record(invocation, position, region),
+            LambdaTrigger::Sns => sns::record(invocation, region),
+        };
+        self.batch.iter().enumerate().map(record).collect()
     }
 }
 
-fn format_event(record: &Value) -> String {
-    format!(r#"{{"Records":[{record}]}}"#)
+fn format_event(records: Vec<Value>) -> String {
+    format!(r#"{{"Records":{}}}"#, Value::Array(records))
 }
 
 impl lambda::Host for Guest {
     fn event(&mut self) -> wasmtime::Result<Result<String, String>> {
-        Ok(self.lambda_record().map(|(record, _)| format_event(&record)))
+        Ok(self.lambda_records().map(format_event))
     }
 
     fn event_and_body(&mut self) -> wasmtime::Result<Result<(String, String), String>> {
-        let (mut record, pointer) = match self.lambda_record() {
-            Ok(found) => found,
+        let mut records = match self.lambda_records() {
+            Ok(records) => records,
             Err(problem) => return Ok(Err(problem)),
+        };
+        let [record] = records.as_mut_slice() else {
+            return Ok(Err("the call has several messages, and so several bodies".to_owned()));
+        };
+
+        let pointer = match self.services().spec.lambda_trigger {
+            LambdaTrigger::Sqs => "/body",
+            LambdaTrigger::Sns => "/Sns/Message",
         };
         let Some(Value::String(body)) = record.pointer_mut(pointer).map(Value::take) else {
             wasmtime::bail!("the record has no body");
         };
-        Ok(Ok((format_event(&record), body)))
+        Ok(Ok((format_event(records), body)))
     }
 
     fn get_context(&mut self) -> wasmtime::Result<lambda::Context> {

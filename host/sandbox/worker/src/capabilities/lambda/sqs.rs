@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use md5::{Digest as _, Md5};
-use pumphouse_contract::lambda::RECEIPT_HANDLE_PREFIX;
+use pumphouse_contract::lambda::receipt_handle;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::trace::AWS_TRACE_HEADER;
 use serde_json::{Value, json};
@@ -13,7 +13,8 @@ use crate::capabilities::event_fields::{Attribute, event_time, message_attribute
 
 const STAND_IN_SENDER: &str = "pumphouse";
 
-pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
+/// `position` is that of the message in its batch.
+pub(super) fn record(call: &Invocation, position: usize, region: &str) -> Result<Value, String> {
     let Invocation { message, source, count, .. } = call;
     let body = body_text(message)?;
     let attributes: BTreeMap<_, _> =
@@ -27,7 +28,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
 
     let mut record = json!({
         "messageId": message.id,
-        "receiptHandle": format!("{RECEIPT_HANDLE_PREFIX}{}-{}", message.id, count.0),
+        "receiptHandle": receipt_handle(&message.id, *count, position),
         "body": body,
         "attributes": system_attributes(call),
         "messageAttributes": attributes,
@@ -124,12 +125,12 @@ mod tests {
             "eventSourceARN": "arn:pumphouse:sqs:eu-west-1::orders",
             "awsRegion": "eu-west-1",
         });
-        assert_eq!(record(&call, "eu-west-1"), Ok(expected));
+        assert_eq!(record(&call, 0, "eu-west-1"), Ok(expected));
     }
 
     #[test]
     fn a_redriven_message_was_sent_at_its_redrive() {
-        let record = record(&call_with(&[(REDRIVEN_FROM, "m-0".into())]), "").unwrap();
+        let record = record(&call_with(&[(REDRIVEN_FROM, "m-0".into())]), 0, "").unwrap();
         let millis = record["attributes"]["SentTimestamp"].as_str().unwrap().parse().unwrap();
         assert!(is_recent(Timestamp(millis)), "{record:#}");
     }
@@ -144,7 +145,7 @@ mod tests {
         let call = call_with(&[(AWS_TRACE_HEADER, "own".into()), ("traceparent", "added".into())]);
 
         let record =
-            record(&Invocation { lambda_metadata: Some(metadata.into()), ..call }, "").unwrap();
+            record(&Invocation { lambda_metadata: Some(metadata.into()), ..call }, 0, "").unwrap();
         assert_eq!(record["attributes"][AWS_TRACE_HEADER], "system");
         assert_eq!(record["messageAttributes"][AWS_TRACE_HEADER]["stringValue"], "own");
         assert_eq!(record["messageAttributes"].get("traceparent"), None);

@@ -17,6 +17,7 @@ use crate::support::common::header;
 pumphouse_e2e::tests! {
     sql_http_and_publishing_in_two_stages_are_one_trace: postgres,
     spans_are_limited_and_show_how_a_delivery_ended,
+    a_batch_has_a_span_that_is_linked_with_those_of_its_messages,
     messages_flow_while_the_collector_hangs,
 }
 
@@ -186,6 +187,34 @@ fn assert_exports(receiver: &Receiver) {
     let resource = receiver.resources().remove(0).resource.unwrap();
     assert_eq!(attribute(&resource.attributes, "service.name"), "pumphouse");
     assert_eq!(attribute(&resource.attributes, "service.instance.id"), "one");
+}
+
+fn a_batch_has_a_span_that_is_linked_with_those_of_its_messages() {
+    let receiver = Receiver::start();
+    let config = publishing() + "batch = { size = 2, wait = \"1m\" }\n";
+    let env = traced(TestEnv::new(&config), &receiver.address);
+    let host = env.start();
+    env.publish_all("work", &[], &[publish("next", &json!("any"), &done()), done()]);
+    wait_for_count(&host, "work", "handled", 2);
+    host.stop();
+
+    let spans = receiver.spans();
+    let is_batch =
+        |span: &&Span| attribute(&span.attributes, "messaging.batch.message_count") == "2";
+    let (batches, messages): (Vec<_>, Vec<_>) =
+        named(&spans, "process work").into_iter().partition(is_batch);
+    let [batch] = *batches else { panic!("{batches:?}") };
+    for message in &messages {
+        assert_eq!(links(message), [hex(&batch.span_id)]);
+        assert!(links(batch).contains(&hex(&message.span_id)));
+    }
+
+    let mut trees = Vec::from_iter(messages.iter().map(|span| tree(&spans, span, "")));
+    trees.sort();
+    assert_eq!(
+        trees,
+        ["\nprocess work: CONSUMER, ack", "\nprocess work: CONSUMER, ack\n  send next: PRODUCER"]
+    );
 }
 
 fn spans_are_limited_and_show_how_a_delivery_ended() {

@@ -25,7 +25,7 @@ const MAX_SERIAL_MESSAGES: u32 = 2;
 
 /// What one pump knows about its recent and its running messages.
 #[derive(Debug, Default)]
-pub(crate) struct Batching {
+pub(crate) struct Linger {
     /// `None` before the first message has finished.
     recent: Mutex<Option<Recent>>,
     /// The number of messages that will probably be settled soon.
@@ -44,7 +44,7 @@ struct Recent {
     serial_messages: u32,
 }
 
-impl Batching {
+impl Linger {
     /// How long a request may linger if the next message waits for it.
     ///
     /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
@@ -93,7 +93,7 @@ impl Batching {
     /// Announces a settlement that will come soon, until the guard is withdrawn or dropped.
     pub(crate) fn expect_settlement(self: &Arc<Self>) -> ExpectedSettlement {
         self.expected_settlements.fetch_add(1, Ordering::AcqRel);
-        ExpectedSettlement { batching: self.clone(), is_withdrawn: AtomicBool::new(false) }
+        ExpectedSettlement { linger: self.clone(), is_withdrawn: AtomicBool::new(false) }
     }
 
     pub(crate) fn expected_settlements(&self) -> usize {
@@ -108,7 +108,7 @@ fn update_average(average: Duration, sample: Duration) -> Duration {
 /// A settlement that will probably come soon, so that it is worth waiting for.
 #[derive(Debug)]
 pub(crate) struct ExpectedSettlement {
-    batching: Arc<Batching>,
+    linger: Arc<Linger>,
     is_withdrawn: AtomicBool,
 }
 
@@ -116,7 +116,7 @@ impl ExpectedSettlement {
     /// Other requests no longer wait for this message.
     pub(crate) fn withdraw(&self) {
         if !self.is_withdrawn.swap(true, Ordering::Relaxed) {
-            self.batching.expected_settlements.fetch_sub(1, Ordering::AcqRel);
+            self.linger.expected_settlements.fetch_sub(1, Ordering::AcqRel);
         }
     }
 }
