@@ -106,19 +106,11 @@ function fillArenas(memory, runtime) {
 
 /** Marks each free chunk as used, and empties their lists. New chunks then lie together, at the heap's top. */
 function fillHeap(memory) {
-  const heap = findHeap(memory);
-  const read = (address) => memory.readUInt32LE(address);
-  const addFlags = (chunk, flags) => memory.writeUInt32LE((read(chunk + CHUNK.head) | flags) >>> 0, chunk + CHUNK.head);
-
-  const top = read(heap + HEAP.top);
-  let chunk = firstChunk(read(heap + HEAP.leastAddress));
-  while (chunk < top) {
-    const size = read(chunk + CHUNK.head) & ~7;
-    expect(size > 0);
-    addFlags(chunk, IN_USE | PREVIOUS_IN_USE);
-    chunk += size;
+  const { heap, chunks } = findHeap(memory);
+  for (const chunk of chunks) {
+    const head = memory.readUInt32LE(chunk + CHUNK.head);
+    memory.writeUInt32LE((head | IN_USE | PREVIOUS_IN_USE) >>> 0, chunk + CHUNK.head);
   }
-  expect(chunk === top);
 
   for (const field of [HEAP.smallMap, HEAP.treeMap, HEAP.victimSize, HEAP.victim])
     memory.writeUInt32LE(0, heap + field);
@@ -128,16 +120,36 @@ function fillHeap(memory) {
 /** A chunk's content is aligned to 16 bytes, and follows a header of 8. */
 const firstChunk = (address) => Math.ceil((address + 8) / 16) * 16 - 8;
 
-/** Returns the address of the allocator's state. We recognize it because it points to a chunk of `topSize` bytes. */
+/**
+ * Returns the address of the allocator's state, and those of the chunks below its top.
+ *
+ * We recognize the state because it points to a chunk of `topSize` bytes. Other data can look like that by chance, so
+ * the chunks from its `leastAddress` on must also lead exactly to that one.
+ */
 function findHeap(memory) {
   const read = (address) => (address + 4 <= memory.length ? memory.readUInt32LE(address) : undefined);
   for (let heap = 0; heap < memory.length; heap += 4) {
-    const top = read(heap + HEAP.top);
-    const isAbove = top > read(heap + HEAP.leastAddress) && read(heap + HEAP.leastAddress) > heap;
-    if (isAbove && read(top + CHUNK.head) === read(heap + HEAP.topSize) + PREVIOUS_IN_USE && top % 16 === 8)
-      return heap;
+    const [top, leastAddress] = [read(heap + HEAP.top), read(heap + HEAP.leastAddress)];
+    const isAbove = top > leastAddress && leastAddress > heap;
+    if (isAbove && read(top + CHUNK.head) === read(heap + HEAP.topSize) + PREVIOUS_IN_USE && top % 16 === 8) {
+      const chunks = listChunks(memory, firstChunk(leastAddress), top);
+      if (chunks) return { heap, chunks };
+    }
   }
   expect(false);
+}
+
+/** Returns the addresses of the chunks from `first` up to `top`, or undefined if their sizes don't lead there. */
+function listChunks(memory, first, top) {
+  const chunks = [];
+  let chunk = first;
+  while (chunk < top) {
+    const size = memory.readUInt32LE(chunk + CHUNK.head) & ~7;
+    if (size <= 0) return undefined;
+    chunks.push(chunk);
+    chunk += size;
+  }
+  return chunk === top ? chunks : undefined;
 }
 
 /** Empties a list, and returns its items. Each becomes a ring of one, because the engine may try to unlink it again. */
