@@ -21,7 +21,8 @@ pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
 
         // After a missed deadline, the usual backoff applies. A failed shutdown is like a crash.
         let has_crashed = checker.journal.restarts_in(wait).any(|restart| !restart.is_clean);
-        if has_crashed || checker.evidence.has_failed_call(next) {
+        // A deferral after `retry.window` rejects. `retries.rs` checks that it wasn't too early.
+        if has_crashed || next.is_redriven || checker.evidence.has_failed_call(next) {
             checker.figures.add("unchecked delays", 1);
         } else {
             let delay = Period { to: wait.from, ..wait }.widen(0, seconds - ROUNDING_SECONDS);
