@@ -79,5 +79,6 @@ fn a_bad_order_is_a_dead_letter_and_the_others_are_stored_once() {
 
     let dev = r#"printf '{"id": 1, "currency": "eur"}\n{"id": 2}\n' | pumphouse dev --database env:ORDERS_URL"#;
     let failed = "↻ the batch failed, so each message runs alone: TypeError: …";
-    terminal.run(dev, &format!("…\n#1 …\n#2 …\n{failed}\n…\n✓ ack …\n…"));
+    // Only a call with both messages fails in this way. They may join it in either order.
+    terminal.run(dev, &format!("…\n{failed}\n…\n✓ ack …\n…"));
 }
