@@ -53,6 +53,13 @@ const PATCHES: [(&str, &str); 4] = [
     ),
 ];
 
+/// For `wake_fetchers` in `src/client/ffi.rs`. librdkafka has no public function that does this.
+const WAKE_FETCHERS: &str = r#"
+    void pumphouse_wake_fetchers(rd_kafka_t *rk) {
+        rd_kafka_all_brokers_wakeup(rk, RD_KAFKA_BROKER_STATE_INIT, "partitions resumed");
+    }
+"#;
+
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
     let librdkafka = PathBuf::from(env::var("DEP_RDKAFKA_ROOT")?);
@@ -66,7 +73,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         source = source.replace(original, replacement);
     }
     let patched = PathBuf::from(env::var("OUT_DIR")?).join(FILE);
-    fs::write(&patched, source)?;
+    fs::write(&patched, source + WAKE_FETCHERS)?;
 
     // The file must see the same headers of OpenSSL and zlib as the rest of the library.
     let configuration = fs::read_to_string(librdkafka.join("Makefile.config"))?;

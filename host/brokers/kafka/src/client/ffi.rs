@@ -87,6 +87,17 @@ pub(crate) fn headers(record: &BorrowedMessage<'_>) -> Option<Vec<(String, Optio
     Some((0..).map_while(read).collect())
 }
 
+/// Wakes the client's threads, so that they fetch resumed partitions immediately. A thread that has
+/// nothing to fetch otherwise checks only once a second.
+pub(super) fn wake_fetchers(client: &NativeClient) {
+    unsafe extern "C" {
+        /// `build.rs` adds it to librdkafka.
+        fn pumphouse_wake_fetchers(client: *mut c_void);
+    }
+    // SAFETY: the client is alive, and this thread holds none of its locks.
+    unsafe { pumphouse_wake_fetchers(client.ptr().cast()) };
+}
+
 /// Signs in with a token. The crate's admin client never asks its context for one.
 pub(super) fn set_token(client: &NativeClient, token: &OAuthToken) -> Result<(), Error> {
     let (value, principal) = (to_c_string(&token.token)?, to_c_string(&token.principal_name)?);

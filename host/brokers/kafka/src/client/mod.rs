@@ -380,6 +380,13 @@ pub(crate) fn poll(
     event
 }
 
+/// Fetches paused partitions again, without delay.
+pub(crate) fn resume(consumer: &Consumer, partitions: &TopicPartitionList) -> Result<(), Error> {
+    consumer.resume(partitions).map_err(from_kafka)?;
+    ffi::wake_fetchers(consumer.client().native_client());
+    Ok(())
+}
+
 /// The offset after everything that a consumer has returned or skipped, if there was anything.
 pub(crate) fn position(consumer: &Consumer, topic: &str, partition: i32) -> Option<i64> {
     match consumer.position().ok()?.find_partition(topic, partition)?.offset() {

@@ -157,7 +157,7 @@ impl Member<'_> {
         }
         let list = partition_list(&self.spec.topic, numbers);
         let mut consumers = self.second_reader.as_deref().into_iter().chain([self.consumer]);
-        consumers.try_for_each(|it| it.resume(&list)).map_err(from_kafka)
+        consumers.try_for_each(|it| client::resume(it, &list))
     }
 
     fn handle_error(&mut self, from: &Consumer, error: Error) -> Result<(), Error> {

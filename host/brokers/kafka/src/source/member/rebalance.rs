@@ -94,7 +94,7 @@ impl Member<'_> {
         tracing::info!(topic = self.spec.topic, group = self.spec.group, partitions = ?numbers, "partitions revoked");
         let list = partition_list(&self.spec.topic, numbers);
         // A pause would still be in effect if the partition came back.
-        self.consumer.resume(&list).map_err(from_kafka)?;
+        client::resume(self.consumer, &list)?;
         self.consumer.context().end_rebalance();
         self.consumer.incremental_unassign(&list).map_err(from_kafka)
     }
