@@ -67,6 +67,14 @@ impl BatchReport {
         self.result.is_err() || self.outcomes().iter().any(|it| matches!(it, Outcome::Defer(_)))
     }
 
+    /// Whether the handler has asked for a hold, and has deferred every message. No message is to blame
+    /// then.
+    #[must_use]
+    pub fn defers_all_for_hold(&self) -> bool {
+        let is_deferral = |outcome: &Outcome| matches!(outcome, Outcome::Defer(_));
+        self.hold.is_some() && self.result.is_ok() && self.outcomes().iter().all(is_deferral)
+    }
+
     /// The report of a message that ran alone.
     #[must_use]
     pub fn into_only(self) -> CallReport {

@@ -223,6 +223,7 @@ impl Caller {
     ) -> Result<CallEnd, Recalled> {
         self.recorder.observer.record(Event::CallStarted);
         let role = prepared.role.clone();
+        let follows_failed_batch = attempt.failed_batch.is_some();
 
         attempt.record.unfinished_call_since = Some(self.subscription.clock.mono());
         let end = match &role {
@@ -232,7 +233,10 @@ impl Caller {
         attempt.record.unfinished_call_since = None;
 
         let CallEnd::Finished(call) = &end else { return Ok(end) };
-        if let Role::Baseline(canary) = role {
+        // After a failed batch, the active version counts as failing until another batch succeeds.
+        if let Role::Baseline(canary) = role
+            && !follows_failed_batch
+        {
             canary.recorder.record_active(call.is_ack());
         }
 
@@ -272,6 +276,7 @@ impl Caller {
 
         if let Some(batch) = attempt.failed_batch.take()
             && call.is_ack()
+            && attempt.record.version.as_ref().is_some_and(|it| it.digest() == batch.digest)
         {
             batch.record_message_ack();
         }
@@ -418,6 +423,7 @@ impl Caller {
     ) -> Result<CallEnd, Recalled> {
         let (score, message) = (&canary.recorder, attempt.incoming.message);
         let began_in_outage = score.is_active_failing();
+        let follows_failed_batch = attempt.failed_batch.is_some();
 
         let call = match self.run(prepared, attempt).await? {
             CallEnd::Finished(call) => call,
@@ -438,7 +444,10 @@ impl Caller {
         };
 
         let Some(failure) = describe_failure(&call.report.result, message) else {
-            score.record_success();
+            // Otherwise, the messages of one failed batch could be enough to promote the canary.
+            if !follows_failed_batch {
+                score.record_success();
+            }
             return Ok(CallEnd::Finished(call));
         };
         let fault = call.fault().map(|fault| fault.kind);

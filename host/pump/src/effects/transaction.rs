@@ -79,7 +79,7 @@ impl OpenTransaction {
         let is_manual = self.transaction.status() != TransactionStatus::PerCall;
         let must_commit = if is_manual { report.has_ack() } else { report.has_only_acks() };
         if !must_commit {
-            if !is_manual && report.outcomes().len() > 1 {
+            if !is_manual && report.outcomes().len() > 1 && !report.defers_all_for_hold() {
                 report.result = Err(partial_transaction(report.outcomes()));
             }
             self.explain_missed_deadline(report);

@@ -26,6 +26,9 @@ const SHORT_POLL: Duration = Duration::from_secs(1);
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
 /// Lets the calls of the previous receive start, so that the handler's `wait_for_room` counts them.
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
+/// A receive lingers for this many slots even if `batch.size` is smaller, because SQS charges the same
+/// for one message as for ten.
+const MIN_SLOTS_WITH_BATCHES: usize = 10;
 
 /// The slots for one receive.
 pub(crate) struct Reservation {
@@ -72,6 +75,10 @@ impl Capacity {
     /// Takes up to this many free slots away from receives, until the permits are dropped.
     pub(crate) fn withhold(&self, slots: usize) -> Vec<OwnedSemaphorePermit> {
         (0..slots).map_while(|_| self.own.clone().try_acquire_owned().ok()).collect()
+    }
+
+    pub(crate) fn has_free_slot(&self) -> bool {
+        self.own.available_permits() > 0
     }
 
     /// The maximum number of messages of one receive.
@@ -154,11 +161,19 @@ impl Capacity {
         // Collect no more slots than there are running messages. Those keep the processors busy until
         // the broker answers.
         let until = Instant::now() + max_linger;
-        while slots.len() < max && slots.len() < linger.expected_settlements() {
+        let enough = self.max_slots_to_collect().min(max);
+        while slots.len() < enough && slots.len() < linger.expected_settlements() {
             let Ok(slot) = timeout_at(until, self.wait_for_slot()).await else { break };
             slots.push(slot);
             self.add_free(slots, max);
         }
+    }
+
+    /// A receive stops lingering at this many slots. The messages of a batch free their slots
+    /// together, so waiting for more would delay the next batch until another call has ended.
+    fn max_slots_to_collect(&self) -> usize {
+        let batch = self.context.subscription.settings.batch;
+        batch.map_or(usize::MAX, |batch| batch.size.max(MIN_SLOTS_WITH_BATCHES))
     }
 
     async fn wait_for_slot(&self) -> Slot {

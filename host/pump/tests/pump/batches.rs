@@ -1,13 +1,14 @@
 //! Batches: when their calls start, and what faults, stops and canaries do to them. Runs on paused
 //! time. The conformance suite tests their outcomes on each broker.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use pumphouse_contract::batch::BatchSettings;
 use pumphouse_contract::canary::is_chosen;
 use pumphouse_contract::ports::{
-    Batch, BatchCall, BoxFuture, Call, Handler, RunningCanary, Statement, Version,
+    Batch, BatchCall, BoxFuture, Call, Capabilities, Handler, RunningCanary, Statement, Version,
 };
 use pumphouse_contract::settings::Rate;
 use pumphouse_contract::{BatchReport, Budget, CallReport, Fault, FaultKind, Message, Outcome};
@@ -32,11 +33,14 @@ struct BatchHandler {
     /// Its `endings` say how the commits end.
     ledger: Ledger,
     canary: Option<Arc<RunningCanary>>,
+    /// Whether the next call asks for a hold, and defers all messages.
+    holds_next_call: Arc<AtomicBool>,
 }
 
 impl BatchHandler {
     fn new(answer: Answer) -> Self {
-        Self { answer, calls: Arc::default(), ledger: Ledger::default(), canary: None }
+        let (calls, ledger, holds_next_call) = Default::default();
+        Self { answer, calls, ledger, canary: None, holds_next_call }
     }
 
     /// The sorted ids of each call, as in `a b c`.
@@ -75,6 +79,11 @@ impl BatchHandler {
             transaction.query(statement).await.unwrap();
         }
         sleep(CALL).await;
+
+        if self.holds_next_call.swap(false, Ordering::Relaxed) {
+            let report = CallReport { hold: Some(CALL), ..CallReport::outcome(Outcome::Ack) };
+            return report.map_result(|_| Ok(vec![Outcome::Defer(None); ids.len()]));
+        }
         CallReport::outcome(Outcome::Ack).map_result(|_| (self.answer)(&ids))
     }
 
@@ -176,6 +185,24 @@ async fn b_1_a_full_batch_starts_immediately_and_another_one_after_its_wait() {
     assert_eq!(handler.calls(), ["a b c", "d"]);
     assert!(handler.start_of(0) - began < WAIT / 10);
     assert!((WAIT..WAIT + WAIT / 10).contains(&(handler.start_of(1) - began)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn in_a_backlog_a_batch_starts_as_soon_as_another_one_ends() {
+    let handler = BatchHandler::new(by_id);
+    let large_receives = Capabilities { receive_batch: 1_000, ..CAPABILITIES };
+    let mut setup = setup(large_receives, 400, always(Outcome::Ack));
+    setup.binding().handler = Arc::new(handler.clone());
+    setup.subscription.settings.batch = Some(BatchSettings { size: 100, wait: WAIT });
+
+    // The first four batches start at different times, so a receive could linger for the next one.
+    let _pump = setup.start();
+    for ids in [0..100, 100..200, 200..300, 300..2_000] {
+        ids.for_each(|id| setup.source.publish(&id.to_string(), None));
+        sleep(CALL / 5).await;
+    }
+    sleep(4 * CALL).await;
+    assert_eq!(handler.start_of(12) - handler.start_of(8), CALL);
 }
 
 #[tokio::test(start_paused = true)]
@@ -309,6 +336,23 @@ async fn b_4_each_message_is_applied_once_however_the_commit_of_its_batch_ends()
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn b_4_a_batch_that_defers_all_for_a_hold_is_repeated_as_a_batch() {
+    let handler = BatchHandler::new(by_id);
+    handler.holds_next_call.store(true, Ordering::Relaxed);
+    let mut setup = handler.setup(Has::MarksInDatabase);
+    setup.subscription.settings.policy.budget = Budget::Unlimited;
+    handle(&setup, "a b c").await;
+
+    assert_eq!(handler.calls(), ["a b c", "a b c"]);
+    assert_eq!(handler.rows(), ["a", "b", "c"]);
+}
+
+/// Whether a canary with half of the messages gets this one.
+fn is_for_canary(id: &str) -> bool {
+    is_chosen(&Message { id: id.into(), ..Message::default() }, 50)
+}
+
 /// Adds a canary with this answer to a handler that acknowledges.
 fn with_canary(answer: Answer, percent: u8) -> (BatchHandler, BatchHandler, Arc<RunningCanary>) {
     let new = BatchHandler::new(answer);
@@ -323,7 +367,6 @@ async fn b_7_a_canary_gets_separate_batches_with_its_share_of_the_messages() {
     let ids = Vec::from_iter((0..12).map(|number| format!("m{number}")));
     handle(&active.setup(Has::Nothing), &ids.join(" ")).await;
 
-    let is_for_canary = |id: &str| is_chosen(&Message { id: id.into(), ..Message::default() }, 50);
     assert!(new.calls().join(" ").split(' ').all(is_for_canary));
     assert!(!active.calls().join(" ").split(' ').any(is_for_canary));
 
@@ -337,15 +380,22 @@ async fn b_7_a_failed_batch_counts_against_a_canary_unless_a_message_is_to_blame
     for (answer, ids, failed) in [(only_alone as Answer, "a b c", 1), (by_id, "a bad c", 0)] {
         let (active, _, canary) = with_canary(answer, 100);
         handle(&active.setup(Has::Nothing), ids).await;
-        assert_eq!(canary.recorder.counts().failed, failed, "{ids}");
+        let counts = canary.recorder.counts();
+        assert_eq!((counts.failed, counts.succeeded), (failed, 0), "{ids}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn b_7_a_canary_is_not_blamed_for_a_batch_while_the_active_version_fails_too() {
-    let (active, _, canary) = with_canary(only_alone, 100);
-    canary.recorder.record_active(false);
-    handle(&active.setup(Has::Nothing), "a b c").await;
+    let (active, _, canary) = with_canary(only_alone, 50);
+    let setup = BatchHandler { answer: only_alone, ..active }.setup(Has::Nothing);
+
+    // The active version's batch fails, and its messages succeed alone. Then the canary's batch fails.
+    for for_canary in [false, true] {
+        let ids = (0..).map(|number| format!("m{number}"));
+        let ids = ids.filter(|id| is_for_canary(id) == for_canary).take(SIZE);
+        handle(&setup, &Vec::from_iter(ids).join(" ")).await;
+    }
 
     let counts = canary.recorder.counts();
     assert_eq!((counts.failed, counts.inconclusive), (0, 1));
