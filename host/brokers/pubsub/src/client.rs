@@ -261,9 +261,10 @@ pub(crate) fn open_channel(endpoint: &str, timeouts: &Timeouts) -> Result<Channe
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(false);
     if is_https {
-        builder = builder
-            .tls_config(ClientTlsConfig::new().with_native_roots())
-            .map_err(|_| invalid())?;
+        let mut roots = rustls::RootCertStore::empty();
+        roots.add_parsable_certificates(pumphouse_roots::system_roots());
+        let tls = ClientTlsConfig::new().trust_anchors(roots.roots);
+        builder = builder.tls_config(tls).map_err(|_| invalid())?;
     }
     // Reads `HTTPS_PROXY` and `NO_PROXY`.
     let Some(proxy) = Matcher::from_env().intercept(builder.uri()) else {

@@ -17,7 +17,7 @@ pub(crate) fn connector(tls: &Tls) -> Result<TlsConnector, TextError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match &tls.ca_file {
         Some(path) => read_certificates(path)?,
-        None => rustls_native_certs::load_native_certs().certs,
+        None => pumphouse_roots::system_roots(),
     });
 
     #[expect(deprecated, reason = "we keep ring; see ADR 110")]

@@ -8,6 +8,8 @@ use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector};
 use aws_types::os_shim_internal::{Env, Fs};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use pumphouse_broker_common::environment::variable;
 use pumphouse_contract::TextError;
 use rustls::RootCertStore;
@@ -43,12 +45,22 @@ pub(crate) async fn load_trust_store(profile: Option<String>) -> Result<TrustSto
         Some(path) => Some(path),
         None => bundle_in_profile(profile).await,
     };
-    let Some(path) = path else { return Ok(TrustStore::default()) };
+    let Some(path) = path else { return Ok(system_trust_store()) };
 
     let invalid = |problem| SqsError::CaBundle { path: path.clone(), problem };
     let pem = tokio::fs::read(&path).await.map_err(|error| invalid(error.to_string()))?;
     check_certificates(&pem).map_err(|error| invalid(error.to_string()))?;
     Ok(TrustStore::empty().with_pem_certificate(pem))
+}
+
+/// Uses the shared roots, so that the SDK doesn't read the files again. The SDK accepts only PEM.
+fn system_trust_store() -> TrustStore {
+    pumphouse_roots::system_roots().iter().fold(TrustStore::empty(), |store, root| {
+        let content = BASE64.encode(root);
+        store.with_pem_certificate(format!(
+            "-----BEGIN CERTIFICATE-----\n{content}\n-----END CERTIFICATE-----\n"
+        ))
+    })
 }
 
 async fn bundle_in_profile(profile: Option<String>) -> Option<String> {

@@ -201,7 +201,7 @@ impl Client {
 
 /// Trusts the system's authorities, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`.
 fn tls_config() -> TlsConfig {
-    let roots = rustls_native_certs::load_native_certs().certs;
+    let roots = pumphouse_roots::system_roots();
     #[expect(deprecated, reason = "we keep ring; see ADR 110")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     TlsConfig::builder()

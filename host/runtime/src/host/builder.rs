@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join;
 use pumphouse_config::Config;
 use pumphouse_contract::Clock;
 use pumphouse_contract::ports::{Databases, GoogleIam, StoreServers, Sts, Tracer};
@@ -197,34 +198,32 @@ impl Builder {
         let last_known = Arc::new(LastKnownFile::load(&config.host.state));
         let tenant_data = Arc::new(TenantData::load(&config, &store, &last_known).await?);
         let store_servers = self.databases.as_ref().and_then(|it| it.store_servers());
-        let sandbox = match self.sandbox {
-            Some(sandbox) => sandbox,
-            None => {
-                create_sandbox(
-                    &config,
-                    self.worker_program,
-                    self.sts,
-                    self.google_iam,
-                    store_servers,
-                )
-                .await?
-            }
+
+        let loading = async {
+            let sandbox = match self.sandbox {
+                Some(sandbox) => sandbox,
+                None => {
+                    let program = self.worker_program;
+                    create_sandbox(&config, program, self.sts, self.google_iam, store_servers)
+                        .await?
+                }
+            };
+            handlers::set_tenants(&sandbox, &config, config.tenants.keys());
+            let loader = Arc::new(HandlerLoader::new(
+                sandbox.clone(),
+                tenant_data.clone(),
+                store.versions.clone(),
+                config.host.state.clone(),
+                self.config_file,
+                self.scan_interval,
+            ));
+            let loaded = load_handlers(&loader, &config, self.handlers).await?;
+            Ok::<_, Error>((sandbox, loader, loaded))
         };
-
-        handlers::set_tenants(&sandbox, &config, config.tenants.keys());
-        let loader = Arc::new(HandlerLoader::new(
-            sandbox.clone(),
-            tenant_data.clone(),
-            store.versions.clone(),
-            config.host.state.clone(),
-            self.config_file,
-            self.scan_interval,
-        ));
-        let loaded = load_handlers(&loader, &config, self.handlers).await?;
-
-        let subscriptions: Vec<String> =
-            config.subscriptions.iter().map(|subscription| subscription.name.clone()).collect();
-        let attempts = open_all(&subscriptions, &config, &connections).await;
+        // Opening a source receives nothing yet, so it needn't wait for the handlers.
+        let subscriptions = Vec::from_iter(config.subscriptions.iter().map(|it| it.name.clone()));
+        let opening = async { Ok(open_all(&subscriptions, &config, &connections).await) };
+        let ((sandbox, loader, loaded), attempts) = try_join(loading, opening).await?;
 
         let membership = Arc::new(match store.cluster {
             Some(_) => Membership::load(last_known.clone()),

@@ -16,7 +16,7 @@ pub(crate) const NO_ROOTS: &str =
 /// # Errors
 /// A file can't be read, or contains no certificate or an invalid one.
 pub(crate) fn read_roots(files: &[PathBuf]) -> Result<Vec<Bytes>, TextError> {
-    let mut roots = rustls_native_certs::load_native_certs().certs;
+    let mut roots = pumphouse_roots::system_roots();
     for path in files {
         for certificate in read_certificates(path)? {
             let check = RootCertStore::empty().add(certificate.clone());

@@ -97,11 +97,13 @@ pub struct CompilerArgs {
     pub is_low_priority: bool,
     /// Whether the compiler refuses to read the component without seccomp.
     pub requires_seccomp: bool,
+    /// How many threads compile.
+    pub threads: usize,
 }
 
 impl CompilerArgs {
     /// Returns the arguments for the command line.
-    pub fn format(self) -> [String; 7] {
+    pub fn format(self) -> [String; 8] {
         let Self {
             task,
             host_pid,
@@ -110,6 +112,7 @@ impl CompilerArgs {
             component_bytes,
             is_low_priority,
             requires_seccomp,
+            threads,
         } = self;
         [
             host_pid,
@@ -119,6 +122,7 @@ impl CompilerArgs {
             is_low_priority.into(),
             requires_seccomp.into(),
             (task == Task::Inspect).into(),
+            threads as u64,
         ]
         .map(|number| number.to_string())
     }
@@ -135,6 +139,7 @@ impl CompilerArgs {
             is_low_priority: next()? == 1,
             requires_seccomp: next()? == 1,
             task: if next()? == 1 { Task::Inspect } else { Task::Compile },
+            threads: next()?.try_into().ok()?,
         })
     }
 }
@@ -177,12 +182,13 @@ mod tests {
             component_bytes: 1 << 27,
             is_low_priority: true,
             requires_seccomp: false,
+            threads: 4,
         };
         assert_eq!(CompilerArgs::parse(args.format().map(OsString::from)), Some(args));
         for wrong in [
             &["7"][..],
-            &["a", "1", "1", "1", "1", "1", "1"],
-            &["7", "-1", "1", "1", "1", "1", "1"],
+            &["a", "1", "1", "1", "1", "1", "1", "1"],
+            &["7", "-1", "1", "1", "1", "1", "1", "1"],
         ] {
             assert_eq!(CompilerArgs::parse(wrong.iter().map(OsString::from)), None, "{wrong:?}");
         }

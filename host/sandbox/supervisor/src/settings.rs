@@ -155,15 +155,22 @@ pub struct CompileWorker {
     /// Maximum wall-clock time, after which the worker is killed. It must be much longer than
     /// `max_cpu_time`, because a low-priority process gets little processor time on a busy machine.
     pub timeout: Duration,
+    /// How many threads compile one component. The default is the number of cores, up to four.
+    pub threads: usize,
 }
+
+/// Each thread needs memory for the function that it compiles.
+pub(crate) const MAX_COMPILER_THREADS: usize = 4;
 
 impl From<WorkerProgram> for CompileWorker {
     fn from(program: WorkerProgram) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
             program,
             max_memory: 2 * 1024 * MIB,
             max_cpu_time: Duration::from_secs(180),
             timeout: Duration::from_secs(1_200),
+            threads: cores.min(MAX_COMPILER_THREADS),
         }
     }
 }

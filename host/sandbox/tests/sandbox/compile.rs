@@ -107,6 +107,21 @@ async fn the_worker_reports_an_invalid_component() {
     assert!(matches!(error.cause, ComponentError::Invalid(_)), "{error}");
 }
 
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+async fn on_linux_a_compiler_that_lacks_memory_tries_again_on_one_thread() {
+    let compiler = env!("CARGO_BIN_EXE_pumphouse-test-worker");
+    let fails_with_threads = format!(
+        r#"[ "$8" = 1 ] && exec {compiler} "$@"; echo "memory allocation of 9 bytes failed" >&2"#
+    );
+    let worker =
+        CompileWorker { threads: 2, ..program("/bin/sh", &["-c", &fails_with_threads, "sh"]) };
+
+    let component = ack();
+    let handler = sandbox(worker).load(common::spec("retried", &component)).await.unwrap();
+    assert_eq!(call(&handler, "").await.result, Ok(Outcome::Ack));
+}
+
 /// If a component needs too much memory, only its own deployment fails.
 #[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
@@ -198,14 +213,16 @@ async fn on_linux_a_worker_inherits_nothing() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn on_linux_a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-test-worker");
-    let orphan =
-        Command::new(program).args(["1", "4294967296", "60", "9", "1", "0", "0"]).output().unwrap();
+    let orphan = Command::new(program)
+        .args(["1", "4294967296", "60", "9", "1", "0", "0", "1"])
+        .output()
+        .unwrap();
     assert_eq!(orphan.status.code(), Some(64));
     let stderr = String::from_utf8(orphan.stderr).unwrap();
     assert!(stderr.contains("is gone"), "{stderr}");
 
     // A shell gives background commands an empty input, unless it is redirected explicitly.
-    let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 0 0 <&3 & echo $!; wait");
+    let line = format!("exec 3<&0; {program} $$ 4294967296 60 9 1 0 0 1 <&3 & echo $!; wait");
     let mut host = Command::new("/bin/sh");
     let host = host.args(["-c", &line]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut host = host.spawn().unwrap();
@@ -219,6 +236,44 @@ async fn on_linux_a_worker_does_not_outlive_its_host() {
     host.kill().unwrap();
     eventually("it is gone", || is_gone(&pid)).await;
     host.wait().unwrap();
+}
+
+#[tokio::test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+async fn on_linux_a_compiler_confines_all_its_threads() {
+    let mut compiler = Command::new(env!("CARGO_BIN_EXE_pumphouse-test-worker"));
+    compiler.arg(std::process::id().to_string()).args([
+        "4294967296",
+        "60",
+        "9",
+        "0",
+        "1",
+        "0",
+        "3",
+    ]);
+    let mut compiler = compiler.stdin(Stdio::piped()).spawn().unwrap();
+    let tasks = format!("/proc/{}/task", compiler.id());
+    let threads = || {
+        let names = fs::read_dir(&tasks).unwrap().map(|entry| entry.unwrap().file_name());
+        Vec::<u32>::from_iter(names.map(|name| name.to_str().unwrap().parse().unwrap()))
+    };
+
+    // In a container, every process has a filter. The compiler adds two.
+    let filters = |status_file: &str| -> u32 {
+        let status = fs::read_to_string(status_file).unwrap();
+        let count = status.lines().find_map(|line| line.strip_prefix("Seccomp_filters:"));
+        count.unwrap().trim().parse().unwrap()
+    };
+    let inherited = filters("/proc/self/status");
+    let is_confined = |id: &u32| filters(&format!("{tasks}/{id}/status")) == inherited + 2;
+    eventually("all its threads are confined", || threads().iter().all(is_confined)).await;
+
+    assert_eq!(threads().len(), 3);
+    for helper in threads().into_iter().filter(|id| *id != compiler.id()) {
+        assert!(getpriority_process(Pid::from_raw(helper.cast_signed())).unwrap() >= 10);
+    }
+    compiler.kill().unwrap();
+    compiler.wait().unwrap();
 }
 
 fn limits_of(pid: &str) -> String {

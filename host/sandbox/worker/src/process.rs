@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use pumphouse_contract::isolation::ConfinementPart;
-use pumphouse_protocol::common::{ThreadError, set_batch_scheduling};
+use pumphouse_protocol::common::{ThreadError, lower_thread_priority, set_batch_scheduling};
 use pumphouse_protocol::compile::CompilerArgs;
 use pumphouse_protocol::{EXIT_NO_THREADS, Setup, TENANT_ARGUMENT, read_frame};
 use rustix::process::{Resource, setsid};
@@ -30,6 +30,9 @@ const MAX_OPEN_FILES: u64 = 8_192;
 
 /// Gives a low-priority worker a quarter of a processor that it shares with a busy thread.
 const COMPILER_NICENESS: i32 = 5;
+
+/// As much as a main thread usually has, so that it doesn't matter which thread compiles a function.
+const COMPILER_STACK_BYTES: usize = 8 << 20;
 
 /// Standard input, output and error, and the few that confining the process needs.
 const MAX_COMPILER_FILES: u64 = 16;
@@ -97,8 +100,13 @@ fn compile(arguments: impl IntoIterator<Item = OsString>) -> io::Result<()> {
         .ok_or_else(|| io::Error::other("invalid arguments; only the host starts this command"))?;
     limit_compiler(args)?;
 
+    let confinement = Confinement::begin();
+    if args.threads > 1 {
+        start_compiler_pool(args.threads);
+    }
+
     // The host learns from its tenants' workers which parts this system refuses.
-    let missing = Confinement::begin().finish();
+    let missing = confinement.finish();
     if args.requires_seccomp
         && let Some(seccomp) = missing.iter().find(|it| it.part == ConfinementPart::Seccomp)
     {
@@ -106,6 +114,20 @@ fn compile(arguments: impl IntoIterator<Item = OsString>) -> io::Result<()> {
     }
 
     compiler::run(io::stdin(), io::stdout(), args.task, args.component_bytes)
+}
+
+/// Starts a pool that consists of this thread and some helpers. On Linux, the helpers have a low
+/// priority, so they mostly use cores that would be idle. If the system refuses a thread, this one
+/// compiles alone.
+fn start_compiler_pool(threads: usize) {
+    let pool = rayon_core::ThreadPoolBuilder::new().num_threads(threads).use_current_thread();
+    if pool.stack_size(COMPILER_STACK_BYTES).build_global().is_ok() {
+        rayon_core::broadcast(|thread| {
+            if thread.index() > 0 {
+                lower_thread_priority();
+            }
+        });
+    }
 }
 
 fn limit_compiler(args: CompilerArgs) -> io::Result<()> {

@@ -170,7 +170,7 @@ impl Url {
         let certificates = match &self.root_certificates {
             _ if self.config.get_ssl_mode() == SslMode::Disable => Vec::new(),
             Some(path) => read_certificates(path)?,
-            None => rustls_native_certs::load_native_certs().certs,
+            None => pumphouse_roots::system_roots(),
         };
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates);

@@ -69,7 +69,7 @@ fn tls_config(settings: &Settings) -> Result<TlsConfig, SettingsError> {
             }
             roots
         }
-        None => rustls_native_certs::load_native_certs().certs,
+        None => pumphouse_roots::system_roots(),
     };
 
     let roots = roots.iter().map(|der| Certificate::from_der(der).to_owned());

@@ -10,7 +10,8 @@ use serde_json::Value;
 const CLOUD_BROKERS: &str = "a cloud broker";
 
 /// The workspace crates on which a broker may depend.
-const BROKER: &[&str] = &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"];
+const BROKER: &[&str] =
+    &["pumphouse-contract", "pumphouse-reader", "pumphouse-roots", "pumphouse-broker-common"];
 
 /// The workspace crates on which each crate of the host may depend.
 const ALLOWED: &[(&str, &[&str])] = &[
@@ -18,12 +19,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-pump", &["pumphouse-contract"]),
     ("pumphouse-dead-letters", &["pumphouse-contract", "pumphouse-pump", "pumphouse-store"]),
     ("pumphouse-disk", &[]),
+    ("pumphouse-roots", &[]),
     (
         "pumphouse-embedded",
         &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common", "pumphouse-disk"],
     ),
     ("pumphouse-protocol", &["pumphouse-contract"]),
-    ("pumphouse-net", &["pumphouse-contract", "pumphouse-protocol"]),
+    ("pumphouse-net", &["pumphouse-contract", "pumphouse-protocol", "pumphouse-roots"]),
     // The trusted side of the sandbox must reach neither the worker nor a crate with wasmtime.
     ("pumphouse-supervisor", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
     ("pumphouse-outbound", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
@@ -36,12 +38,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-sql", &["pumphouse-contract", "pumphouse-postgres"]),
     ("pumphouse-store", &["pumphouse-contract"]),
     ("pumphouse-sqlite", &["pumphouse-contract", "pumphouse-disk", "pumphouse-store"]),
-    ("pumphouse-postgres", &["pumphouse-contract", "pumphouse-store"]),
+    ("pumphouse-postgres", &["pumphouse-contract", "pumphouse-roots", "pumphouse-store"]),
     ("pumphouse-reader", &["pumphouse-contract"]),
     ("pumphouse-broker-common", &["pumphouse-contract", "pumphouse-reader"]),
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
-    ("pumphouse-otel", &["pumphouse-contract", "pumphouse-telemetry"]),
+    ("pumphouse-otel", &["pumphouse-contract", "pumphouse-roots", "pumphouse-telemetry"]),
     ("pumphouse-admin", &["pumphouse-contract", "pumphouse-store"]),
     (
         "pumphouse-pgmq",
@@ -68,6 +70,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "pumphouse-sql",
             "pumphouse-pump",
             "pumphouse-reader",
+            "pumphouse-roots",
             "pumphouse-runtime",
             "pumphouse-sandbox",
             CLOUD_BROKERS,

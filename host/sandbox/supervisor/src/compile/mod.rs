@@ -278,20 +278,33 @@ impl Shared {
         }
 
         let size = Fingerprint::read(&job.path).size;
-        match self.compile_within_budget(job, size, size * MEMORY_PER_BYTE).await {
-            // Most of the memory belonged to other work. This time, fewer compilers run next to it.
-            Err(ComponentError::Compiler(CompilerFailure::HostMemory(used)))
-                if used < job.budget.shared.capacity / 2 =>
-            {
-                self.compile_within_budget(job, size, (size * MEMORY_PER_BYTE).max(2 * used)).await
+        let expected = size * MEMORY_PER_BYTE;
+        let result = self.compile_within_budget(job, self.worker.as_ref(), size, expected).await;
+
+        // Several threads need more memory than one. Without a second try on one thread, the number of
+        // cores would decide whether a host accepts a component.
+        let had_threads = self.worker.as_ref().is_some_and(|worker| worker.threads > 1);
+        let expected = match result {
+            Err(ComponentError::Compiler(CompilerFailure::MemoryLimit(_))) if had_threads => {
+                expected
             }
-            result => result,
-        }
+            // The second try also helps if most of the memory belonged to other work. This time, fewer
+            // compilers run next to it.
+            Err(ComponentError::Compiler(CompilerFailure::HostMemory(used)))
+                if had_threads || used < job.budget.shared.capacity / 2 =>
+            {
+                expected.max(2 * used)
+            }
+            result => return result,
+        };
+        let worker = self.worker.clone().map(|worker| CompileWorker { threads: 1, ..worker });
+        self.compile_within_budget(job, worker.as_ref(), size, expected).await
     }
 
     async fn compile_within_budget(
         &self,
         job: &Job,
+        worker: Option<&CompileWorker>,
         file_bytes: u64,
         expected_memory: u64,
     ) -> Result<CompileOutput, ComponentError> {
@@ -300,12 +313,13 @@ impl Shared {
             job.budget.admit_compiler(BASE_MEMORY + file_bytes, BASE_MEMORY + expected_memory).await
         };
         let permit = job.cancel.run_until_cancelled(admission).await;
-        self.compile(job, permit.ok_or(ComponentError::ShutDown)?).await
+        self.compile(job, worker, permit.ok_or(ComponentError::ShutDown)?).await
     }
 
     async fn compile(
         &self,
         job: &Job,
+        worker: Option<&CompileWorker>,
         permit: CompilerPermit,
     ) -> Result<CompileOutput, ComponentError> {
         let mut component = ComponentReader::open(&job.path, self.max_component_bytes)?;
@@ -332,7 +346,7 @@ impl Shared {
             requires_seccomp: self.requires_seccomp,
         };
 
-        let result = self.run_compiler(self.worker.as_ref(), compilation, &job.cancel).await;
+        let result = self.run_compiler(worker, compilation, &job.cancel).await;
         // A changed file explains any error, and its code must not get into the cache.
         if component.finish()? != job.digest {
             return Err(ComponentError::FileChanged);
@@ -374,6 +388,7 @@ impl Shared {
         let mut worker = self.worker.clone();
         if let Some(worker) = &mut worker {
             worker.timeout = worker.timeout.min(MAX_INSPECTION_TIME);
+            worker.threads = 1;
         }
         let result = self.run_compiler(worker.as_ref(), compilation, cancel).await;
         let digest = component.finish()?;

@@ -121,6 +121,7 @@ pub(super) async fn compile_in_process(
         component_bytes: compilation.component.remaining(),
         is_low_priority: compilation.is_low_priority,
         requires_seccomp: compilation.requires_seccomp,
+        threads: worker.threads,
     };
 
     let start = compilation.budget.retry_while_short(|| ready(spawn(worker, args)), shortage_in);

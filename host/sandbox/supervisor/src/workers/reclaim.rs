@@ -11,6 +11,7 @@ use pumphouse_contract::isolation::{Shortage, WorkerFailure};
 use super::state::MemoryUsage;
 use super::worker::Worker;
 use crate::budget::Budget;
+use crate::settings::MAX_COMPILER_THREADS;
 
 /// Linux lets TCP use about 9% of the machine's memory. Above that, all connections stall.
 const MAX_SOCKET_PERCENT: u64 = 8;
@@ -41,7 +42,8 @@ impl Reclaimer {
         self.rotate(workers);
 
         let calls: usize = workers.iter().map(|worker| worker.max_computing()).sum();
-        let threads = (calls + self.budget.running_compilers() + 1).min(self.cores);
+        let compiling = self.budget.running_compilers() * MAX_COMPILER_THREADS;
+        let threads = (calls + compiling + 1).min(self.cores);
         Duration::from_millis(headroom / BYTES_PER_MILLISECOND / threads as u64)
     }
 

@@ -77,8 +77,9 @@ fn compiler_config() -> Config {
         .cranelift_opt_level(OptLevel::Speed)
         .epoch_interruption(true)
         .memory_init_cow(true)
-        // Compile on one core only and leave the others to guests.
-        .parallel_compilation(false)
+        // Compile in parallel only inside a compiler's pool. Otherwise, the engine would start a thread
+        // for each core.
+        .parallel_compilation(rayon_core::current_thread_index().is_some())
         .wasm_features(features::ALLOWED.complement(), false)
         // With line numbers, the host would have to parse a guest's debugging information.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
