@@ -50,7 +50,7 @@ impl Linger {
     /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
     /// other message is likely to finish in that time, or if the source has no backlog.
     pub(crate) fn max_linger(&self) -> Duration {
-        if !self.was_last_receive_full.load(Ordering::Relaxed) {
+        if !self.was_last_receive_full() {
             return Duration::ZERO;
         }
         let Some(Recent { duration, waited, serial_messages, .. }) = *self.recent.lock() else {
@@ -68,6 +68,15 @@ impl Linger {
             Some(time_between_settlements) if time_between_settlements <= linger => linger,
             _ => Duration::ZERO,
         }
+    }
+
+    pub(crate) fn was_last_receive_full(&self) -> bool {
+        self.was_last_receive_full.load(Ordering::Relaxed)
+    }
+
+    /// Whether recent messages have spent most of their time waiting for a processor or an instance.
+    pub(crate) fn are_calls_mostly_waiting(&self) -> bool {
+        self.recent.lock().is_some_and(|recent| recent.waited > recent.duration / 2)
     }
 
     pub(crate) fn record_receive(&self, requested: usize, received: usize) {

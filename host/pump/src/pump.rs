@@ -164,6 +164,28 @@ impl Pump {
         Self { context, receiver }
     }
 
+    /// The number of receives that the broker hasn't answered yet. A stop waits for them.
+    #[must_use]
+    pub fn open_receives(&self) -> usize {
+        self.context.receives.count()
+    }
+
+    /// Whether a higher `concurrency` would let more messages run right now: all slots are in use,
+    /// and the source probably has more messages.
+    ///
+    /// It is false if most messages wait for their ordering key, a processor, a hold or an outage,
+    /// because more slots would only let more of them wait.
+    #[must_use]
+    pub fn lacks_slots(&self) -> bool {
+        let Context { linger, limits, health, .. } = &*self.context;
+        !self.receiver.has_free_slot()
+            && linger.was_last_receive_full()
+            && linger.expected_settlements() * 2 >= limits.concurrency()
+            && !linger.are_calls_mostly_waiting()
+            && !self.context.hold().is_active()
+            && !health.has_outage()
+    }
+
     /// Stops receiving until [`Pump::resume`]. If the pause lasts two seconds, releases the
     /// messages whose calls haven't started. Calls in progress continue, and dead letters can still
     /// be redriven.

@@ -49,6 +49,18 @@ test("a message that stays unfinished needs attention, and is named with its key
   expect(found).toMatchObject([{ subject: "after-250", detail: "m, with the key customer-7" }]);
 });
 
+test("a subscription that its concurrency slows down needs attention", () => {
+  const subscriptions = [false, true].map((needs_more_concurrency) => ({
+    name: needs_more_concurrency ? "slow" : "fast",
+    handler: "acme/a",
+    healthy: true,
+    condition: "running",
+    needs_more_concurrency,
+  }));
+  const found = findAttention({ handlers: [], subscriptions });
+  expect(found).toMatchObject([{ subject: "slow", detail: expect.stringContaining("raise its concurrency") }]);
+});
+
 test("a server that has just failed needs attention", () => {
   const request = (detail, minutes, is_denied = false) => ({
     detail,

@@ -74,6 +74,9 @@ pub struct SubscriptionReport {
     pub messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
+    /// Whether its messages have recently waited for a free slot while processors were idle.
+    #[serde(skip_serializing_if = "is_default")]
+    pub needs_more_concurrency: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
     #[serde(skip_serializing_if = "is_default")]

@@ -48,6 +48,7 @@ fn subscription(
     // Each host has its own embedded queues. All other sources are the same for every host.
     let embedded_depth = reports.iter().filter_map(|it| it.embedded_depth).reduce(|a, b| a + b);
     let depth = depth.map(|depth| embedded_depth.unwrap_or(depth));
+    let waiting = depth.map(|all| all.saturating_sub(in_flight as u64));
     let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
 
     // While a list of handlers rolls out, some hosts still have a single one.
@@ -65,10 +66,12 @@ fn subscription(
         deferred: sum(|it| it.deferred),
         failed: sum(|it| it.failed),
         rejected: sum(|it| it.rejected),
-        waiting: depth.map(|all| all.saturating_sub(in_flight as u64)),
+        waiting,
         in_flight,
         concurrency: concurrency.map(|it| it.max_calls),
         concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
+        needs_more_concurrency: waiting != Some(0)
+            && reports.iter().any(|it| it.needs_more_concurrency),
         oldest_in_progress_seconds: ages.reduce(f64::max),
         oldest_unfinished: reports.iter().filter_map(|it| it.oldest_unfinished.clone()).max(),
         handler: with_list.unwrap_or(shown).handler.clone(),

@@ -77,6 +77,10 @@ pub struct Subscription {
     pub concurrency: Option<usize>,
     /// The key of the limit that is lower than the subscription's own `concurrency`.
     pub concurrency_limited_by: Option<String>,
+    /// True if messages wait because it has reached its `concurrency`, while a host's processors are
+    /// idle. Otherwise missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_more_concurrency: bool,
     pub oldest_in_progress_seconds: Option<f64>,
     /// The oldest message that is being retried. Missing if the hosts know none.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -119,6 +119,21 @@ async fn the_totals_include_only_living_hosts() {
 }
 
 #[tokio::test]
+async fn a_subscription_needs_more_concurrency_if_one_host_says_so_and_messages_wait() {
+    let hint = async |in_flight: usize| {
+        let limited = other("b", |it| {
+            it["subscriptions"]["orders"]["needs_more_concurrency"] = true.into();
+            it["subscriptions"]["orders"]["in_flight"] = in_flight.into();
+        });
+        status_with([limited]).await["subscriptions"][0]["needs_more_concurrency"].take()
+    };
+
+    // The source has 12 messages, and 2 are in flight on this host.
+    assert_eq!(hint(9).await, true);
+    assert_eq!(hint(10).await, Value::Null);
+}
+
+#[tokio::test]
 async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
     let faster = other("b", |it| it["subscriptions"]["orders"]["messages_per_second"] = 0.2.into());
     let older = other("c", |it| it["subscriptions"]["orders"] = json!({ "handled": 1 }));

@@ -46,6 +46,7 @@ export function findAttention(status, summary, activity) {
     ...each(summary?.destinations, unknownItems),
     ...each(status.subscriptions, (it) => subscriptionItems(it, handlers)),
     ...each(status.subscriptions, (it) => backlogItems(it, seriesOf(activity, it.name))),
+    ...each(status.subscriptions, concurrencyItems),
     ...each(status.subscriptions, unfinishedItems),
     ...each(status.unread_queues, queueItems),
   ];
@@ -235,6 +236,16 @@ function* subscriptionItems(subscription, handlers) {
     Object.assign(details, investigate(subscription));
   }
   yield item(healthy ? "warning" : "error", "subscription", name, state + backlog, details);
+}
+
+function* concurrencyItems({ name, needs_more_concurrency, concurrency_limited_by }) {
+  if (!needs_more_concurrency) return;
+
+  const key = concurrency_limited_by ?? "its concurrency";
+  yield item("warning", "concurrency", name, "has waiting messages, but processors are idle", {
+    detail: `raise ${key} if the servers that its handler calls can take more load`,
+    command: command("status", { subscription: name }),
+  });
 }
 
 function* unfinishedItems(subscription) {

@@ -234,7 +234,8 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     let rows: Vec<_> = entries.iter().flat_map(subscription_rows).collect();
     let mut table = table(&columns, &rows);
 
-    let notes: Vec<_> = entries.iter().filter_map(concurrency_note).collect();
+    let notes = entries.iter().flat_map(|it| [lower_limit_note(it), raise_limit_hint(it)]);
+    let notes: Vec<_> = notes.flatten().collect();
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
@@ -281,9 +282,21 @@ fn subscription_rows(subscription: &Subscription) -> Vec<Vec<String>> {
 }
 
 /// Names the limit that is lower than the subscription's own `concurrency`, if there is one.
-fn concurrency_note(subscription: &Subscription) -> Option<String> {
+fn lower_limit_note(subscription: &Subscription) -> Option<String> {
     let (key, calls) = (subscription.concurrency_limited_by.as_ref()?, subscription.concurrency?);
     Some(escape(&format!("{key} limits the concurrency of {} to {calls}", subscription.name)))
+}
+
+/// Says which limit to raise, if that would make the subscription faster.
+fn raise_limit_hint(subscription: &Subscription) -> Option<String> {
+    let key = subscription.concurrency_limited_by.as_deref().unwrap_or("its `concurrency`");
+    subscription.needs_more_concurrency.then(|| {
+        escape(&format!(
+            "subscription {} has waiting messages, but processors are idle; raise {key} if the \
+             servers that its handler calls can take more load",
+            subscription.name
+        ))
+    })
 }
 
 fn show_unfinished(subscriptions: &[Subscription]) {

@@ -89,6 +89,10 @@ impl Receiver {
         self.capacity.withhold(slots)
     }
 
+    pub(crate) fn has_free_slot(&self) -> bool {
+        self.capacity.has_free_slot()
+    }
+
     /// Waits until the handler can start messages, and reserves slots for them. Returns `None` at
     /// shutdown.
     pub(crate) async fn acquire_permit(&self) -> Option<ReceivePermit<'_>> {

@@ -20,6 +20,10 @@ impl Receives {
         OpenReceive(self)
     }
 
+    pub(crate) fn count(&self) -> usize {
+        *self.open.borrow()
+    }
+
     /// Cancel-safe.
     pub(crate) async fn wait_until_all_end(&self) {
         let _ = self.open.subscribe().wait_for(|open| *open == 0).await;
@@ -32,7 +36,7 @@ impl Receives {
         // Created before the check, so that a notification between the check and the wait isn't
         // lost.
         let found_messages = self.found_messages.notified();
-        if *self.open.borrow() > 0 {
+        if self.count() > 0 {
             found_messages.await;
         }
     }

@@ -451,3 +451,43 @@ async fn s_4_unmatched_messages_are_not_limited_like_calls() {
     assert!(single_receives < 200, "{single_receives}");
     stop(&pump).await;
 }
+
+/// Counts how many of ten samples say that the pump lacks slots. Each call takes a second.
+async fn count_limited_samples(messages: usize, change: fn(&mut Setup)) -> usize {
+    let (handler, _) = counting_concurrency(Duration::from_secs(1));
+    let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
+    change(&mut setup);
+    (0..messages).for_each(|n| setup.source.publish(&n.to_string(), None));
+
+    let (pump, mut samples) = (setup.start(), 0);
+    for _ in 0..10 {
+        sleep(Duration::from_millis(270)).await;
+        samples += usize::from(pump.lacks_slots());
+    }
+    samples
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pump_lacks_slots_only_if_more_of_them_would_let_more_messages_run() {
+    assert_eq!(count_limited_samples(1_000, |_| {}).await, 10);
+    assert_eq!(count_limited_samples(CONCURRENT - 1, |_| {}).await, 0);
+
+    let with_tenant_limit =
+        |setup: &mut Setup| setup.subscription.limits = vec![Arc::new(SharedLimit::new(10))];
+    assert_eq!(count_limited_samples(1_000, with_tenant_limit).await, 0);
+
+    let with_hold = |setup: &mut Setup| {
+        let handler = FakeHandler::new(|_, _| async {
+            sleep(Duration::from_millis(100)).await;
+            Ok(Outcome::Defer(None))
+        });
+        let handler = FakeHandler { hold: Some(Duration::from_secs(10)), ..handler };
+        setup.binding().handler = Arc::new(handler);
+    };
+    assert_eq!(count_limited_samples(1_000, with_hold).await, 0);
+
+    let with_one_key = |setup: &mut Setup| {
+        (0..1_000).for_each(|n| setup.source.publish(&n.to_string(), Some("hot")));
+    };
+    assert_eq!(count_limited_samples(0, with_one_key).await, 0);
+}

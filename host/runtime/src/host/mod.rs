@@ -5,6 +5,7 @@ pub(crate) mod reload;
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,14 +25,18 @@ use crate::api::{Listeners, readiness};
 use crate::error::{Error, Result};
 use crate::services::Services;
 use crate::state_folder::lock::StateLock;
+use crate::subscriptions::subscription::SubscriptionState;
 use crate::tasks::removal::TenantRemoval;
-use crate::tasks::{cluster, handlers, judge, logs, usage};
+use crate::tasks::{cluster, concurrency, handlers, judge, logs, usage};
 use crate::timeline;
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a stopping host waits for the admin API, the last log lines and the last minute.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// When a stopping host first logs what it waits for, and how often it repeats that.
+const FIRST_PROGRESS_LOG_DELAY: Duration = Duration::from_secs(1);
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Receives the messages of all configured subscriptions, and calls their handlers.
 ///
@@ -83,6 +88,7 @@ impl Host {
         // The tasks above go on until the last message is settled. These end when the stop begins.
         let closing = &registry.closing;
         tasks.spawn(until(closing, handlers::follow_files(registry.clone())));
+        tasks.spawn(until(closing, concurrency::watch(registry.clone())));
         tasks.spawn(until(closing, removal.clone().run()));
         tasks.close();
 
@@ -185,7 +191,9 @@ impl Host {
     /// Gives the handlers' instances their last calls.
     async fn finish_background_work(&self, deadline: Instant) {
         let last_calls = timeout_at(deadline, self.services.sandbox.finish_background_work());
-        let finished = self.aborted.run_until_cancelled(last_calls).await;
+        let last_calls = self.aborted.run_until_cancelled(last_calls);
+        let finished =
+            log_while_waiting(last_calls, || "the handlers' background work".into()).await;
         if !matches!(finished, Some(Ok(()))) {
             let active = self.services.registry.active();
             active.handlers.values().for_each(|handler| handler.loaded.cancel_last_calls());
@@ -232,7 +240,8 @@ impl Host {
         let jobs =
             self.aborted.run_until_cancelled(timeout(shutdown_timeout, self.dead_letters.stop()));
         let pumps = subscriptions.iter().map(|subscription| subscription.stop(shutdown_timeout));
-        let (_, stopped) = join(jobs, join_all(pumps)).await;
+        let all = join(jobs, join_all(pumps));
+        let (_, stopped) = log_while_waiting(all, || describe_unfinished(&subscriptions)).await;
         stopped.iter().all(|stopped| stopped.clean)
     }
 }
@@ -246,6 +255,32 @@ impl Drop for Host {
             subscription.stopping.cancel();
             subscription.drain();
         }
+    }
+}
+
+/// Runs a step of the shutdown. While the step is slow, logs the result of `describe`.
+async fn log_while_waiting<F: Future>(step: F, describe: impl Fn() -> String) -> F::Output {
+    let (mut step, mut wait) = (pin!(step), FIRST_PROGRESS_LOG_DELAY);
+    loop {
+        match timeout(wait, &mut step).await {
+            Ok(output) => return output,
+            Err(_) => tracing::info!(waits_for = describe(), "shutdown in progress"),
+        }
+        wait = PROGRESS_LOG_INTERVAL;
+    }
+}
+
+/// Describes what the shutdown still waits for.
+fn describe_unfinished(subscriptions: &[Arc<SubscriptionState>]) -> String {
+    let pumps = Vec::from_iter(subscriptions.iter().filter_map(|it| it.pump()));
+    let messages: usize = pumps.iter().map(|pump| pump.status().in_flight).sum();
+    match messages {
+        0 if pumps.iter().any(|pump| pump.open_receives() > 0) => {
+            "the broker's answer to a long poll, which may still bring messages".to_owned()
+        }
+        0 => "dead-letter jobs to stop, or a source to close".to_owned(),
+        1 => "1 message in progress".to_owned(),
+        _ => format!("{messages} messages in progress"),
     }
 }
 

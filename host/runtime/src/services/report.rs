@@ -29,6 +29,12 @@ pub(crate) fn own_report(services: &Services) -> HostReport {
         subscription.messages_per_second = rates.get(name).copied().unwrap_or_default();
         subscription.embedded_depth = depths.get(name).copied();
     }
+    for state in registry.all() {
+        if let Some(subscription) = report.subscriptions.get_mut(state.name()) {
+            subscription.needs_more_concurrency =
+                state.concurrency_samples.needs_more_concurrency();
+        }
+    }
     for (name, handler) in &mut report.handlers {
         if let Some(uploads) = active.handlers.get(name).and_then(|it| it.uploads.as_ref()) {
             uploads.add_to_report(handler);

@@ -7,6 +7,7 @@ pub(crate) mod depths;
 pub(crate) mod membership;
 pub(crate) mod pauses;
 pub(crate) mod registry;
+mod samples;
 pub(crate) mod starter;
 pub(crate) mod subscription;
 pub(crate) mod validation;

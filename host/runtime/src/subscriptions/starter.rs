@@ -45,8 +45,9 @@ const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum time that a receive waits for messages.
-const RECEIVE_WAIT: Duration = Duration::from_secs(20);
+/// Maximum time that a receive waits for messages. A stop waits for the last receive, and
+/// `docker stop` kills the host after ten seconds.
+const RECEIVE_WAIT: Duration = Duration::from_secs(8);
 /// How much longer than its wait a receive may take. Shorter than every broker's own timeout, so
 /// that a request without an answer counts as a receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);

@@ -11,6 +11,8 @@ use pumphouse_contract::ports::{BindingStatus, Condition, SubscriptionStatus};
 use pumphouse_pump::{Handover, Pump, Stopped, Subscription};
 use tokio_util::sync::CancellationToken;
 
+use super::samples::ConcurrencySamples;
+
 enum Phase {
     /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
@@ -33,6 +35,7 @@ pub(crate) struct SubscriptionState {
     warnings: Mutex<Vec<String>>,
     /// The last measured depth of a source that isn't embedded.
     source_depth: Mutex<Option<u64>>,
+    pub(crate) concurrency_samples: ConcurrencySamples,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
     /// Whether its problem before the start is only that its handlers are still being loaded.
@@ -62,6 +65,7 @@ impl SubscriptionState {
             broker_problem: Mutex::default(),
             warnings: Mutex::default(),
             source_depth: Mutex::default(),
+            concurrency_samples: ConcurrencySamples::default(),
             is_paused: AtomicBool::new(false),
             waits_for_loading: AtomicBool::new(false),
             held_until: Mutex::default(),

@@ -1,6 +1,7 @@
 //! Work that a host repeats in the background. `host/mod.rs` starts and stops it.
 
 pub(crate) mod cluster;
+pub(crate) mod concurrency;
 pub(crate) mod handlers;
 pub(crate) mod judge;
 pub(crate) mod logs;

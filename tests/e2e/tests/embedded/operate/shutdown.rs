@@ -38,6 +38,7 @@ fn check_shutdown(env: &TestEnv, mut host: Host) {
     assert_eq!(host.wait_exit(TIMEOUT), 0);
     assert!(start.elapsed() < Duration::from_secs(13), "{:?}", start.elapsed());
     assert_eq!(env.done_ids(), [slow]);
+    assert!(host.log.text().contains(r#""waits_for":"1 message in progress""#));
 
     env.start().wait_until_done(TIMEOUT, &[endless.clone(), late.clone()]);
     assert_eq!(env.delivery_counts(&endless), [0, 1]);
