@@ -6,6 +6,17 @@ use crate::guests;
 use crate::run;
 
 const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
+/// The Rust handlers of the groups that use the host as a library.
+const GUESTS: [&str; 8] = [
+    "bench",
+    "bench-batch",
+    "conformance",
+    "forward",
+    "hostile",
+    "ledger",
+    "ledger-batch",
+    "orders",
+];
 
 /// Returns `None` if the arguments are invalid.
 pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
@@ -43,7 +54,10 @@ fn everyday(arguments: &[&str]) -> Result<()> {
 
 /// Runs the groups that use the host's crates as libraries.
 fn in_process(arguments: &[&str]) -> Result<()> {
-    guests::build_some(&["bench", "conformance", "forward", "hostile", "ledger", "orders"])?;
+    guests::build_some(&GUESTS)?;
+    if arguments.is_empty() || arguments.contains(&"instances") {
+        guests::build_small_handlers()?;
+    }
     let mut bench = run::cargo(&["run", "--release", "-p", "pumphouse-bench", "--"]);
     run::run(bench.args(arguments))
 }

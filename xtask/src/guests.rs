@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::{Result, bail};
 
 use crate::builds::Build;
-use crate::languages::{C, GO, JAVASCRIPT, Language, PYTHON};
+use crate::languages::{C, GO, JAVASCRIPT, Language, PYTHON, build_project};
 use crate::run::{cargo, output, root, run};
 
 pub(crate) const TARGET: &str = "wasm32-wasip2";
@@ -19,9 +19,28 @@ pub(crate) fn build() -> Result<()> {
 /// Also builds the components in other languages.
 pub(crate) fn build_all() -> Result<()> {
     build()?;
-    run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
-    Build::Minimal.save_pumphouse()?;
+    build_minimal_pumphouse()?;
     [C, GO, JAVASCRIPT, PYTHON].iter().try_for_each(Language::build)
+}
+
+/// Builds the handlers for the benchmark of fresh instances into `guests/target/small`.
+pub(crate) fn build_small_handlers() -> Result<()> {
+    build_minimal_pumphouse()?;
+    let folder = root().join("guests/target/small");
+    for (language, project) in [
+        ("c", "guests/c/examples/orders"),
+        ("go", "tests/bench/handlers/go"),
+        ("python", "tests/bench/handlers/python"),
+        ("typescript", "tests/bench/handlers/typescript"),
+    ] {
+        build_project(&root().join(project), &folder.join(format!("{language}.wasm")))?;
+    }
+    Ok(())
+}
+
+fn build_minimal_pumphouse() -> Result<()> {
+    run(&mut cargo(&["build", "-p", "pumphouse", "--no-default-features"]))?;
+    Build::Minimal.save_pumphouse()
 }
 
 /// Builds only some packages.

@@ -83,7 +83,7 @@ fn go_modules() -> Result<()> {
     check(go.current_dir(root().join("guests/go/tests/probes")))
 }
 
-fn build_project(project: &Path, component: &Path) -> Result<()> {
+pub(crate) fn build_project(project: &Path, component: &Path) -> Result<()> {
     check(&mut build_command(project, component))
 }
 

@@ -55,9 +55,9 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare handlers with Node, CPython and Go, in all projects or those with such a name;
                            `--write` accepts the verdicts, and updates docs/results/runtimes.md
   bench                    run most benchmarks and print their tables
-  bench effects|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
+  bench effects|ledger-batches|sqs|pubsub|rocketmq|pgmq|rabbitmq|kafka [--quick] [--write]
                            compare a host with hand-written Rust consumers
-  bench instances|deploy|fairness|embedded|store|summary [--quick] [--write]
+  bench kafka-batches|instances|deploy|fairness|embedded|store|summary [--quick] [--write]
                            measure a host's costs and limits
   bench everyday|everyday-long [ROW...] [--quick] [--write]
                            compare ordinary handlers with plain workers; `--write` updates docs/results/benchmarks.md

@@ -6,6 +6,8 @@ use anyhow::{Context, Result, ensure};
 
 /// A Rust handler that only acknowledges.
 pub(crate) const EMPTY: &str = "bench.wasm";
+/// The same for batches.
+pub(crate) const EMPTY_BATCH: &str = "bench_batch.wasm";
 
 /// Returns the component with a number in a custom section. The code stays the same, but the digest
 /// changes.

@@ -81,7 +81,12 @@ impl HostSpec<'_> {
     /// Runs a new host until an empty handler has handled the source's messages. Returns the cost
     /// per message, without the host's start and stop.
     pub(crate) async fn consume(&self, messages: usize) -> Result<Sample> {
-        let host = CountingHost::start_paused(self.builder(guests::EMPTY)?, messages).await?;
+        self.consume_with(guests::EMPTY, messages).await
+    }
+
+    /// Like [`Self::consume`], with another handler.
+    pub(crate) async fn consume_with(&self, component: &str, messages: usize) -> Result<Sample> {
+        let host = CountingHost::start_paused(self.builder(component)?, messages).await?;
         let sample = time_with_workers(messages, host.consume()).await?;
         host.stop().await?;
         Ok(sample)

@@ -18,13 +18,14 @@ const CALLS: usize = 100;
 const ORDER: &str =
     r#"{"id":"A-1","quantity":2,"note":"what a message of some length would have besides"}"#;
 
-/// With their components in `guests/target`.
+/// Each language and its component in `guests/target`. The handlers are small, because a fresh instance
+/// of JavaScript or Python loads all of its handler's code.
 const LANGUAGES: [(&str, &str); 5] = [
     ("Rust", "wasm32-wasip2/release/orders.wasm"),
-    ("C", "languages/orders-c.wasm"),
-    ("Go", "languages/orders-go.wasm"),
-    ("TypeScript", "languages/orders-javascript.wasm"),
-    ("Python", "languages/orders-python.wasm"),
+    ("C", "small/c.wasm"),
+    ("Go", "small/go.wasm"),
+    ("TypeScript", "small/typescript.wasm"),
+    ("Python", "small/python.wasm"),
 ];
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
@@ -40,11 +41,7 @@ async fn measure(sandbox: &Sandbox, options: &Options) -> Result<Vec<Row>> {
     for (language, file) in LANGUAGES {
         let component =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/target").join(file);
-        if component.is_file() {
-            rows.push(compare(sandbox, language, &component, options).await?);
-        } else {
-            eprintln!("no handler in {language} is built: `cargo xtask guests --all` builds it");
-        }
+        rows.push(compare(sandbox, language, &component, options).await?);
     }
     Ok(rows)
 }

@@ -8,7 +8,9 @@ use pumphouse_test_brokers::{Kafka, KafkaRecord};
 use rdkafka::consumer::{CommitMode, Consumer, StreamConsumer};
 use rdkafka::{ClientConfig, Message};
 use serde_json::json;
+use tempfile::TempDir;
 
+use crate::guests;
 use crate::host::{self, HostSpec};
 use crate::measure::{Sample, time_callers};
 use crate::message;
@@ -21,36 +23,69 @@ use crate::turns::{Turn, take_turns};
 const MESSAGES: usize = 50_000;
 const KEYS: usize = 1_000;
 const CONCURRENCY: usize = 200;
+/// The default `concurrency` is four batches, which equals [`CONCURRENCY`].
+const BATCH_SIZE: usize = 50;
 
 pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
-    runtime::block_on(compare(options))
+    runtime::block_on(async {
+        let fixture = Fixture::start(options).await?;
+        let run_turn = async |turn: Turn| match turn.is_host() {
+            true => fixture.run_host(turn, None).await,
+            false => consume(&fixture.server, &group_of(turn), fixture.messages).await,
+        };
+        take_turns("Kafka", options, run_turn).await
+    })
 }
 
-async fn compare(options: &Options) -> Result<Vec<Row>> {
-    let (server, folder) = (Kafka::start().await?, host::create_folder()?);
-    let messages = options.scaled(MESSAGES);
-    fill(&server, messages).await?;
+/// Compares a host that has batches with one that hasn't.
+pub(crate) fn run_batches(options: &Options) -> Result<Vec<Row>> {
+    runtime::block_on(async {
+        let fixture = Fixture::start(options).await?;
+        let run_turn =
+            async |turn: Turn| fixture.run_host(turn, turn.is_host().then_some(BATCH_SIZE)).await;
+        take_turns("Kafka, batches against single calls", options, run_turn).await
+    })
+}
 
-    // Each turn is a new group that reads the same partition.
-    let run_turn = async |turn: Turn| {
-        let group = format!("turn-{turn}");
-        if !turn.is_host() {
-            return consume(&server, &group, messages).await;
-        }
+/// Each turn is a new group that reads the same partition.
+fn group_of(turn: Turn) -> String {
+    format!("turn-{turn}")
+}
 
-        let (address, timeout) = (server.address(), Kafka::SESSION_TIMEOUT);
+/// A server with a filled fixture.
+struct Fixture {
+    server: Kafka,
+    folder: TempDir,
+    messages: usize,
+}
+
+impl Fixture {
+    async fn start(options: &Options) -> Result<Self> {
+        let (server, messages) = (Kafka::start().await?, options.scaled(MESSAGES));
+        fill(&server, messages).await?;
+        Ok(Self { server, folder: host::create_folder()?, messages })
+    }
+
+    async fn run_host(&self, turn: Turn, batch_size: Option<usize>) -> Result<Sample> {
+        let (component, batch) = match batch_size {
+            Some(size) => (guests::EMPTY_BATCH, format!("subscriptions.work.batch.size = {size}")),
+            None => (guests::EMPTY, String::new()),
+        };
+        let (group, address, timeout) =
+            (group_of(turn), self.server.address(), Kafka::SESSION_TIMEOUT);
         let host = HostSpec {
-            folder: folder.path(),
+            folder: self.folder.path(),
             brokers: host::brokers().with(KafkaBroker),
             source: format!(
                 "{{ kafka = {{ topic = 'orders', group = '{group}', start = 'earliest' }} }}"
             ),
             concurrency: CONCURRENCY,
-            settings: format!("kafka = {{ bootstrap_servers = ['{address}'], {timeout} }}"),
+            settings: format!(
+                "kafka = {{ bootstrap_servers = ['{address}'], {timeout} }}\n{batch}"
+            ),
         };
-        host.consume(messages).await
-    };
-    take_turns("Kafka", options, run_turn).await
+        host.consume_with(component, self.messages).await
+    }
 }
 
 async fn fill(server: &Kafka, messages: usize) -> Result<()> {

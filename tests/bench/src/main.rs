@@ -57,12 +57,14 @@ struct Group {
 
 const GROUPS: &[Group] = &[
     Group { name: "effects", heading: "Publishing and SQL", run: effects::run },
+    Group { name: "ledger-batches", heading: "Publishing and SQL", run: effects::run_batches },
     Group { name: "sqs", heading: "Brokers", run: sqs::run },
     Group { name: "pubsub", heading: "Brokers", run: pubsub::run },
     Group { name: "rocketmq", heading: "Brokers", run: rocketmq::run },
     Group { name: "pgmq", heading: "Brokers", run: pgmq::run },
     Group { name: "rabbitmq", heading: "Brokers", run: rabbitmq::run },
     Group { name: "kafka", heading: "Brokers", run: kafka::run },
+    Group { name: "kafka-batches", heading: "Brokers", run: kafka::run_batches },
     Group { name: "instances", heading: "Fresh instances", run: instances::run },
     Group { name: "deploy", heading: "Deployments", run: deploy::run },
     Group { name: "fairness", heading: "Fairness", run: fairness::run },

@@ -40,6 +40,12 @@ fn handlers_with_effects_and_the_plain_consumer_do_the_same_work() {
 }
 
 #[test]
+fn the_ledgers_with_batches_do_the_same_work() {
+    let table = run("ledger-batches");
+    assert_eq!(table.matches(": messages |").count(), 2, "{table}");
+}
+
+#[test]
 fn messages_and_idle_hosts_need_few_statements() {
     let table = run("store");
     let statements = |name: &str| number(&table, &format!("{name}: statements"));

@@ -13,12 +13,12 @@ const SUMMARY = /"id": ?(\d+), ?"cents": ?(\d+)/;
 const QUERY = /\?id=(\d+)&cents=(\d+)$/;
 
 const open = new Set();
-let delayMs = 0;
+let nextDelay;
 let counts;
-reset(0);
+reset([0, false]);
 
-function reset(delay) {
-  delayMs = delay;
+function reset([meanMs, varies]) {
+  nextDelay = varies ? () => -meanMs * Math.log(1 - Math.random()) : () => meanMs;
   counts = { answered: 0, invalid: 0, connections: 0, maxOpen: 0, orders: new Map() };
 }
 
@@ -31,7 +31,7 @@ function answer(request, body, response) {
   }
 
   // An order's second request isn't another message.
-  const entry = { since: performance.now(), isCounted: request.url !== "/audit" };
+  const entry = { since: performance.now(), delayMs: nextDelay(), isCounted: request.url !== "/audit" };
   open.add(entry);
   counts.maxOpen = Math.max(counts.maxOpen, open.size);
   if (entry.isCounted && !counts.orders.has(Number(id))) counts.orders.set(Number(id), sharedClock());
@@ -42,7 +42,7 @@ function answer(request, body, response) {
     const text = request.method === "PUT" ? "" : '{"accepted":true}';
     response.writeHead(200, { "content-type": "application/json", "content-length": text.length, etag: '"0"' });
     response.end(text);
-  }, delayMs);
+  }, entry.delayMs);
 }
 
 const [cert, key] = process.argv.slice(2).map((path) => readFileSync(path));
@@ -68,7 +68,7 @@ await serve({
     // measured or just after.
     const now = performance.now();
     let progress = counts.answered;
-    for (const { since, isCounted } of open) {
+    for (const { since, delayMs, isCounted } of open) {
       if (isCounted) progress += Math.min(1, (now - since) / delayMs);
     }
     return { ...counts, orders: counts.orders.size, progress, seconds: now / 1000 };

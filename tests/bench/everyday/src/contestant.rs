@@ -256,6 +256,7 @@ http.ca_file = {certificate:?}
             writeln!(text, "\n[tenants.tenant{tenant}.limits]\n{concurrency}\nmemory = '128MiB'")?;
         }
     }
+    let batch = handler.batch_size.map(|size| format!("batch.size = {size}")).unwrap_or_default();
     for (index, Deployment { tenant, component, queue }) in deployments.iter().enumerate() {
         write!(
             text,
@@ -270,6 +271,7 @@ grants.secrets = {{ {secrets} }}
 source = {source}
 handler = "tenant{tenant}/orders{index}"
 {concurrency}
+{batch}
 max_deliveries = 10
 {native}
 "#,

@@ -20,12 +20,14 @@ pub(crate) struct Handler {
     pub(crate) language: Language,
     /// The value of `VARIANT`, with which `js-fetch` chooses its requests.
     pub(crate) variant: &'static str,
+    /// `batch.size`, if a host gives it batches.
+    pub(crate) batch_size: Option<u32>,
     client: &'static str,
 }
 
 impl Handler {
     const fn new(folder: &'static str, language: Language, client: &'static str) -> Self {
-        Self { folder, language, variant: "default", client }
+        Self { folder, language, variant: "default", batch_size: None, client }
     }
 }
 
@@ -33,6 +35,11 @@ pub(crate) const JS_FETCH: Handler = Handler::new("js-fetch", Language::JavaScri
 const JS_PLAIN: Handler = Handler { variant: "plain", client: "no timeout", ..JS_FETCH };
 const JS_GET: Handler = Handler { variant: "get", client: "GET", ..JS_FETCH };
 const JS_TWO: Handler = Handler { variant: "two", client: "two requests", ..JS_FETCH };
+/// Five batches of 10 fill the concurrency of [`FAST`], and eight of 50 fill that of [`SLOW`].
+const JS_BATCHES: Handler =
+    Handler { variant: "batch", batch_size: Some(10), client: "batches of 10", ..JS_FETCH };
+const JS_LARGE_BATCHES: Handler =
+    Handler { batch_size: Some(50), client: "batches of 50", ..JS_BATCHES };
 const JS_UNDICI: Handler = Handler::new("js-undici", Language::JavaScript, "`undici.request`");
 const JS_S3: Handler = Handler::new("js-s3", Language::JavaScript, "AWS SDK");
 pub(crate) const JS_REDIS: Handler = Handler::new("js-redis", Language::JavaScript, "ioredis");
@@ -148,15 +155,23 @@ pub(crate) struct Load {
     pub(crate) broker: Broker,
     pub(crate) service: Service,
     pub(crate) delay_millis: u32,
+    /// Whether each delay is random, with an exponential distribution whose mean is `delay_millis`.
+    pub(crate) delay_varies: bool,
     pub(crate) concurrency: u32,
 }
 
 /// With this concurrency, a host's configuration sets no limits.
 pub(crate) const DEFAULT_CONCURRENCY: u32 = 16;
 
-pub(crate) const FAST: Load =
-    Load { broker: Broker::Sqs, service: Service::Https, delay_millis: 20, concurrency: 50 };
+pub(crate) const FAST: Load = Load {
+    broker: Broker::Sqs,
+    service: Service::Https,
+    delay_millis: 20,
+    delay_varies: false,
+    concurrency: 50,
+};
 const SLOW: Load = Load { delay_millis: 500, concurrency: 400, ..FAST };
+const VARYING: Load = Load { delay_varies: true, ..FAST };
 const REDIS: Load = Load { service: Service::Redis, delay_millis: 0, ..FAST };
 const PGMQ: Load = Load { broker: Broker::Pgmq, ..FAST };
 const RABBITMQ: Load = Load { broker: Broker::Rabbitmq, ..FAST };
@@ -200,6 +215,9 @@ impl fmt::Display for Entrant {
             Runner::Workerd => write!(f, "workerd"),
         }?;
         write!(f, ", {}, {} ms", self.handler.client, self.load.delay_millis)?;
+        if self.load.delay_varies {
+            write!(f, " on average")?;
+        }
         match self.load.broker {
             Broker::Sqs => Ok(()),
             other => write!(f, ", {}", other.key()),
@@ -413,6 +431,36 @@ pub(crate) static ROWS: &[Row] = &[
         name: "js-kafka-undici",
         label: "JavaScript, Kafka, against `undici.request`",
         test: versus(JS_FETCH, JS_UNDICI, KAFKA, Target::None),
+    },
+    Row {
+        name: "js-varying",
+        label: "JavaScript, varying delay",
+        test: versus(JS_FETCH, JS_FETCH, VARYING, Target::None),
+    },
+    Row {
+        name: "batches-varying",
+        label: "JavaScript, varying delay, batches of 10",
+        test: versus(JS_BATCHES, JS_FETCH, VARYING, Target::None),
+    },
+    Row {
+        name: "batches-slow",
+        label: "JavaScript, slow service, batches of 50",
+        test: versus(JS_LARGE_BATCHES, JS_FETCH, SLOW, Target::PercentOfPossible(90.0)),
+    },
+    Row {
+        name: "batches-pgmq",
+        label: "JavaScript, PostgreSQL, batches of 10",
+        test: versus(JS_BATCHES, JS_FETCH, PGMQ, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "batches-rabbitmq",
+        label: "JavaScript, RabbitMQ, batches of 10",
+        test: versus(JS_BATCHES, JS_FETCH, RABBITMQ, Target::Ratio(1.0)),
+    },
+    Row {
+        name: "batches-kafka",
+        label: "JavaScript, Kafka, batches of 10",
+        test: versus(JS_BATCHES, JS_FETCH, KAFKA, Target::Ratio(1.15)),
     },
     Row {
         name: "rust-kafka",

@@ -109,7 +109,7 @@ impl Servers {
     pub(crate) fn reset(&mut self, load: Load) -> Result<()> {
         self.sent = 0;
         self.broker.call("reset", Value::Null)?;
-        self.service.call("reset", json!(load.delay_millis)).map(drop)
+        self.service.call("reset", json!([load.delay_millis, load.delay_varies])).map(drop)
     }
 
     /// Sends orders. Returns when it began, in milliseconds on the clock of [`Self::arrivals`].

@@ -23,7 +23,7 @@ const QUICK_MESSAGES: usize = 50;
 const SENDERS: usize = 8;
 
 pub(super) struct Comparison<Q, H> {
-    pub(super) name: &'static str,
+    pub(super) name: String,
     /// The delay that a proxy adds to each of the server's replies.
     pub(super) delay: Duration,
     /// `None` if no other process takes part.
@@ -91,7 +91,7 @@ impl<Q: Queue, H: PlainHandler> Comparison<Q, H> {
     }
 
     fn rows(&self, ours: &Costs, plain: &Costs) -> Vec<Row> {
-        let (name, pair) = (self.name, (&ours.consumer, &plain.consumer));
+        let (name, pair) = (&self.name, (&ours.consumer, &plain.consumer));
         let rate = |name| Row::versus(name, "/s", pair, RATE);
         if !self.delay.is_zero() {
             // The processor time would include the proxy's.

@@ -44,7 +44,7 @@ pub(super) async fn on_sqs(folder: &Path, delay: Duration, options: &Options) ->
     let route = SqsQueue::route(&server, "plain").await?;
 
     let comparison = Comparison {
-        name: "forwarding, SQS",
+        name: "forwarding, SQS".to_owned(),
         delay,
         server: Some("broker"),
         host,
@@ -71,7 +71,7 @@ pub(super) async fn on_embedded(
     let route = EmbeddedQueue::route(broker, "plain").await?;
 
     let comparison = Comparison {
-        name: "forwarding, embedded broker",
+        name: "forwarding, embedded broker".to_owned(),
         delay: Duration::ZERO,
         server: None,
         host,
@@ -89,7 +89,8 @@ fn new_messages(count: usize) -> Vec<Keyed> {
 struct Forward;
 
 impl PlainHandler for Forward {
-    async fn handle(&self, Received { id, message }: Received) -> Result<Keyed> {
-        Ok(Keyed { key: id, body: message.body })
+    async fn handle(&self, batch: Vec<Received>) -> Result<Vec<Keyed>> {
+        let event = |Received { id, message }| Keyed { key: id, body: message.body };
+        Ok(batch.into_iter().map(event).collect())
     }
 }

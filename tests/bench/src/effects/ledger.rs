@@ -14,9 +14,10 @@ use rand::seq::IndexedRandom;
 use super::comparison::{Comparison, turn_size};
 use super::host::RunningHost;
 use super::network::add_delay;
-use super::plain::{Concurrency, PlainConsumer};
+use super::plain::{Concurrency, PlainConsumer, PlainHandler};
+use super::plain_batch_ledger::PlainBatchLedger;
 use super::plain_ledger::{PlainLedger, Transfer};
-use super::queue::{EmbeddedQueue, Keyed, Queue};
+use super::queue::{EmbeddedQueue, Keyed, Queue, Route};
 use crate::host::HostSpec;
 use crate::options::Options;
 use crate::report::Row;
@@ -24,6 +25,8 @@ use crate::report::Row;
 const SCHEMA: &str = include_str!("../../../../guests/examples/ledger/schema.sql");
 
 const TRANSFERS: usize = 1_500;
+/// A turn's last batch may wait for `batch.wait`. More transfers make that wait matter less.
+const TRANSFERS_WITH_BATCHES: usize = 5_000;
 /// One message in this many repeats an earlier one.
 const DUPLICATE_INTERVAL: usize = 50;
 /// Enough to keep the connections busy while one batch is published and acknowledged.
@@ -57,52 +60,116 @@ pub(super) enum Accounts {
     Hot,
 }
 
-pub(super) async fn compare(
-    folder: &Path,
-    broker: &EmbeddedQueues,
-    postgres: &Postgres,
-    accounts: Accounts,
-    delay: Duration,
-    options: &Options,
-) -> Result<Vec<Row>> {
-    let (name, kind) = match accounts {
-        Accounts::Even => ("ledger", "even"),
-        Accounts::Hot => ("ledger, hot accounts", "hot"),
-    };
-    let [host_name, plain_name] =
-        &["host", "plain"].map(|side| format!("{side}_{kind}_{}", delay.as_millis()));
-    let address = add_delay(&postgres.address(), delay).await?;
-    let host_url = create_ledger(&address, host_name).await?;
-    let plain_url = create_ledger(&address, plain_name).await?;
+/// Which sides handle a batch in one transaction.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Batches {
+    None,
+    Host,
+    Both,
+}
 
-    fs::write(folder.join("url"), &host_url)?;
-    let settings = r#"
-        tenants.bench.handlers.work.grants.database.url.file = "url"
-        subscriptions.work.deduplicate.key = "header:idempotency-key"
-    "#;
-    let route = EmbeddedQueue::route(broker, host_name).await?;
-    let spec = HostSpec {
-        folder,
-        brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
-        source: route.input.endpoint(),
-        concurrency: CONCURRENCY.total(),
-        settings: settings.to_owned(),
-    };
-    let plain = Arc::new(PlainConsumer {
-        route: EmbeddedQueue::route(broker, plain_name).await?,
-        handler: PlainLedger::connect(&plain_url, CONNECTIONS).await?,
-        concurrency: CONCURRENCY,
-    });
+#[derive(Clone, Copy)]
+pub(super) struct LedgerComparison {
+    pub(super) accounts: Accounts,
+    pub(super) batches: Batches,
+    /// The delay of the database's replies.
+    pub(super) delay: Duration,
+}
 
-    let mut sender = Sender { accounts, transfers: 0 };
-    let host = RunningHost::start(spec, "ledger.wasm", route).await?;
-    let comparison = Comparison { name, delay, server: Some("database"), host, plain };
-    let rows =
-        comparison.run(options, || sender.new_messages(turn_size(options, TRANSFERS))).await?;
+impl LedgerComparison {
+    pub(super) async fn compare(
+        self,
+        folder: &Path,
+        broker: &EmbeddedQueues,
+        postgres: &Postgres,
+        options: &Options,
+    ) -> Result<Vec<Row>> {
+        let address = add_delay(&postgres.address(), self.delay).await?;
+        let (host_name, plain_name) = (self.database_name("host"), self.database_name("plain"));
+        let host_url = create_ledger(&address, &host_name).await?;
+        let plain_url = create_ledger(&address, &plain_name).await?;
 
-    audit(&host_url, sender.transfers).await.context("the host's ledger")?;
-    audit(&plain_url, sender.transfers).await.context("the plain consumer's ledger")?;
-    Ok(rows)
+        fs::write(folder.join("url"), &host_url)?;
+        let host = self.start_host(folder, broker, &host_name).await?;
+        let route = EmbeddedQueue::route(broker, &plain_name).await?;
+        let mut sender = Sender { accounts: self.accounts, transfers: 0 };
+        let rows = if self.batches == Batches::Both {
+            let plain = PlainBatchLedger::connect(&plain_url, CONCURRENCY.loops).await?;
+            self.take_turns(host, route, plain, &mut sender, options).await?
+        } else {
+            let plain = PlainLedger::connect(&plain_url, CONNECTIONS).await?;
+            self.take_turns(host, route, plain, &mut sender, options).await?
+        };
+
+        audit(&host_url, sender.transfers).await.context("the host's ledger")?;
+        audit(&plain_url, sender.transfers).await.context("the plain consumer's ledger")?;
+        Ok(rows)
+    }
+
+    /// The start of its rows' labels.
+    fn name(self) -> String {
+        let accounts = if self.accounts == Accounts::Hot { ", hot accounts" } else { "" };
+        let batches = match self.batches {
+            Batches::None => "",
+            Batches::Host => ", batches on the host only",
+            Batches::Both => ", batches on both sides",
+        };
+        format!("ledger{accounts}{batches}")
+    }
+
+    fn database_name(self, side: &str) -> String {
+        let name = self.name().replace(", ", "_").replace(' ', "_");
+        format!("{side}_{name}_{}", self.delay.as_millis())
+    }
+
+    async fn start_host(
+        self,
+        folder: &Path,
+        broker: &EmbeddedQueues,
+        name: &str,
+    ) -> Result<RunningHost<EmbeddedQueue>> {
+        let (component, batch) = match self.batches {
+            Batches::None => ("ledger.wasm", String::new()),
+            Batches::Host | Batches::Both => (
+                "ledger_batch.wasm",
+                format!("subscriptions.work.batch.size = {}", CONCURRENCY.batch_size),
+            ),
+        };
+        let settings = format!(
+            r#"
+            tenants.bench.handlers.work.grants.database.url.file = "url"
+            subscriptions.work.deduplicate.key = "header:idempotency-key"
+            {batch}
+            "#
+        );
+
+        let route = EmbeddedQueue::route(broker, name).await?;
+        let spec = HostSpec {
+            folder,
+            brokers: Brokers::new().with(EmbeddedBroker::sharing(broker.clone())),
+            source: route.input.endpoint(),
+            concurrency: CONCURRENCY.total(),
+            settings,
+        };
+        RunningHost::start(spec, component, route).await
+    }
+
+    async fn take_turns(
+        self,
+        host: RunningHost<EmbeddedQueue>,
+        route: Route<EmbeddedQueue>,
+        handler: impl PlainHandler,
+        sender: &mut Sender,
+        options: &Options,
+    ) -> Result<Vec<Row>> {
+        let (name, delay) = (self.name(), self.delay);
+        let plain = Arc::new(PlainConsumer { route, handler, concurrency: CONCURRENCY });
+        let comparison = Comparison { name, delay, server: Some("database"), host, plain };
+
+        let transfers =
+            if self.batches == Batches::None { TRANSFERS } else { TRANSFERS_WITH_BATCHES };
+        comparison.run(options, || sender.new_messages(turn_size(options, transfers))).await
+    }
 }
 
 /// Creates a role with its own database, and returns its URL.

@@ -7,6 +7,7 @@ mod host;
 mod ledger;
 mod network;
 mod plain;
+mod plain_batch_ledger;
 mod plain_ledger;
 mod queue;
 mod sqs_queue;
@@ -18,7 +19,7 @@ use anyhow::Result;
 use pumphouse_embedded::EmbeddedQueues;
 use pumphouse_test_brokers::Postgres;
 
-use self::ledger::Accounts;
+use self::ledger::{Accounts, Batches, LedgerComparison};
 use crate::host::create_folder;
 use crate::options::Options;
 use crate::report::Row;
@@ -33,6 +34,16 @@ pub(crate) fn run(options: &Options) -> Result<Vec<Row>> {
     runtime::block_on(measure(options))
 }
 
+/// The ledger with batches.
+pub(crate) fn run_batches(options: &Options) -> Result<Vec<Row>> {
+    let ledgers = [Batches::Host, Batches::Both].map(|batches| LedgerComparison {
+        accounts: Accounts::Even,
+        batches,
+        delay: Duration::ZERO,
+    });
+    runtime::block_on(compare_ledgers(&ledgers, options))
+}
+
 async fn measure(options: &Options) -> Result<Vec<Row>> {
     let folder = create_folder()?;
     let folder = folder.path();
@@ -43,14 +54,29 @@ async fn measure(options: &Options) -> Result<Vec<Row>> {
     let broker = EmbeddedQueues::open(&folder.join("broker"), clock()).await?;
     rows.extend(forward::on_embedded(folder, &broker, options).await?);
 
-    let postgres = Postgres::start_with_fsync().await?;
-    for delay in [DATABASE_DELAY, Duration::ZERO] {
-        for accounts in [Accounts::Even, Accounts::Hot] {
-            let compared = ledger::compare(folder, &broker, &postgres, accounts, delay, options);
-            rows.extend(compared.await?);
-        }
-    }
+    broker.close().await;
 
+    let both_kinds = |delay| {
+        [Accounts::Even, Accounts::Hot].map(|accounts| LedgerComparison {
+            accounts,
+            batches: Batches::None,
+            delay,
+        })
+    };
+    let ledgers = [both_kinds(DATABASE_DELAY), both_kinds(Duration::ZERO)].concat();
+    rows.extend(compare_ledgers(&ledgers, options).await?);
+    Ok(rows)
+}
+
+async fn compare_ledgers(ledgers: &[LedgerComparison], options: &Options) -> Result<Vec<Row>> {
+    let folder = create_folder()?;
+    let broker = EmbeddedQueues::open(&folder.path().join("broker"), clock()).await?;
+    let postgres = Postgres::start_with_fsync().await?;
+
+    let mut rows = Vec::new();
+    for ledger in ledgers {
+        rows.extend(ledger.compare(folder.path(), &broker, &postgres, options).await?);
+    }
     broker.close().await;
     Ok(rows)
 }

@@ -1,10 +1,10 @@
-//! The baseline. Each of its loops receives a batch, handles the messages concurrently, publishes
-//! their events as a batch, and then acknowledges the batch while it starts the next one.
+//! The baseline. Each of its loops receives a batch, handles its messages, publishes their
+//! events as a batch, and then acknowledges the batch while it starts the next one.
 
 use std::sync::Arc;
 
 use anyhow::Result;
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::try_join;
 use tokio::sync::Semaphore;
 
 use super::queue::{Keyed, Queue, Received, Route};
@@ -12,8 +12,8 @@ use crate::measure::{Sample, time_callers};
 
 /// The hand-written form of a handler.
 pub(super) trait PlainHandler: Send + Sync + 'static {
-    /// Returns the event to publish. It has the same key if the message is delivered again.
-    fn handle(&self, received: Received) -> impl Future<Output = Result<Keyed>> + Send;
+    /// Returns the events to publish. An event has the same key if its message is delivered again.
+    fn handle(&self, batch: Vec<Received>) -> impl Future<Output = Result<Vec<Keyed>>> + Send;
 }
 
 /// How many messages are in progress.
@@ -60,8 +60,7 @@ impl<Q: Queue, H: PlainHandler> PlainConsumer<Q, H> {
     async fn handle_batch(&self, max: usize) -> Result<Vec<Q::Receipt>> {
         let (batch, receipts) = self.route.input.receive(max).await?;
         if !batch.is_empty() {
-            let calls = Vec::from_iter(batch.into_iter().map(|it| self.handler.handle(it)));
-            self.route.output.publish(try_join_all(calls).await?).await?;
+            self.route.output.publish(self.handler.handle(batch).await?).await?;
         }
         Ok(receipts)
     }

@@ -2,7 +2,7 @@
 //! each message. It also writes a mark with the event, which a duplicate publishes again.
 
 use anyhow::{Context, Result, ensure};
-use futures_util::future::try_join;
+use futures_util::future::{try_join, try_join_all};
 use parking_lot::Mutex;
 use pumphouse_test_brokers::Postgres;
 use serde::Deserialize;
@@ -13,7 +13,7 @@ use tokio_postgres::{Client, Statement};
 use super::plain::PlainHandler;
 use super::queue::{Keyed, Received};
 
-const CREATE_MARKS: &str = r#"
+pub(super) const CREATE_MARKS: &str = r#"
     CREATE TABLE marks (key text COLLATE "C" PRIMARY KEY, expires_at timestamptz, event text);
     CREATE INDEX ON marks (expires_at)"#;
 
@@ -34,6 +34,12 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
+    pub(super) fn parse(body: &str) -> Result<Self> {
+        let transfer: Self = serde_json::from_str(body)?;
+        ensure!(transfer.amount > 0, "transfer {} has no positive amount", transfer.id);
+        Ok(transfer)
+    }
+
     /// The same text as the example's event.
     pub(super) fn to_json(&self) -> String {
         let Self { id, from, to, amount } = self;
@@ -57,19 +63,22 @@ impl PlainLedger {
         }
         Ok(Self { idle: Mutex::new(idle), permits: Semaphore::new(connections) })
     }
-}
 
-impl PlainHandler for PlainLedger {
-    async fn handle(&self, received: Received) -> Result<Keyed> {
+    async fn handle_message(&self, received: Received) -> Result<Keyed> {
         let Keyed { key, body } = received.message;
-        let transfer: Transfer = serde_json::from_str(&body)?;
-        ensure!(transfer.amount > 0, "transfer {} has no positive amount", transfer.id);
+        let transfer = Transfer::parse(&body)?;
 
         let _permit = self.permits.acquire().await?;
         let connection = self.idle.lock().pop().context("no idle connection")?;
         let event = connection.apply_with_retries(&key, &transfer).await;
         self.idle.lock().push(connection);
         Ok(Keyed { key, body: event? })
+    }
+}
+
+impl PlainHandler for PlainLedger {
+    async fn handle(&self, batch: Vec<Received>) -> Result<Vec<Keyed>> {
+        try_join_all(Vec::from_iter(batch.into_iter().map(|it| self.handle_message(it)))).await
     }
 }
 

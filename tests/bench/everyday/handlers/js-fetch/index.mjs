@@ -23,11 +23,20 @@ async function get(path, { id, cents }) {
   await check(await fetch(`${SERVICE_URL}${path}?id=${id}&cents=${cents}`, options));
 }
 
+function summarize(record) {
+  const order = JSON.parse(record.body);
+  const cents = order.items.reduce((sum, item) => sum + item.quantity * item.cents, order.shipping);
+  return { id: order.id, cents };
+}
+
 export const handler = async (event) => {
+  if (VARIANT === "batch") {
+    await Promise.all(event.Records.map((record) => post("/orders", summarize(record))));
+    return;
+  }
+
   for (const record of event.Records) {
-    const order = JSON.parse(record.body);
-    const cents = order.items.reduce((sum, item) => sum + item.quantity * item.cents, order.shipping);
-    const summary = { id: order.id, cents };
+    const summary = summarize(record);
 
     if (VARIANT === "get") {
       await get("/orders", summary);

@@ -10,13 +10,14 @@ const consumer = new Kafka({ brokers: [address] }).consumer({ groupId: topic, ma
 
 const handle = (message) => handler({ Records: [{ messageId: message.offset, body: message.value.toString() }] });
 
-// Each partition has its share of the concurrency.
+// Each partition has its share of the concurrency. The shares add up to exactly that number.
 async function eachBatch({ batch }) {
   const messages = batch.messages.values();
   const work = async () => {
     for (const message of messages) await handle(message);
   };
-  await Promise.all(Array.from({ length: Math.ceil(concurrency / PARTITIONS) }, work));
+  const share = Math.max(1, Math.floor((Number(concurrency) + batch.partition) / PARTITIONS));
+  await Promise.all(Array.from({ length: share }, work));
 }
 
 await consumer.connect();
