@@ -58,11 +58,14 @@ impl TestEnv {
         env
     }
 
-    /// Deletes the state directory, as if the machine was replaced. Compiled guests stay.
+    /// Deletes the state directory, as if the machine was replaced. Compiled guests stay, unless the
+    /// test has already removed the link to them.
     pub fn wipe_state(&self) {
-        let compiled = fs::read_link(self.path("state/cache")).expect("a link");
+        let compiled = fs::read_link(self.path("state/cache"));
         fs::remove_dir_all(self.path("state")).expect("a state folder");
-        self.link_compile_cache(compiled);
+        if let Ok(compiled) = compiled {
+            self.link_compile_cache(compiled);
+        }
     }
 
     /// Call it before the start of a host that deletes compiled code, which other tests need.

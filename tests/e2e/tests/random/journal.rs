@@ -127,6 +127,8 @@ pub(crate) struct Journal {
     pub(crate) versions: Vec<HandlerChange>,
     /// From the end of a confirmed `pause` to the beginning of `resume`.
     pub(crate) pauses: Vec<Period>,
+    /// When the first redrive with `--via source` began.
+    pub(crate) first_redrive_via_source: Option<Timestamp>,
     /// Whether the run has reached its last step.
     pub(crate) is_complete: bool,
     pub(crate) redrives: Vec<Period>,

@@ -53,7 +53,10 @@ fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
 /// B-3.
 fn only_first_deliveries_share_a_call(checker: &mut Checker<'_>, history: &History) {
     for call in history.calls.iter().filter(|call| call.batch_size > 1) {
-        if call.count > 0 || call.is_redriven {
+        // `--via source` publishes a new message, which has a first delivery.
+        let via_source = checker.journal.first_redrive_via_source;
+        let may_be_from_source = via_source.is_some_and(|began| began <= call.time());
+        if call.count > 0 || (call.is_redriven && !may_be_from_source) {
             checker.fail_call("a retry or a redrive has shared its call", call);
         }
         checker.figures.add("messages in batches", 1);

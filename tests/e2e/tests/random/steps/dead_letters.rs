@@ -24,6 +24,7 @@ pub(super) fn redrive(run: &Run<'_>, random: &mut StdRng) {
     };
     if random.random_bool(0.3) {
         arguments.extend(["--via", "source"]);
+        run.journal.lock().first_redrive_via_source.get_or_insert_with(Timestamp::now);
     }
     run_redrive(run, run.any_machine(random), &arguments);
 }
