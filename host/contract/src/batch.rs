@@ -22,15 +22,19 @@ pub struct BatchSettings {
     pub wait: Duration,
 }
 
-impl BatchSettings {
-    /// The maximum number of concurrent calls, if the subscription has this `concurrency`.
-    ///
-    /// After a failure, each message needs a separate call. Without this limit, those calls would
-    /// all start together, and need an instance each.
-    #[must_use]
-    pub fn max_calls(&self, concurrency: usize) -> usize {
-        concurrency.div_ceil(self.size).max(DEFAULT_CONCURRENCY).min(concurrency)
-    }
+/// The maximum number of messages in one call of a subscription with this `batch`.
+#[must_use]
+pub fn messages_per_call(batch: Option<BatchSettings>) -> usize {
+    batch.map_or(1, |batch| batch.size)
+}
+
+/// The maximum number of concurrent calls of a subscription with this `batch` and `concurrency`.
+///
+/// After a batch has failed, each of its messages needs a separate call. Without this limit, those
+/// calls would all start together, and need an instance each.
+#[must_use]
+pub fn max_calls(batch: Option<BatchSettings>, concurrency: usize) -> usize {
+    concurrency.div_ceil(messages_per_call(batch)).max(DEFAULT_CONCURRENCY).min(concurrency)
 }
 
 /// The result of a call, with one outcome for each message of its [`Batch`](crate::ports::Batch).
@@ -64,15 +68,16 @@ impl BatchReport {
     /// Whether the call has failed, or has deferred a message.
     #[must_use]
     pub fn needs_retry(&self) -> bool {
-        self.result.is_err() || self.outcomes().iter().any(|it| matches!(it, Outcome::Defer(_)))
+        self.result.is_err() || self.outcomes().iter().any(Outcome::is_deferral)
     }
 
     /// Whether the handler has asked for a hold, and has deferred every message. No message is to blame
     /// then.
     #[must_use]
     pub fn defers_all_for_hold(&self) -> bool {
-        let is_deferral = |outcome: &Outcome| matches!(outcome, Outcome::Defer(_));
-        self.hold.is_some() && self.result.is_ok() && self.outcomes().iter().all(is_deferral)
+        self.hold.is_some()
+            && self.result.is_ok()
+            && self.outcomes().iter().all(Outcome::is_deferral)
     }
 
     /// The report of a message that ran alone.
@@ -167,8 +172,10 @@ mod tests {
 
     #[test]
     fn batches_allow_as_many_calls_as_a_subscription_without_them_or_one_for_each_batch() {
-        let max_calls =
-            |size, concurrency| BatchSettings { size, wait: Duration::ZERO }.max_calls(concurrency);
-        assert_eq!([max_calls(100, 400), max_calls(10, 400), max_calls(2, 4)], [16, 40, 4]);
+        let batch = |size| Some(BatchSettings { size, wait: Duration::ZERO });
+        assert_eq!(max_calls(batch(100), 400), 16);
+        assert_eq!(max_calls(batch(10), 400), 40);
+        assert_eq!(max_calls(batch(2), 4), 4);
+        assert_eq!(max_calls(None, 400), 400);
     }
 }

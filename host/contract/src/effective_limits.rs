@@ -41,8 +41,9 @@ pub struct EffectiveHandler {
 /// How many messages of a subscription can be in calls concurrently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveConcurrency {
-    /// The lowest of its `concurrency` and the limits of its handler, its tenant and the host.
-    pub max_calls: usize,
+    /// The lowest of its `concurrency` and the limits of its handler, its tenant and the host. A
+    /// limit on calls counts as that many full batches.
+    pub max_messages: usize,
     /// The key of that limit, if it is lower than `concurrency`.
     pub limited_by: Option<String>,
 }

@@ -10,7 +10,7 @@ pub const TYPES_HEADER: &str = "pumphouse-types";
 
 /// The start of the receipt handles that functions get. SQS doesn't know these handles, so a
 /// function can't remove its message before its work is safe.
-pub const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
+const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
 
 /// The receipt handle of a delivery. It ends with the message's position in its batch, unless that
 /// is 0.

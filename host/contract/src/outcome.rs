@@ -16,6 +16,23 @@ pub enum Outcome {
     Reject(Rejection),
 }
 
+impl Outcome {
+    /// Whether the handler wants another delivery.
+    #[must_use]
+    pub fn is_deferral(&self) -> bool {
+        matches!(self, Self::Defer(_))
+    }
+
+    /// The size of the text that the handler has supplied. Only a rejection has one.
+    #[must_use]
+    pub fn text_bytes(&self) -> usize {
+        match self {
+            Self::Reject(rejection) => rejection.description.len(),
+            Self::Ack | Self::Defer(_) => 0,
+        }
+    }
+}
+
 /// A handler's rejection of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {

@@ -68,7 +68,7 @@ fn subscription(
         rejected: sum(|it| it.rejected),
         waiting,
         in_flight,
-        concurrency: concurrency.map(|it| it.max_calls),
+        concurrency: concurrency.map(|it| it.max_messages),
         concurrency_limited_by: concurrency.and_then(|it| it.limited_by.clone()),
         needs_more_concurrency: waiting != Some(0)
             && reports.iter().any(|it| it.needs_more_concurrency),

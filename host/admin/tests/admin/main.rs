@@ -225,7 +225,7 @@ impl Tenants for FakeHost {
 impl EffectiveLimits for FakeHost {
     fn concurrency(&self) -> BTreeMap<String, EffectiveConcurrency> {
         let limited_by = Some("host.max_instances".to_owned());
-        [("orders".to_owned(), EffectiveConcurrency { max_calls: 8, limited_by })].into()
+        [("orders".to_owned(), EffectiveConcurrency { max_messages: 8, limited_by })].into()
     }
 
     fn tenant(&self, name: &str) -> Option<EffectiveTenant> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use pumphouse_contract::batch::{self, messages_per_call};
 use pumphouse_contract::effective_limits::EffectiveConcurrency;
 use pumphouse_reader::{Code, Problem, Report, join};
 
@@ -24,7 +25,9 @@ impl Config {
             let subscription = effective.subscription;
             let lowest = lower_limits(self, effective).min_by_key(|limit| limit.max_calls);
             let concurrency = EffectiveConcurrency {
-                max_calls: lowest.as_ref().map_or(subscription.concurrency, |it| it.max_messages),
+                max_messages: lowest
+                    .as_ref()
+                    .map_or(subscription.concurrency, |it| it.max_messages),
                 limited_by: lowest.map(|limit| limit.key),
             };
             (subscription.name.clone(), concurrency)
@@ -42,8 +45,7 @@ impl Config {
 
 /// How many calls of a subscription can run concurrently.
 pub(super) fn max_calls(config: &Config, effective: EffectiveSubscription<'_>) -> usize {
-    let (batch, concurrency) = (effective.subscription.batch, effective.subscription.concurrency);
-    let own = batch.map_or(concurrency, |batch| batch.max_calls(concurrency));
+    let own = batch::max_calls(effective.subscription.batch, effective.subscription.concurrency);
     all_limits(config, effective).map(|limit| limit.max_calls).fold(own, usize::min).max(1)
 }
 
@@ -82,7 +84,7 @@ fn all_limits(
     limits.push((tenant_key, Some(config.tenant_concurrency(&subscription.tenant))));
     limits.push(("host.max_instances".to_owned(), Some(config.host.max_instances)));
 
-    let size = subscription.batch.map_or(1, |batch| batch.size);
+    let size = messages_per_call(subscription.batch);
     limits.into_iter().filter_map(move |(key, max_calls)| {
         Some(CallLimit {
             key,
@@ -101,7 +103,7 @@ pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, repor
         return;
     }
 
-    let needed = concurrency.div_ceil(effective.subscription.batch.map_or(1, |batch| batch.size));
+    let needed = concurrency.div_ceil(messages_per_call(effective.subscription.batch));
     for CallLimit { key, max_calls, .. } in lower_limits(config, effective) {
         if report.has_error(&key) {
             continue;

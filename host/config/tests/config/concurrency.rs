@@ -20,7 +20,7 @@ fn with(values: &[(&str, usize)]) -> String {
 
 #[test]
 fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
-    for (values, max_calls, limited_by, warned) in [
+    for (values, max_messages, limited_by, warned) in [
         (&[][..], 16, None, &[][..]),
         (&[(SUBSCRIPTION, 128)], 128, None, &[]),
         (&[(SUBSCRIPTION, 400), (TENANT, 400)], 400, None, &[]),
@@ -33,7 +33,7 @@ fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
     ] {
         let text = with(values);
         let effective = &parse_valid(&text).effective_concurrency()["orders"];
-        assert_eq!(effective.max_calls, max_calls, "{text}");
+        assert_eq!(effective.max_messages, max_messages, "{text}");
         assert_eq!(effective.limited_by.as_deref(), limited_by, "{text}");
 
         let expected = warned.iter().map(|key| ((*key).to_owned(), Code::Concurrency));
@@ -46,7 +46,7 @@ fn a_handlers_connections_limit_its_calls() {
     const GRANT: &str = "[tenants.acme.handlers.orders.grants.database]\nurl.env = 'URL'\n";
     const CONNECTIONS: &str = "tenants.acme.handlers.orders.grants.database.max_connections";
 
-    for (subscription, grant, max_calls, limited_by, warned) in [
+    for (subscription, grant, max_messages, limited_by, warned) in [
         ("", "", 10, Some(CONNECTIONS), None),
         ("", "max_connections = 16", 16, None, None),
         ("concurrency = 32", "", 10, Some(CONNECTIONS), Some(SUBSCRIPTION)),
@@ -54,7 +54,10 @@ fn a_handlers_connections_limit_its_calls() {
     ] {
         let text = with_subscription(&format!("{subscription}\n{GRANT}{grant}\n"));
         let effective = &parse_valid(&text).effective_concurrency()["orders"];
-        assert_eq!((effective.max_calls, effective.limited_by.as_deref()), (max_calls, limited_by));
+        assert_eq!(
+            (effective.max_messages, effective.limited_by.as_deref()),
+            (max_messages, limited_by)
+        );
 
         let expected = warned.map(|key| (key.to_owned(), Code::Concurrency));
         assert_eq!(warnings(&text), Vec::from_iter(expected), "{text}");
@@ -70,7 +73,7 @@ fn the_smallest_tcp_rule_limits_a_handlers_calls() {
     );
 
     let effective = &parse_valid(&text).effective_concurrency()["orders"];
-    assert_eq!((effective.max_calls, effective.limited_by.as_deref()), (2, Some(KEY)));
+    assert_eq!((effective.max_messages, effective.limited_by.as_deref()), (2, Some(KEY)));
     assert_eq!(warnings(&text), [(KEY.to_owned(), Code::Concurrency)]);
 }
 

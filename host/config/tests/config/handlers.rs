@@ -198,12 +198,12 @@ fn the_lease_covers_the_sum_of_the_deadlines() {
 
 #[test]
 fn only_a_handler_that_gets_every_message_limits_the_concurrency() {
-    let max_calls = |list: &str| {
+    let max_messages = |list: &str| {
         let config = parse_valid(&with(&format!("{list}\n[{SHIPPING}.limits]\nconcurrency = 2")));
-        config.effective_concurrency()["orders"].max_calls
+        config.effective_concurrency()["orders"].max_messages
     };
-    assert_eq!(max_calls(BOTH), 2);
-    assert_eq!(max_calls(&shipping_when("{ body.a = 1 }")), 16);
+    assert_eq!(max_messages(BOTH), 2);
+    assert_eq!(max_messages(&shipping_when("{ body.a = 1 }")), 16);
 }
 
 #[test]

@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 use futures_util::future::select_all;
-use pumphouse_contract::batch::BatchSettings;
+use pumphouse_contract::batch::{self, BatchSettings, messages_per_call};
 use tokio::sync::OwnedSemaphorePermit;
 
 use self::memory::ReceivedMessages;
@@ -183,8 +183,7 @@ impl Limits {
         }
 
         let batch = subscription.settings.batch;
-        let max_messages =
-            max_calls.map(|calls| calls.saturating_mul(batch.map_or(1, |it| it.size)));
+        let max_messages = max_calls.map(|calls| calls.saturating_mul(messages_per_call(batch)));
         Self {
             concurrency: max_messages.fold(subscription.settings.concurrency, usize::min).max(1),
             max_concurrency: subscription.settings.concurrency,
@@ -228,12 +227,12 @@ impl Limits {
 
     /// The maximum number of concurrent calls that the subscription's own settings allow.
     fn own_max_calls(&self) -> usize {
-        self.batch.map_or(self.max_concurrency, |batch| batch.max_calls(self.max_concurrency))
+        batch::max_calls(self.batch, self.max_concurrency)
     }
 
     /// The number of messages that this many calls can take.
     pub(crate) fn messages_in(&self, calls: usize) -> usize {
-        calls.saturating_mul(self.batch.map_or(1, |batch| batch.size))
+        calls.saturating_mul(messages_per_call(self.batch))
     }
 
     /// The number of calls that the rate limits let start within this time.

@@ -11,6 +11,7 @@ use anyhow::{Context, Result};
 use pumphouse_build::check_exit;
 use pumphouse_config::{Config, HandlerConfig, Subscription};
 use pumphouse_contract::Outgoing;
+use pumphouse_contract::batch::messages_per_call;
 use pumphouse_contract::ports::Handler;
 use pumphouse_runtime::{Brokers, EmbeddedBroker, Host, to_spec};
 use pumphouse_sandbox::HandlerSpec;
@@ -131,7 +132,7 @@ fn local_config(
     for (local, configured) in config.subscriptions.iter_mut().zip(subscription) {
         local.policy = configured.policy.clone();
         local.batch = configured.batch;
-        local.concurrency = configured.batch.map_or(1, |batch| batch.size);
+        local.concurrency = messages_per_call(configured.batch);
     }
     Ok(config)
 }

@@ -243,7 +243,8 @@ impl Call {
             log.warn_if_commit_is_undone();
         }
         report.usage.bytes_in += batch.iter().map(invocation_size).sum::<u64>();
-        report.usage.bytes_out += report.outcomes().iter().map(outcome_size).sum::<u64>();
+        let text_bytes: usize = report.outcomes().iter().map(Outcome::text_bytes).sum();
+        report.usage.bytes_out += text_bytes as u64;
         let (log_usage, now) = (log.usage(), Instant::now());
         let owner = &component.handler.owner;
         owner.record(|usage| usage.record_call(&report, now - started, log_usage, now));
@@ -316,11 +317,4 @@ fn invocation_size(Invocation { message, source, .. }: &Invocation) -> u64 {
     let required = message.id.len() + source.len() + message.body.len();
     let optional = length(&message.content_type) + length(&message.ordering_key);
     (required + optional + headers.sum::<usize>()) as u64
-}
-
-fn outcome_size(outcome: &Outcome) -> u64 {
-    match outcome {
-        Outcome::Reject(rejection) => rejection.description.len() as u64,
-        Outcome::Ack | Outcome::Defer(_) => 0,
-    }
 }

@@ -112,8 +112,8 @@ impl RemoteCode {
         }
 
         if let Some(tcp) = tcp {
-            let is_deferred = |outcome: &Outcome| matches!(outcome, Outcome::Defer(_));
-            let has_failed = answer.result.as_ref().map_or(true, |it| it.0.iter().any(is_deferred));
+            let has_failed =
+                answer.result.as_ref().map_or(true, |it| it.0.iter().any(Outcome::is_deferral));
             // The worker checks this too, but doesn't know if its answer came too late.
             answer.keeps_instance &= !(has_failed && tcp.has_connected());
             tcp.end_call(match &instance {

@@ -190,7 +190,7 @@ impl LinkedComponent {
         }
 
         check_result_size(match &answer {
-            Ok(outcomes) => outcomes.iter().map(text_bytes).sum(),
+            Ok(outcomes) => outcomes.iter().map(Outcome::text_bytes).sum(),
             Err(text) => text.len(),
         })?;
         Ok(answer.map_err(HandlerError)?)
@@ -207,12 +207,5 @@ impl LinkedComponent {
             World::Messaging => messaging::call(function, store, invocation).await,
             World::SpinSqs => spin_sqs::call(function, store, invocation).await,
         }
-    }
-}
-
-fn text_bytes(outcome: &Outcome) -> usize {
-    match outcome {
-        Outcome::Reject(rejection) => rejection.description.len(),
-        Outcome::Ack | Outcome::Defer(_) => 0,
     }
 }
