@@ -80,7 +80,8 @@ pub enum Error {
     /// The sandbox can't be created.
     #[error("the sandbox can't start")]
     Sandbox(#[from] SandboxError),
-    /// The embedded broker can't be opened. For other brokers, only their subscriptions wait.
+    /// The embedded broker can't be opened. If any other broker can't be opened, the host doesn't
+    /// fail: the subscriptions of that broker wait.
     #[error(transparent)]
     Embedded(#[from] OpenError),
     /// The host or its Tokio runtime is stopping.
@@ -95,7 +96,7 @@ impl Error {
     }
 }
 
-/// Says which handler has a problem, unless the subscription has only one.
+/// Puts the handler's name in front of `problem`, unless the subscription has only one handler.
 pub(crate) fn name_handler_if_several(
     subscription: &Subscription,
     handler: &str,

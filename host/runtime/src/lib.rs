@@ -19,8 +19,8 @@
 //!
 //! `examples/embed.rs` also publishes a message, and runs its handler in a worker.
 //!
-//! Signals, the format of logs and the limits of the process are left to the program. It should
-//! call [`make_private`] if other users share the machine, and set
+//! The program that embeds the host must handle signals, format the logs and set the limits of the
+//! process. That program should call [`make_private`] if other users share the machine, and set
 //! [`Builder::worker_program`] if it doesn't trust the components.
 //!
 //! # The code

@@ -24,7 +24,7 @@ use crate::source::capabilities;
 const MAX_NAME_BYTES: usize = 255;
 const MAX_LIMIT: i64 = 1_000_000;
 
-/// RabbitMQ as a [`Broker`], with the settings that the configuration has no keys for.
+/// RabbitMQ as a [`Broker`]. Its fields are settings that the configuration file has no keys for.
 #[derive(Debug, Clone)]
 pub struct RabbitmqBroker {
     /// The host replaces a connection on which the server has been silent for this long.
@@ -102,7 +102,8 @@ impl Broker for RabbitmqBroker {
         let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
         let bindings = routing_keys.into_iter().map(route).collect();
         let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
-        // Also without `provision = "create"`, because an earlier start may have created it.
+        // List `NAME.dropped` as a place for failed messages even without `provision = "create"`,
+        // because an earlier start of the host may have created that queue.
         let dropped = SinkSpec::to_queue(&spec.dropped_queue()).into_endpoint(connection);
         let failed_messages = if kind == Kind::Quorum { vec![dropped] } else { Vec::new() };
         Some(SourceConfig { failed_messages, ..to_source(connection, spec) })
@@ -151,7 +152,7 @@ impl Broker for RabbitmqBroker {
         let sink = dead_letter.clone().map(|queue| Box::new(to_sink(connection, queue, None)));
         let native = Some(Native { limit, dead_letter });
         source.endpoint.settings = Settings::new(SourceSpec { native, ..spec.clone() });
-        // RabbitMQ's number doesn't include the first delivery.
+        // RabbitMQ's limit counts only redeliveries, but `NativePolicy` counts all deliveries.
         source.native = Some(NativePolicy { limit: limit as u32 + 1, dead_letter: sink });
     }
 
@@ -205,7 +206,8 @@ fn check_name(name: &str, what: &str) -> Result<(), TextError> {
 }
 
 fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
-    // A redrive goes straight to the queue, so that no other queue of its exchange gets a copy.
+    // A redrive sends a dead letter back to its source. It publishes straight to the queue, because
+    // the source's exchange could send copies to other queues too.
     let queue = SinkSpec::to_queue(&spec.queue).into_endpoint(connection);
     let mut source = SourceConfig::new(queue, capabilities(&spec, None));
     source.endpoint.settings = Settings::new(spec);

@@ -21,8 +21,8 @@ use crate::{inspect, limit, provision};
 
 pub(crate) struct Rabbitmq {
     client: Arc<Client>,
-    /// The queues whose permissions need no further test, because one has passed, or because a
-    /// subscription's receives report them.
+    /// The queues whose permissions `find_denial` needn't test. Either an earlier test has passed,
+    /// or a subscription reads the queue, and its receives would report a missing permission.
     tested_queues: Mutex<HashSet<String>>,
 }
 
@@ -31,7 +31,10 @@ impl Rabbitmq {
         Self { client: Arc::new(client), tested_queues: Mutex::default() }
     }
 
-    /// An alarm may last until a subscription has emptied its queue, so it must not stop the start.
+    /// Whether RabbitMQ has a memory or disk alarm. Always false without a queue.
+    ///
+    /// An alarm blocks the requests that check a queue, and may last until a subscription has
+    /// emptied its queue. So callers postpone their checks during an alarm, and let the host start.
     async fn has_alarm(&self, queue: Option<&str>) -> Result<bool, ProvisionError> {
         let Some(queue) = queue else { return Ok(false) };
         management::has_alarm(&self.client).await.map_err(|error| {
@@ -39,7 +42,7 @@ impl Rabbitmq {
         })
     }
 
-    /// The queue is `None` if it's only assumed to exist.
+    /// The returned queue is `None` if it is missing, and `provision = "assume"` tolerates that.
     async fn check_source(
         &self,
         source: &SourceConfig,
@@ -51,8 +54,9 @@ impl Rabbitmq {
         };
         let mut info = Box::pin(inspect::source(&self.client, source, spec, &queue)).await;
 
-        // The host only reads this queue, so nothing checks it as a destination. The checks above
-        // report if it's missing.
+        // RabbitMQ fills the queue in `native.dead_letter`, and the host only reads it. So the
+        // checks for destinations never see that queue, and we check it here. If it is missing,
+        // `provision::source` above reports that.
         if let Some(native) = source.native_dead_letter() {
             let reader: &SourceSpec = native.reader.endpoint.settings()?;
             if let Ok(dead_letters) = management::get_queue(&self.client, &reader.queue).await {
@@ -63,10 +67,13 @@ impl Rabbitmq {
         Ok((Some(queue), info))
     }
 
-    /// Returns a permission that receiving needs, and the user lacks. Only a link shows that. It
-    /// gets no credit, and so no message.
+    /// Returns an error text if the user lacks a permission that receiving needs.
+    ///
+    /// AMQP can test a permission only by opening a link. The test's receiver grants no credit, so
+    /// RabbitMQ sends it no message.
     async fn find_denial(&self, queue: &Queue, spec: &SourceSpec) -> Option<String> {
-        // Closing a receiver would delete such a queue, or renew it.
+        // The test's receiver counts as a consumer. Closing it would delete an auto-delete queue,
+        // and restart the timer of a queue that expires.
         if matches!(queue.lifetime, Lifetime::AutoDelete | Lifetime::Expiring)
             || self.tested_queues.lock().contains(&spec.queue)
         {
@@ -132,7 +139,8 @@ impl Connection for Rabbitmq {
             let (queue, info) = if spec.purpose != Purpose::DeadLetters
                 && self.has_alarm(Some(&spec.queue)).await?
             {
-                // The first receive checks whether it may start.
+                // The alarm blocks the usual checks. The first receive checks whether the source
+                // can safely start during the alarm.
                 let native_queue = source.native_dead_letter().map(|sink| sink.endpoint.clone());
                 let warnings = vec![inspect::alarm(&spec.queue)];
                 (None, SourceInfo { native_queue, warnings, ..SourceInfo::default() })
@@ -200,7 +208,8 @@ impl Connection for Rabbitmq {
         })
     }
 
-    /// Relies on the configuration, because a sender can forge the header that names the old queue.
+    /// Answers from the configuration. RabbitMQ adds a header that names the queue from which it
+    /// has moved a message, but a sender can forge that header.
     fn moves_messages<'a>(
         &'a self,
         source: &'a SourceConfig,

@@ -94,7 +94,9 @@ pub(crate) fn any_queue(
         ),
     });
 
-    // A dead letter that moves on can't be redriven.
+    // With a dead-letter exchange, a message that expires or overflows moves to another queue, and
+    // isn't lost. For a dead letter, that is still a loss: the host can only redrive it from this
+    // queue.
     let loses_messages = has_dead_letters || queue.dead_letter_route.is_none();
     if queue.has_ttl && loses_messages {
         texts.push(
@@ -155,7 +157,8 @@ fn describe(route: &Route) -> String {
     }
 }
 
-/// Returns the queue behind the dead-letter exchange, so that the host can measure it (S-7).
+/// Returns the queue behind the dead-letter exchange, so that the host can report how many dead
+/// letters wait there (S-7).
 async fn find_dead_letters(
     client: &Client,
     spec: &SourceSpec,
@@ -185,7 +188,8 @@ async fn find_dead_letters(
         Err(error) => return (None, unknown(&error.text)),
     };
 
-    // Without `dead_letter`, the rejected messages belong there.
+    // Messages in `NAME.dropped` deserve a warning only if the subscription sends none there on
+    // purpose. Without `dead_letter`, its rejected messages do belong there.
     let should_be_empty =
         *target == spec.dropped_queue() && spec.has_dead_letter && !spec.uses_dropped_queue;
     let warning = match none_if_missing(management::get_depth(client, target).await) {

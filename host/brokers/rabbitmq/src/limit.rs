@@ -1,8 +1,9 @@
 //! Checks the limits that make a queue drop messages: its delivery limit and its length limit.
 //!
-//! By default, RabbitMQ drops a message after 21 deliveries, even if a host's restart caused them.
-//! The host refuses a subscription whose retries could get that far. If a message still gets close,
-//! the source republishes it, which starts the queue's count again.
+//! By default, a quorum queue drops a message after 21 deliveries, even if restarts of the host
+//! caused those deliveries. So the host refuses a subscription whose retries could reach the limit.
+//! If a message still gets close to the limit, the source republishes it. The copy is a new message
+//! to the queue, so the queue counts its deliveries from zero.
 
 use pumphouse_contract::decide::MAX_UNFINISHED_CALLS;
 use pumphouse_contract::{TextError, text_error};
@@ -11,12 +12,14 @@ use crate::management::{Lifetime, Queue};
 use crate::settings::{Kind, NO_LIMIT, Purpose, Route, SourceSpec};
 
 const DEFAULT_LIMIT: i64 = 20;
-/// The deliveries that a message may need after its budget: the calls that the crash guard allows,
-/// and its rejection (C-17).
+/// How many deliveries a message may still need after it has used up `max_deliveries`. The host may
+/// die during a call, and the crash guard allows `MAX_UNFINISHED_CALLS` such calls before it gives
+/// up on the message (C-17). Rejecting the message takes one more delivery.
 const RESERVE: u32 = MAX_UNFINISHED_CALLS + 1;
 pub(crate) const REMOVE_LIMIT_ADVICE: &str = "give the queue a policy with a `delivery-limit` of -1, which the host sees through `management_port`";
 
-/// What a queue does with a message after this many deliveries.
+/// A queue's delivery limit. After the given number of deliveries, the queue either moves a message
+/// to a dead-letter queue, or drops it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Limit {
     None,
@@ -33,7 +36,8 @@ impl Limit {
         // As in RabbitMQ, the lower of two limits applies, and a negative number is no limit.
         let limits = queue.delivery_limit.into_iter().chain(stated_limit(queue, spec));
         let limit = limits.min_by_key(|limit| limit.cast_unsigned()).unwrap_or(DEFAULT_LIMIT);
-        // RabbitMQ's number counts the returns, and the first delivery comes before those.
+        // RabbitMQ's `delivery-limit` counts how often a message returns to the queue. The first
+        // delivery comes before any return, so add 1.
         let deliveries = u32::try_from(limit).ok().map(|limit| limit.saturating_add(1));
         match deliveries {
             None => Self::None,
@@ -42,7 +46,8 @@ impl Limit {
         }
     }
 
-    /// Whether a message that has been delivered this often must be republished now.
+    /// Whether a message with this many deliveries is so close to being dropped that the source
+    /// must republish it now.
     pub(crate) fn is_near(self, deliveries: u32) -> bool {
         matches!(self, Self::Drops(max) if deliveries > max.saturating_sub(RESERVE))
     }
@@ -59,7 +64,8 @@ impl Limit {
                 "reading a dead letter counts as a delivery, and RabbitMQ removes it after {max}; {REMOVE_LIMIT_ADVICE}"
             )),
             (Self::Drops(max), Purpose::Subscription { budget, handlers, .. }) => {
-                // Each further handler can need one more delivery (C-20).
+                // The handlers of a subscription share a message's count, and each handler after
+                // the first can need one more delivery (C-20).
                 let max_budget = max.saturating_sub(RESERVE + handlers.saturating_sub(1));
                 let problem = format!("RabbitMQ drops a message after {max} deliveries");
                 match budget {
@@ -75,8 +81,11 @@ impl Limit {
     }
 }
 
-/// The queue to which the delivery limit moves messages, if we know it. A dead-letter exchange
-/// isn't enough: it may have no queue, and AMQP can't list its bindings.
+/// The queue that gets the messages that exceed the delivery limit, if we know that queue.
+///
+/// With the default exchange, the routing key is the queue's name. A named dead-letter exchange may
+/// have no queue at all, and AMQP can't list its bindings. So we then know the queue only if the
+/// operator names it in `native.dead_letter.queue`.
 pub(crate) fn moves_to<'a>(queue: &'a Queue, spec: &'a SourceSpec) -> Option<&'a str> {
     let configured = spec.native.as_ref().and_then(|native| native.dead_letter.as_deref());
     match &queue.dead_letter_route {
@@ -97,14 +106,21 @@ fn may_hide_limit(queue: &Queue, spec: &SourceSpec) -> bool {
     queue.kind == Kind::Quorum && spec.has_hidden_policy && moves_to(queue, spec).is_none()
 }
 
-/// The operator's word for such a queue's limit. A word that it moves messages isn't enough, because
-/// an operator may believe that `native` configures the queue.
+/// The limit that the operator has stated in `native.delivery_limit`, for a queue whose policy may
+/// hide a limit from the host.
+///
+/// `None` if `native` also names a dead-letter queue. The operator may wrongly believe that
+/// `native` configures an existing queue, so we don't trust a claim that the queue moves messages.
+/// The queue's own settings must show that.
 fn stated_limit(queue: &Queue, spec: &SourceSpec) -> Option<i64> {
     let native = spec.native.as_ref().filter(|native| native.dead_letter.is_none())?;
     may_hide_limit(queue, spec).then_some(native.limit)
 }
 
-/// The queue for dropped messages is only a last resort, unless `native` names it.
+/// Whether the host may let the delivery limit move messages to another queue.
+///
+/// A move to `NAME.dropped` is only a last resort, so the host avoids that move as it avoids a
+/// drop. The exception is a subscription with `native`, whose operator has asked for the limit.
 fn is_move_wanted(queue: &Queue, spec: &SourceSpec) -> bool {
     moves_to(queue, spec).is_some_and(|to| spec.native.is_some() || to != spec.dropped_queue())
 }
@@ -144,7 +160,9 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
         ));
     }
 
-    // The host creates its queues for dead letters without a limit, and a subscription may read one.
+    // A queue with `x-delivery-limit = -1` passes this check, although a policy could still limit
+    // it. The host creates its dead-letter queues that way, and a subscription may read one of
+    // them.
     if may_hide_limit(queue, spec) && !is_stated && queue.delivery_limit != Some(NO_LIMIT) {
         let advice = match queue.dead_letter_route {
             Some(_) => "name the queue behind its dead-letter exchange in `native`",

@@ -1,5 +1,6 @@
 //! Reads and creates queues, exchanges and bindings. RabbitMQ takes these requests as AMQP messages
-//! that imitate HTTP, so the host needs the management plugin only to read policies.
+//! that imitate HTTP, so they work without the management plugin. The host needs the plugin only
+//! for what these requests can't show, such as policies.
 
 use std::time::Duration;
 
@@ -13,16 +14,18 @@ use crate::settings::{Kind, NO_LIMIT, NewQueue, Route};
 use crate::wire::Sections;
 
 const CONFLICT: u16 = 409;
-/// The host asks for this many depths concurrently.
+/// The host asks for the depths of up to this many queues concurrently, and each request needs a
+/// separate session. Keeping that many idle sessions avoids reconnecting for each measurement.
 const MAX_IDLE_SESSIONS: usize = 16;
 
 /// What RabbitMQ reports about a queue. Its policy is included only with `management_port`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
     pub(crate) kind: Kind,
-    /// How often a message may return. Negative for no limit, and `None` for the default.
+    /// How many times a message may return to the queue. Negative for no limit, and `None` for
+    /// RabbitMQ's default.
     pub(crate) delivery_limit: Option<i64>,
-    /// Where it sends a message that is rejected, or over that limit.
+    /// Where the queue sends a message that is rejected, or that exceeds `delivery_limit`.
     pub(crate) dead_letter_route: Option<Route>,
     pub(crate) consumer_timeout: Option<Duration>,
     /// Whether it has a length limit, and makes room by removing its oldest message.
@@ -30,14 +33,15 @@ pub(crate) struct Queue {
     /// Whether its messages expire.
     pub(crate) has_ttl: bool,
     pub(crate) lifetime: Lifetime,
-    /// Whether it keeps a dead letter until the next queue has confirmed it.
+    /// Whether the queue keeps a dead letter until the dead-letter queue has confirmed it.
+    /// Otherwise, a failure during the move can lose the message.
     pub(crate) confirms_moves: bool,
     pub(crate) has_single_consumer: bool,
-    /// Whether it delays returned messages itself. RabbitMQ 4.3 has added that.
+    /// Whether the queue itself delays returned messages, which is possible since RabbitMQ 4.3.
     pub(crate) delays_returns: bool,
     /// Whether it fetches messages from a queue on another server.
     pub(crate) is_federated: bool,
-    /// The other fields already include it.
+    /// The queue's policy. The other fields already combine it with the queue's arguments.
     pub(crate) policy: Policy,
 }
 
@@ -57,7 +61,7 @@ pub(crate) enum Lifetime {
     Exclusive,
 }
 
-/// The messages that wait, without those that are delivered and unsettled.
+/// The number of messages that wait in the queue. Excludes delivered messages that are unsettled.
 pub(crate) async fn get_depth(client: &Client, name: &str) -> Result<Option<u64>, Error> {
     let read = |queue: Value<'_>| queue.get("message_count").integer();
     request(client, "GET", &queue_address(name), Null, read).await
@@ -75,7 +79,7 @@ pub(crate) async fn get_queue(client: &Client, name: &str) -> Result<Queue, Erro
     to_queue(Value::take(&mut encoded.as_slice()).unwrap_or_default(), &policy)
 }
 
-/// Like [`get_queue`], but without a request to the management plugin.
+/// Like [`get_queue`], but uses the given policy, and so needs no request to the management plugin.
 pub(crate) async fn get_queue_with(
     client: &Client,
     name: &str,
@@ -84,8 +88,9 @@ pub(crate) async fn get_queue_with(
     request(client, "GET", &queue_address(name), Null, |queue| to_queue(queue, policy)).await?
 }
 
-/// Reads a queue's type, arguments and policy from the management plugin, which also answers during
-/// an alarm. Doesn't read its `lifetime`.
+/// Reads a queue's type, arguments and policy from the management plugin. Unlike requests over
+/// AMQP, this works during an alarm. It doesn't read the flags `durable`, `exclusive` and
+/// `auto_delete`, so the result's `lifetime` may be wrong.
 pub(crate) async fn get_queue_over_http(client: &Client, name: &str) -> Result<Queue, Error> {
     let policy = policy::read(client, name).await?;
     let path = format!("{}?disable_stats=true", policy::queue_path(client, name));
@@ -112,18 +117,21 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
         }
     };
 
-    // As in RabbitMQ, the lower of two limits applies, and a negative number is no limit.
+    // If both an argument and the policy set a limit, the lower one applies, as in RabbitMQ. A
+    // negative number means no limit, so the comparison is unsigned.
     let argument = |key: &str| queue.get("arguments").get(&format!("x-{key}"));
     let limit = |key| {
         let limits = argument(key).integer().into_iter().chain(policy.integer(key));
         limits.min_by_key(|limit: &i64| limit.cast_unsigned())
     };
     let has = |key| limit(key).is_some();
-    // Otherwise the argument overrides the policy, except for a quorum queue's overflow.
+    // For settings that aren't limits, the argument overrides the policy. The exception is a quorum
+    // queue's `overflow`, for which the policy wins.
     let text = |key| argument(key).text().or(policy.text(key));
     let rejects_when_full = match kind {
         Kind::Classic => matches!(text("overflow"), Some("reject-publish" | "reject-publish-dlx")),
-        // It treats `reject-publish-dlx` like the default.
+        // A quorum queue treats `reject-publish-dlx` like the default, which drops the oldest
+        // message.
         Kind::Quorum => policy.text("overflow").or(text("overflow")) == Some("reject-publish"),
     };
 
@@ -163,7 +171,8 @@ fn to_queue(queue: Value<'_>, policy: &Policy) -> Result<Queue, Error> {
     })
 }
 
-/// If somebody else was first, their queue stays.
+/// Also succeeds if another client has just created the queue with other settings. That queue then
+/// stays as it is.
 pub(crate) async fn create_queue(
     client: &Client,
     name: &str,
@@ -179,7 +188,8 @@ pub(crate) async fn create_queue(
             ("x-delivery-limit", Long(*limit)),
             ("x-dead-letter-exchange", Text("")),
             ("x-dead-letter-routing-key", Text(to)),
-            // By default, a move can lose the message. The safe way needs both of these.
+            // By default, RabbitMQ can lose a message while moving it to the dead-letter queue.
+            // `at-least-once` prevents that, but works only together with `reject-publish`.
             ("x-dead-letter-strategy", Text("at-least-once")),
             ("x-overflow", Text("reject-publish")),
         ],
@@ -217,7 +227,8 @@ pub(crate) async fn bind(client: &Client, queue: &str, route: &Route) -> Result<
     request(client, "POST", "/bindings", Map(&binding), |_| ()).await
 }
 
-/// Whether a memory or disk alarm blocks all of these requests.
+/// Whether RabbitMQ has a memory or disk alarm. An alarm blocks all management requests over AMQP,
+/// because each request is a message.
 pub(crate) async fn has_alarm(client: &Client) -> Result<bool, Error> {
     let session = take_session(client).await?;
     let has_alarm = session.is_blocked() && !session.ended().is_cancelled();
@@ -225,8 +236,9 @@ pub(crate) async fn has_alarm(client: &Client) -> Result<bool, Error> {
     Ok(has_alarm)
 }
 
-/// Each request has a session to itself. So a queue that doesn't answer delays no other tenant, and
-/// the response to a dropped call can't reach another call.
+/// Takes an idle session or opens a new one, so that concurrent requests never share a session. A
+/// queue that doesn't answer then delays no other tenant's request. And if a caller gives up, its
+/// session is dropped, so a late response can't reach another caller.
 async fn take_session(client: &Client) -> Result<Session, Error> {
     let idle = client.management.lock().pop();
     match idle.filter(|session| !session.ended().is_cancelled()) {
@@ -250,7 +262,7 @@ async fn request<T>(
     read: impl FnOnce(Value<'_>) -> T,
 ) -> Result<T, Error> {
     let mut payload = Vec::new();
-    // The message's id, user, address, subject and address for the reply.
+    // The AMQP properties `message-id`, `user-id`, `to`, `subject` and `reply-to`.
     let properties = [Text("request"), Null, Text(path), Text(method), Text("$me")];
     List(&properties).write_as(section::PROPERTIES, &mut payload);
     body.write_as(section::VALUE, &mut payload);
@@ -270,7 +282,8 @@ async fn request<T>(
     let kind = match status {
         Some(200..300) => return Ok(read(body)),
         Some(404) => ErrorKind::Missing,
-        // A GET gets 400 while the queue's node is down.
+        // RabbitMQ answers a GET with 400 while the queue's node is down. That is temporary, so
+        // only the other methods treat such a status as a refusal.
         Some(400..500) if method != "GET" => ErrorKind::Refused,
         _ => ErrorKind::Unavailable,
     };

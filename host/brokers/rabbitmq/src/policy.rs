@@ -15,8 +15,8 @@ use crate::client::Client;
 
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
 
-/// What a queue's policy and its operator policy set together. A key is like the queue's argument,
-/// without the `x-`.
+/// The combined settings of a queue's policy and its operator policy. Each key has the name of the
+/// matching queue argument, without the `x-`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Policy(Json);
 
@@ -30,20 +30,22 @@ impl Policy {
     }
 }
 
-/// Reads the policy of a queue that exists. It is empty without `management_port`.
+/// Reads the policy of a queue that exists. Without `management_port`, returns an empty policy.
 pub(crate) async fn read(client: &Client, queue: &str) -> Result<Policy, Error> {
     if client.settings.management_port.is_none() {
         return Ok(Policy::default());
     }
     let failed = |error: Error| {
         let text = format!("can't read the policy through `management_port`: {}", error.text);
-        // Another node may not know a new queue yet.
+        // The queue exists, but the node that we asked may not know a new queue yet. So report "not
+        // found" as a temporary error.
         let is_missing = error.kind == ErrorKind::Missing;
         Error::new(if is_missing { ErrorKind::Unavailable } else { error.kind }, text)
     };
     let path = queue_path(client, queue);
 
-    // The statistics have the policy too, but they lag by seconds. So they are the second choice.
+    // The second query reads the policy from the queue's statistics, which lag by seconds. So we
+    // use it only if the response to the first query has no policy.
     for query in ["disable_stats=true", "columns=effective_policy_definition"] {
         let mut queue = request(client, &format!("{path}?{query}")).await.map_err(failed)?;
         if let Some(policy) = queue.get_mut("effective_policy_definition") {
@@ -99,7 +101,7 @@ async fn get(client: &Client, address: &str, path: &str) -> Result<Json, Error> 
         serde_json::from_slice(&body.map_err(unavailable)?.to_bytes()).map_err(unavailable)
     };
 
-    // The connection ends when `round_trip` drops its sender.
+    // `round_trip` drops `sender` when it finishes. That ends `connection`, so the join returns.
     let (json, _) = tokio::join!(round_trip, connection);
     json
 }

@@ -9,15 +9,17 @@ use crate::management::{self, Queue};
 use crate::publisher::Publisher;
 use crate::settings::{Native, NewQueue, Route, SinkSpec, SourceSpec};
 
-/// Returns the queue. Even `assume` reads it, because its limit could destroy messages. `None` if
-/// it's only assumed to exist.
+/// Checks or creates a source's queue and bindings, and returns the queue's settings.
+///
+/// Reads the queue even with `provision = "assume"`, because its delivery limit could drop
+/// messages. With `assume`, a missing queue isn't an error, and the result is `None`.
 pub(crate) async fn source(
     client: &Client,
     spec: &SourceSpec,
     provision: Provision,
 ) -> Result<Option<Queue>, ProvisionError> {
     let (name, resource) = (&spec.queue, format!("queue {}", spec.queue));
-    // Also if the source already exists.
+    // Create the dead-letter queue that `native` names, even if the source's queue already exists.
     if let (Some(Native { dead_letter: Some(to), .. }), Provision::Create) =
         (&spec.native, provision)
     {
@@ -43,8 +45,11 @@ pub(crate) async fn source(
     Ok(queue)
 }
 
-/// Fails unless the source can start during an alarm. The host can't republish then, so each restart
-/// brings its messages closer to the queue's limit.
+/// Fails unless the source can safely start during an alarm.
+///
+/// Each restart of the host counts as a delivery for the messages that it holds. During an alarm,
+/// the host can't republish them to reset that count. So the source starts only if no limit can
+/// drop a message.
 pub(crate) async fn check_during_alarm(client: &Client, spec: &SourceSpec) -> Result<(), Error> {
     let wait = |why: &str| {
         Error::unavailable(format!(
@@ -92,7 +97,8 @@ async fn check_move(
     Err(ProvisionError::invalid(&format!("queue {}", spec.queue), problem))
 }
 
-/// Returns the destination's queue, unless it's an exchange.
+/// Checks or creates a destination, and returns its queue. `None` if the destination is an
+/// exchange.
 pub(crate) async fn sink(
     publisher: &Publisher,
     spec: &SinkSpec,
@@ -103,8 +109,9 @@ pub(crate) async fn sink(
     Ok(queue)
 }
 
-/// A route needs exactly its binding. RabbitMQ confirms a message that reaches any queue, so a
-/// publish doesn't show that it has reached this one.
+/// If the destination has a route, its queue must be bound to that exchange with exactly that
+/// routing key. RabbitMQ confirms a message that reaches any queue, so a confirmed publish doesn't
+/// prove that the message has reached the destination's queue.
 async fn sink_queue(
     client: &Client,
     spec: &SinkSpec,
@@ -203,7 +210,8 @@ async fn ensure_binding(
         return Ok((!is_bound).then(|| Difference::missing("the binding", &binding)));
     }
 
-    // Bind first. Declaring an exchange needs another permission, even if the exchange exists.
+    // Try to bind first, and declare the exchange only if that fails. Declaring needs the
+    // `configure` permission, even if the exchange already exists.
     let mut result = management::bind(client, queue, route).await;
     if matches!(result, Err(Error { kind: ErrorKind::Missing | ErrorKind::Refused, .. })) {
         create_exchange(client, route).await?;

@@ -39,7 +39,8 @@ impl Publisher {
         })
     }
 
-    /// `None` unless it's connected.
+    /// The server's limit for a message's size. `None` if the publisher isn't connected, or if the
+    /// server has reported no limit.
     pub(crate) fn max_message_bytes(&self) -> Option<usize> {
         self.session.current()?.max_message_bytes()
     }

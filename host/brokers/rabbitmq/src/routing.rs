@@ -13,8 +13,9 @@ use crate::{management, policy};
 /// The most queues that the search for a loop reads.
 const MAX_QUEUES: usize = 8;
 
-/// The queues that can get a dead letter. An empty routing key stands for any key, because each
-/// message then keeps its own. The error says why the queues are unknown.
+/// The queues that can get a dead letter that takes this route. If the route has no routing key,
+/// each message keeps its own key, so any binding may match. An error says why the queues are
+/// unknown.
 pub(crate) async fn queues_behind(client: &Client, route: &Route) -> Result<Vec<String>, Error> {
     let unknown = |reason| Err(Error::new(ErrorKind::Refused, reason));
     let Route { exchange, routing_key: key } = route;
@@ -52,7 +53,8 @@ fn text<'a>(object: &'a Json, key: &str) -> &'a str {
     object.get(key).and_then(Json::as_str).unwrap_or_default()
 }
 
-/// Whether a message that takes this route can return to `source`, directly or when it expires.
+/// Whether a message that takes this route can return to the queue `source`: directly, or by
+/// expiring in other queues whose dead-letter exchanges pass it on.
 pub(crate) async fn leads_to(client: &Client, route: &Route, source: &str) -> Result<bool, Error> {
     let (mut routes, mut seen) = (vec![route.clone()], BTreeSet::new());
     while let Some(route) = routes.pop() {
@@ -81,11 +83,13 @@ pub(crate) async fn leads_to(client: &Client, route: &Route, source: &str) -> Re
     Ok(false)
 }
 
-/// Whether a topic exchange routes this key to a binding. `*` is one word, and `#` is any number.
+/// Whether a routing key matches the pattern of a topic exchange's binding. `*` matches one word,
+/// and `#` matches any number of words.
 pub(crate) fn matches(pattern: &str, key: &str) -> bool {
     let words: Vec<&str> = key.split_terminator('.').collect();
 
-    // The numbers of words that the pattern so far can stand for, in ascending order.
+    // Each entry is a number of leading words of the key that the pattern so far can match. The
+    // entries are in ascending order.
     let mut lengths = vec![0];
     for part in pattern.split('.') {
         lengths = match (part, lengths.first()) {

@@ -1,4 +1,5 @@
-//! The rules for a subscription that involve several keys.
+//! Checks the rules that involve several keys of a subscription's configuration, or several
+//! subscriptions.
 
 use pumphouse_broker_common::{ConnectionConfig, Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;
@@ -32,7 +33,8 @@ pub(crate) fn review(subscriptions: &mut [SubscriptionView<'_>], report: &Report
     }
 }
 
-/// Tells a source what its subscription needs, and checks that.
+/// Copies the facts that a source needs from its subscription into the `SourceSpec`. Then checks
+/// the delivery limit, and looks for loops.
 fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let Some(spec) = subscription.source.endpoint.settings.get::<SourceSpec>() else { return };
     let purpose = Purpose::Subscription {
@@ -59,10 +61,12 @@ fn review_one(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     subscription.source.endpoint.settings = Settings::new(spec);
 }
 
-/// The queue's arguments are unknown until the host starts. So the default limit is only a warning.
+/// Warns if the subscription's retries don't fit into RabbitMQ's default delivery limit. This isn't
+/// an error, because the queue may have another limit, which the host learns only when it starts.
 fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let queue = Queue { kind: spec.kind, ..Queue::default() };
-    // With `native`, the start checks that limit.
+    // `native` states the limit, so the default doesn't apply. The host checks that limit when it
+    // starts.
     if spec.native.is_some() {
         return;
     }
@@ -70,7 +74,9 @@ fn check_limit(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
 
     let key = format!("{}.max_deliveries", subscription.path);
     let key = if report.is_set(&key) { &key } else { &subscription.path };
-    // The advice ends with setting `management_port`, so that must end the warning.
+    // The warning advises a policy that the host sees through `management_port`. We can't read
+    // policies here, so don't warn if that port is set. Otherwise, the warning would stay after the
+    // operator has followed the advice.
     if subscription.source.endpoint.provision != Provision::Create && spec.has_hidden_policy {
         let message = format!(
             "the host won't start if queue {} has the default limit: {problem}",
@@ -84,7 +90,8 @@ fn reads_policies(connection: &ConnectionConfig) -> bool {
     connection.settings::<ClientSettings>().is_ok_and(|it| it.management_port.is_some())
 }
 
-/// The general rule F-5 sees only names. It can't know that an exchange leads to the source.
+/// Reports a destination whose exchange and routing key lead back to the subscription's source. The
+/// check for loops that all brokers share (F-5) only compares names, so it misses such a route.
 fn check_loops(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &Report<'_>) {
     let source = &subscription.source.endpoint;
     let leads_back = |to: &Endpoint| {
@@ -108,7 +115,8 @@ fn check_loops(subscription: &SubscriptionView<'_>, spec: &SourceSpec, report: &
     }
 }
 
-/// The tenant that owns a destination can read all of its messages.
+/// Reports a subscription with another source that uses `owner`'s `NAME.dropped` as a destination.
+/// A tenant can read all messages in its destinations, so it would see the messages of `owner`.
 fn check_dropped_is_not_shared(
     owner: &SubscriptionView<'_>,
     dropped: &Endpoint,
@@ -126,7 +134,9 @@ fn check_dropped_is_not_shared(
     }
 }
 
-/// F-5 for a subscription whose rejections go to its queue for dropped messages.
+/// Reports a loop (F-5) through `NAME.dropped`. Without `dead_letter`, RabbitMQ moves `owner`'s
+/// rejected messages there. A subscription that reads that queue may pass them on, until they reach
+/// `owner`'s source again.
 fn check_loop_through(
     dropped: &Endpoint,
     owner: &SubscriptionView<'_>,
@@ -153,7 +163,8 @@ fn check_loop_through(
     }
 }
 
-/// Where the file sends a subscription's failed messages, each with its key.
+/// The destinations that the configuration names for a subscription's failed messages, each with
+/// its configuration key.
 fn destinations<'a>(
     subscription: &'a SubscriptionView<'a>,
 ) -> impl Iterator<Item = (String, &'a Endpoint)> {

@@ -11,7 +11,8 @@ use pumphouse_reader::{Secret, Setting};
 use crate::amqp::{escape, queue_address};
 
 pub(crate) const NO_LIMIT: i64 = -1;
-/// A quorum queue's name shares 255 bytes with that of its virtual host.
+/// The longest queue name that gets the suffix `.dropped` without being shortened. The names of a
+/// quorum queue and of its virtual host must fit into 255 bytes together.
 const MAX_BYTES_BEFORE_SUFFIX: usize = 200;
 
 /// `[rabbitmq]`.
@@ -47,9 +48,10 @@ pub(crate) struct SourceSpec {
     pub(crate) republish: bool,
     /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
     pub(crate) has_dead_letter: bool,
-    /// Whether it's a subscription's source on a connection without `management_port`.
+    /// Whether a subscription reads the queue without `management_port`, so that the host can't see
+    /// the queue's policy.
     pub(crate) has_hidden_policy: bool,
-    /// Whether it names the queue for dropped messages as one of its destinations.
+    /// Whether the subscription names `NAME.dropped` as a destination for its failed messages.
     pub(crate) uses_dropped_queue: bool,
     pub(crate) native: Option<Native>,
     pub(crate) purpose: Purpose,
@@ -64,14 +66,17 @@ impl SourceSpec {
                 NewQueue::DeadLettering { limit: *limit, to }
             }
             (Kind::Quorum, _) if self.purpose == Purpose::DeadLetters => NewQueue::Unlimited,
-            // A policy can set a limit at any time.
+            // The queue has no limit now, but a policy can set one at any time. The dead-letter
+            // exchange then keeps the messages that exceed that limit.
             (Kind::Quorum, _) => {
                 NewQueue::DeadLettering { limit: NO_LIMIT, to: self.dropped_queue() }
             }
         }
     }
 
-    /// The name of the queue that keeps what RabbitMQ would drop, if we have created the source.
+    /// The name of the source's *queue for dropped messages*, usually `NAME.dropped`. If the host
+    /// has created the source's queue, this queue gets the messages that RabbitMQ would otherwise
+    /// drop.
     pub(crate) fn dropped_queue(&self) -> String {
         let name = &self.queue;
         if name.len() <= MAX_BYTES_BEFORE_SUFFIX {
@@ -89,14 +94,16 @@ pub(crate) enum NewQueue {
     Classic,
     /// A quorum queue without a delivery limit or a dead-letter exchange.
     Unlimited,
-    /// A quorum queue that moves a message if it is rejected, or has returned more than `limit` times.
+    /// A quorum queue that moves a message to the queue `to` if the message is rejected, or has
+    /// returned more than `limit` times.
     DeadLettering {
         limit: i64,
         to: String,
     },
 }
 
-/// `native`: the queue moves or drops a message that has been returned more than `limit` times.
+/// A subscription's `native` table, which describes the queue's own delivery limit. The queue moves
+/// or drops a message that has returned more than `limit` times.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Native {
     pub(crate) limit: i64,
@@ -113,7 +120,8 @@ pub(crate) enum Purpose {
         /// `max_deliveries`, if it's enforced.
         budget: Option<u32>,
         handlers: u32,
-        /// Whether it must recognize a message that it has handled before.
+        /// Whether the subscription must recognize a message that it has handled before, and so
+        /// needs messages to have ids.
         needs_ids: bool,
     },
 }
@@ -134,8 +142,9 @@ pub(crate) enum SinkSpec {
         route: Option<Route>,
         /// How the host reads the queue, if it's for dead letters.
         reader: Option<Box<SourceSpec>>,
-        /// How to create the queue if it's also a source, whose subscription may start later. It
-        /// is set when the whole configuration has been read.
+        /// How to create the queue if it is also a subscription's source. The sink may open before
+        /// that subscription, and must then create the queue as the subscription needs it.
+        /// `rules::review` sets this field once the whole configuration has been read.
         as_source: OnceLock<NewQueue>,
     },
     Exchange(Route),
@@ -170,7 +179,7 @@ impl SinkSpec {
         }
     }
 
-    /// Its name for people.
+    /// The destination's name in logs and errors.
     pub(crate) fn name(&self) -> String {
         match self {
             Self::Queue { name, .. } => name.clone(),

@@ -16,7 +16,8 @@ use crate::{management, provision, wire};
 /// OpenTelemetry's `messaging.system`.
 pub(crate) const SYSTEM: &str = "rabbitmq";
 const NO_DELAY: &str = "RabbitMQ can't delay messages";
-/// RabbitMQ's default limit. It tells us its real one when we connect.
+/// RabbitMQ's default limit for a message's size. The server reports its real limit when we
+/// connect.
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 16 << 20;
 /// Clients of AMQP 0-9-1 fail on a message whose headers don't fit into a frame of 128 KiB.
 const MAX_HEADER_BYTES: usize = 100 << 10;
@@ -46,7 +47,8 @@ impl RabbitmqSink {
         self.provisioned.get_or_try_init(provision).await.copied()
     }
 
-    /// For a sink that was opened during an alarm.
+    /// A sink that was opened during an alarm has skipped provisioning, so it catches up before
+    /// use.
     async fn provision_late(&self) -> Result<(), PublishError> {
         let result = self.provision().await;
         result.map_err(|error| PublishError::Unavailable(self.name.clone(), error.to_string()))

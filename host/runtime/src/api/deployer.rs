@@ -1,6 +1,7 @@
-//! Deploys, rolls back and changes settings for the admin API. This host first tries the code with
-//! the settings that it would have. Only then does the change reach the store, and so all hosts. A
-//! rollback can't be refused for that reason, so it is tried afterwards.
+//! Deploys, rolls back and changes settings for the admin API. This host first checks that an
+//! instance starts with the code and the settings that the change would give the handler. Only then
+//! does the change reach the store, and so all hosts. A failed start must not prevent a rollback,
+//! so a rollback is stored first and checked afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,8 @@ use crate::services::changes::{check_canary_is_safe, store_change};
 
 type Result<T> = std::result::Result<T, DeploymentError>;
 
-/// An upload goes to the disk and to the store in chunks. A few copies of one are in memory.
+/// The memory that is reserved for an upload. The upload goes to the disk and to the store in
+/// chunks, and a few copies of one chunk are in memory at a time.
 const UPLOAD_BUFFER_BYTES: u64 = 3 * CHUNK_BYTES as u64;
 /// How long the answer to a rollback waits to learn whether the version starts.
 const ROLLBACK_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,7 +37,8 @@ const ROLLBACK_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Deployer {
     services: Services,
     uploads: DeploymentLimiter,
-    /// Separate, so that a tenant that has uploaded too much can still roll back.
+    /// Rollbacks have a separate limit, so that a tenant that has reached the limit on uploads can
+    /// still roll back.
     rollbacks: DeploymentLimiter,
 }
 
@@ -44,7 +47,8 @@ struct Proposal {
     handler: Arc<ManagedHandler>,
     request: ChangeRequest,
     author: Author,
-    /// The history that the checks have seen. The change fails if the store has another one.
+    /// The history that the change was checked against. The change fails if the history in the
+    /// store has changed since.
     before: History,
     /// `None` for a setting.
     file: Option<Candidate>,
@@ -76,7 +80,8 @@ impl Deployer {
         Ok(self.services.store.versions.history(handler).await?.value)
     }
 
-    /// Counts only the handlers that take uploads, because the tenant can't change the others.
+    /// The tenant's storage limit, and how much of it is used. Counts only the handlers that take
+    /// uploads, because the tenant can't change what is stored for other handlers.
     async fn read_quota(&self, handler: &str, upload: (Digest, u64)) -> Result<Quota> {
         let tenant = tenant_of(handler);
         let mut stored = self.services.store.versions.sizes(tenant).await?;
@@ -109,8 +114,9 @@ impl Deployer {
         self.store(proposal).await.map(drop)
     }
 
-    /// Compiles a version. `latest_entry` is the number of the history's latest entry when the request
-    /// began. Settings and secrets may change meanwhile.
+    /// Compiles a version, and builds the proposal for it. `latest_entry` is the number of the
+    /// history's latest entry when the request began. Fails if the history has got another entry
+    /// since then. Settings and secrets may change meanwhile, because they add no entry.
     async fn propose_version(
         &self,
         name: &str,
@@ -123,8 +129,8 @@ impl Deployer {
         let activator = handler.activator.clone();
         let is_rollback = matches!(change, HandlerChange::Rollback(_));
 
-        // Goes on if the client disconnects. If a proxy gives up on a long compilation, the next
-        // attempt then finds the result in the cache.
+        // The compilation goes on if the client disconnects. If a proxy ends the request during a
+        // long compilation, the client's next attempt then finds the result in the cache.
         let (version, file) = run_to_end(async move {
             let component = &file.component;
             let code =
@@ -147,12 +153,14 @@ impl Deployer {
 
     /// Writes a change to the store, and returns the new history.
     ///
-    /// Goes on if the client disconnects, so that every change is logged. A tenant could also fill
-    /// the store otherwise, because only a change removes the components that no history names.
+    /// The write goes on if the client disconnects, so that every change is logged. This also keeps
+    /// a tenant from filling the store by disconnecting after each copy of a component: the store
+    /// removes unused components only when a history changes.
     async fn store(&self, proposal: Proposal) -> Result<History> {
         let services = self.services.clone();
         run_to_end(async move {
-            // The proposal keeps its file on the disk until this host's handler has taken it over.
+            // Only borrow the proposal. It keeps the component's file on the disk, and must live
+            // until `store_change` has made this host's handler keep the file too.
             let Proposal { handler, request, author, before, file } = &proposal;
             if let Some(upload) = file
                 && !matches!(request.change, HandlerChange::Rollback(_))
@@ -178,10 +186,12 @@ impl Proposal {
         self.request.apply(&mut after, Timestamp(0))?;
 
         match activator.check_restart(version, &after.settings).await {
-            // The missing values may be those that the tenant is setting.
+            // Missing values don't refuse the change, because the tenant may be setting exactly
+            // those values.
             Ok(()) | Err(ComponentError::MissingGrants(_)) => Ok(()),
             Err(error @ ComponentError::NotStarted(_)) => {
-                // If it doesn't start now either, the change may be the first step of a repair.
+                // If the version doesn't start with the current settings either, accept the change.
+                // It may be the first step of a repair.
                 match activator.check_restart(version, &self.before.settings).await {
                     Err(ComponentError::NotStarted(_)) => Ok(()),
                     _ => Err(DeploymentError::SettingRefused(error.to_string())),
@@ -191,7 +201,8 @@ impl Proposal {
         }
     }
 
-    /// A warning for each thing that an earlier version had, but doesn't get back.
+    /// A warning for each secret, grant or limit that this version had when it last ran, and that
+    /// the handler has lost since. A rollback doesn't restore those.
     fn losses_of(&self, digest: &Digest) -> Vec<String> {
         let Some(last_run) = self.before.last_runs.get(digest) else { return Vec::new() };
         let losses = self.request.permissions.lost_since(&last_run.permissions).into_iter();
@@ -202,7 +213,8 @@ impl Proposal {
 const TAKES_NO_BATCHES: &str = "this version takes no batches, so each batch fails, and its \
     messages run alone; remove `batch` from the subscription";
 
-/// A warning, unless the version that a rollback has activated starts.
+/// Starts an instance of the version that a rollback has activated. Returns a warning if the
+/// instance doesn't start in time, or doesn't take the batches that the handler needs.
 async fn check_rollback(
     handler: &ManagedHandler,
     version: &PreparedVersion,
@@ -231,7 +243,7 @@ impl Deployments for Deployer {
         Box::pin(async {
             self.find_uploads(handler)?;
             let mut history = self.read_history(handler).await?;
-            // They have the values of settings that were unset since.
+            // Hide `last_runs`, because it has the values of settings that have since been unset.
             history.last_runs.clear();
             Ok(history)
         })
@@ -263,7 +275,8 @@ impl Deployments for Deployer {
             let change = match canary {
                 Some(plan) => {
                     check_canary_is_safe(&self.services.registry.active().config, name)?;
-                    // Before the upload, so that the store gets no component that nothing names.
+                    // Check before the upload. If the canary were refused later, the store would
+                    // keep a component that no history refers to.
                     history.check_new_canary(&digest)?;
                     HandlerChange::StartCanary(digest.clone(), commit, plan)
                 }
@@ -338,7 +351,7 @@ fn take_new_entry(history: &mut History) -> Result<HistoryEntry> {
     Ok(history.entries.pop().ok_or(ChangeError::Conflict)?)
 }
 
-/// Dropping the result doesn't cancel the work.
+/// Runs `work` in a separate task, so that dropping the returned future doesn't cancel the work.
 async fn run_to_end<T: Send + 'static>(
     work: impl Future<Output = Result<T>> + Send + 'static,
 ) -> Result<T> {

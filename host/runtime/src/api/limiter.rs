@@ -1,5 +1,5 @@
-//! Limits each tenant's deployments on this host, so that none can occupy the compiler, the disk or
-//! the store.
+//! Limits each tenant's deployments on this host, so that no tenant can occupy the compiler, the
+//! disk or the store.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub(super) struct DeploymentLimiter(Mutex<HashMap<String, TenantDeployments>>);
 
 struct TenantDeployments {
     in_progress: Arc<Semaphore>,
-    /// In the last minute, oldest first.
+    /// When each deployment of the last minute started, oldest first.
     started: VecDeque<Instant>,
 }
 

@@ -143,8 +143,9 @@ fn metrics_encoder(services: Services) -> Metrics {
     let Services { registry, sandbox, membership, store, .. } = services;
     let scraping = Mutex::new(());
     Arc::new(move || {
-        // Usage that is applied after a newer snapshot would look like a reset, and be counted
-        // twice.
+        // Handle one scrape at a time. If a scrape applied its older usage after another scrape's
+        // newer usage, the lower numbers would look like a reset of the counters, and the usage
+        // would be counted twice.
         let _one_at_a_time = scraping.lock();
         for pump in registry.all().iter().filter_map(|subscription| subscription.pump()) {
             let pumphouse_pump::Subscription { name, source, .. } = pump.subscription();

@@ -14,10 +14,13 @@ use crate::services::Services;
 use crate::subscriptions::subscription::SubscriptionState;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Keeps a tenant from blocking a rolling update. Kubernetes reports one as failed after twice this.
+/// How long a slow start may keep the host unready. Without this limit, one tenant's slow handler
+/// could block a rolling update. By default, Kubernetes reports a rolling update as failed after
+/// twice this time.
 const MAX_START_TIME: Duration = Duration::from_mins(5);
 
-/// Returns a function that reports the readiness without touching the disk, because anyone may ask.
+/// Returns a function that reports the readiness. The function never touches the disk, because
+/// anyone can request `/readyz` without a token.
 pub(crate) fn watch(services: Services) -> ReadinessCheck {
     let Services { store, registry, .. } = &services;
     let start = Arc::new(Start {
@@ -41,7 +44,9 @@ pub(crate) fn watch(services: Services) -> ReadinessCheck {
     })
 }
 
-/// An outage of a shared store would make all hosts unready together, although they go on.
+/// A shared store counts as failed only if this host has never learned which subscriptions are
+/// paused. Otherwise an outage of the store would make all hosts unready together, although they
+/// keep working.
 fn has_store_failed(services: &Services) -> bool {
     match services.store.cluster {
         Some(_) => services.pumps.pauses_unknown_because().is_some(),
@@ -49,15 +54,18 @@ fn has_store_failed(services: &Services) -> bool {
     }
 }
 
-/// What a starting host waits for. Otherwise a rolling update could stop all old hosts while the new
-/// ones compile, or although the new ones can do nothing.
+/// What a starting host waits for before it reports that it is ready. Without this wait, a rolling
+/// update could stop all old hosts while the new hosts still compile, or although no subscription
+/// works on the new hosts.
 struct Start {
-    /// The handlers that haven't been loaded yet. It only shrinks, so no later deployment makes a
-    /// ready host unready.
+    /// The handlers that haven't been loaded yet. The list only shrinks, so a later deployment
+    /// never makes a ready host unready.
     loading: Mutex<Vec<String>>,
-    /// After this time, the host no longer waits for what is only slow.
+    /// After this time, the host no longer waits for subscriptions and handlers that are only slow.
+    /// It stays unready if all subscriptions have failed.
     deadline: Instant,
-    /// Never cleared, because an outage of a broker would make all hosts unready together.
+    /// Set once a subscription has started, or the host has stopped waiting for one. Never cleared,
+    /// because an outage of a broker would then make all hosts unready together.
     has_worked: AtomicBool,
 }
 
@@ -70,7 +78,8 @@ enum Progress {
 }
 
 impl Start {
-    /// Notices a subscription that works even while nobody asks for the readiness.
+    /// Checks the readiness until the host is ready. So `has_worked` is set when a subscription
+    /// starts, even if nobody requests `/readyz` at that time.
     async fn follow(self: Arc<Self>, services: Services) {
         while self.readiness(&services) != Readiness::Ready {
             tokio::time::sleep(CHECK_INTERVAL).await;
@@ -94,8 +103,8 @@ impl Start {
     }
 }
 
-/// `None` if the subscription shouldn't run: it is paused, its tenant is suspended, or it waits for a
-/// first deployment.
+/// `None` if the subscription shouldn't run: it is paused, its tenant is suspended, or it waits for
+/// a first deployment.
 fn progress_of(subscription: &SubscriptionState, services: &Services) -> Option<Progress> {
     let config = &subscription.config;
     let handlers = Vec::from_iter(config.handlers().filter_map(|name| services.handler(name)));
@@ -106,7 +115,7 @@ fn progress_of(subscription: &SubscriptionState, services: &Services) -> Option<
         return None;
     }
 
-    // A handler that is still being loaded is only slow.
+    // A subscription whose handler is still being loaded hasn't failed. It is only slow.
     Some(match subscription.status().condition {
         Condition::Starting => Progress::Pending,
         Condition::Waiting if subscription.waits_for_loading() => Progress::Pending,
@@ -115,7 +124,8 @@ fn progress_of(subscription: &SubscriptionState, services: &Services) -> Option<
     })
 }
 
-/// A check writes to the disk, so it runs only at the start and while the store fails.
+/// Checks whether the store works. A check writes to the disk, so it runs only at the start, and
+/// while the store fails, to notice when the store works again.
 async fn check_store(state: Arc<dyn KeyStore>) {
     let _ = state.check().await;
     loop {

@@ -1,5 +1,5 @@
-//! Publishes test messages with the host's credentials. A tenant's must reach only its own
-//! subscription. See docs/adr/0064.
+//! Publishes test messages with the host's credentials. A tenant's test message must reach only
+//! that tenant's own subscription. See docs/adr/0064.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -40,7 +40,8 @@ impl TestPublisher {
         if !subscription.allow_test_messages {
             return Err(TestMessageError::NotAllowed(subscription.name.clone()));
         }
-        // A redrive could take the message from there to another subscription.
+        // This source holds dead letters, so a redrive could take the test message from the source
+        // to another subscription.
         if subscription.reads_dead_letters {
             return Err(TestMessageError::Unsuitable("it holds dead letters"));
         }
@@ -48,11 +49,12 @@ impl TestPublisher {
             return Err(TestMessageError::Unsuitable(why));
         }
 
-        // Counted first, so that refused messages can't flood the broker with questions.
+        // Count the message before asking the broker for other readers. Otherwise refused messages
+        // wouldn't count, and a tenant could flood the broker with these requests.
         self.recent.lock().count(&subscription.tenant, Instant::now())?;
         match active.connections.other_reader(&subscription.source).await {
             Ok(None) => Ok(()),
-            // The reader's name may be another tenant's.
+            // The error doesn't name the other reader, because that may belong to another tenant.
             Ok(Some(_)) => Err(TestMessageError::Unsuitable("its topic has another reader")),
             Err(error) => {
                 Err(unavailable(subscription, format!("its other readers are unknown: {error}")))
@@ -69,7 +71,8 @@ impl TestMessages for TestPublisher {
         message: Outgoing,
     ) -> BoxFuture<'a, Result<Published>> {
         Box::pin(async move {
-            // A reload may have given the name to another tenant while the request arrived.
+            // Check the tenant again, because a reload may have given the subscription's name to
+            // another tenant while the request arrived.
             let active = self.registry.active();
             let subscription = active
                 .subscription(name)
@@ -99,7 +102,9 @@ impl TestMessages for TestPublisher {
     }
 }
 
-/// Without that header, the message's id is its key, which no real message can have.
+/// Refuses a test message with the header that `deduplicate` uses as its key, because a real
+/// message with the same key would then be skipped as a duplicate. Without the header, the key is
+/// the test message's id, which no real message can have.
 fn refuse_deduplication_key(message: &Outgoing, to: &Subscription) -> Result<()> {
     match to.deduplicate.as_ref().map(|it| &it.key) {
         Some(DeduplicationKey::Header(name)) if message.headers.get(name).is_some() => {

@@ -14,10 +14,12 @@ const MAX_VALUE_BYTES: usize = 8 * 1024;
 // Limits for all values of a handler together.
 const MAX_VALUES: usize = 64;
 const MAX_TOTAL_BYTES: usize = 32 * 1024;
-/// Each line needs memory in the host, which searches logs for it.
+/// The host searches the handler's logs for each line of a secret, to redact it. So each line needs
+/// memory in the host.
 const MAX_SECRET_LINES: usize = 256;
 
-/// With these variables, the host leads a handler's AWS SDK to the keys of its role.
+/// The host sets environment variables with this prefix, to tell a handler's AWS SDK where to get
+/// the credentials of its role.
 const ROLE_PREFIX: &str = "AWS_CONTAINER_";
 
 pub(super) fn check_name(handler: &HandlerConfig, name: &str) -> Result<(), ValueError> {

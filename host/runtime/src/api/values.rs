@@ -16,7 +16,8 @@ use crate::services::Services;
 use crate::services::changes::log_value_change;
 use crate::tenant_data::{Document, Entry, SecretId};
 
-/// An attempt fails only if another host changes the same handler.
+/// How often to try a change of a setting. An attempt is repeated only if the handler's history has
+/// changed meanwhile, for example through another host or a deployment.
 const MAX_ATTEMPTS: usize = 10;
 
 type Result<T> = std::result::Result<T, ValueError>;
@@ -24,8 +25,9 @@ type Result<T> = std::result::Result<T, ValueError>;
 pub(super) struct ValuesApi {
     services: Services,
     deployer: Arc<Deployer>,
-    /// By handler. Locked while a setting changes, because concurrent changes would each start an
-    /// instance, and then all but one would have to start again.
+    /// One lock for each handler, held while one of its settings changes. Each change starts an
+    /// instance as a check. Of several concurrent changes, the store would accept only one, and the
+    /// others would have to repeat their checks.
     setting_locks: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
 }
 
@@ -76,7 +78,8 @@ impl ValuesApi {
 
     async fn try_change_setting(&self, change: &ValueChange) -> Result<()> {
         let ValueChange { handler, kind, name, value, .. } = change;
-        // Restores lost settings first. A new history would lack the other ones.
+        // If the store has lost the handler's settings, the refresh writes this host's copy back.
+        // Otherwise this change would create a new history without the other settings.
         self.services.tenant_data.refresh().await?;
         let history = self.read_history(handler).await?;
 
@@ -92,11 +95,14 @@ impl ValuesApi {
         Ok(self.deployer.change_setting(change, history).await?)
     }
 
-    /// No check can refuse it, because the old value may have leaked.
+    /// Unlike a setting, a secret is changed without checking that the handler still starts. The
+    /// old value may have leaked, so a failed start must not prevent the change.
     async fn change_secret(&self, change: &ValueChange) -> Result<()> {
         let ValueChange { handler, kind, name, value, author, .. } = change;
         let data = &self.services.tenant_data;
-        // Restores a lost document first. A new one would lack the other secrets.
+        // If the store has lost the document with the handler's secrets, the refresh writes this
+        // host's copy back. Otherwise this change would create a new document without the other
+        // secrets.
         data.refresh_records_and_secrets().await?;
 
         if let Some(value) = value {
@@ -121,7 +127,7 @@ impl ValuesApi {
         }
         log_value_change(handler, kind.label(), name, value.is_some(), author);
 
-        // After a failure, the next poll applies it.
+        // If this refresh fails, the next poll of the store applies the change.
         let _ = data.refresh_records_and_secrets().await;
         self.services.update_handlers();
         Ok(())

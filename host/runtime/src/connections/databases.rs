@@ -15,8 +15,8 @@ use crate::error::{self, run_blocking};
 #[error("this program was built without the feature `postgres`")]
 pub(crate) struct NoDatabases;
 
-/// Gives the subscriptions of a handler the same pool, also after a reload. A pool closes when the
-/// last pump that uses it has ended.
+/// Gives all subscriptions of a handler the same pool, and keeps that pool across reloads. A pool
+/// closes when the last pump that uses it has ended.
 pub(crate) struct DatabasePools {
     databases: Option<Arc<dyn Databases>>,
     pools: Mutex<Vec<(PoolKey, Weak<dyn Database>)>>,
@@ -72,7 +72,7 @@ impl DatabasePools {
     }
 }
 
-/// Says for each handler why the URL of its database can't be read, if it can't.
+/// Finds the handlers whose database URL can't be read. Returns the reason, by handler.
 pub(crate) async fn unreadable_urls(config: &Config) -> error::Result<BTreeMap<String, String>> {
     let reader = |handler: &HandlerConfig| {
         Some((handler.name.clone(), url_reader(&handler.grants.database.as_ref()?.url)))

@@ -1,5 +1,5 @@
 //! Asks the brokers about a subscription's source and destinations, without changing anything.
-//! `check --connect` does that once, and a running host repeats it.
+//! `check --connect` asks once, and a running host asks repeatedly.
 
 use std::collections::HashMap;
 use std::slice;
@@ -20,7 +20,9 @@ use super::{Connections, Endpoints};
 
 const MAX_CONCURRENT_SUBSCRIPTIONS: usize = 16;
 
-/// `check --connect` warns if a queue's visibility timeout gave a message this many times as long.
+/// `check --connect` compares how long the retries of a failing message last with our backoff, and
+/// with the queue's visibility timeout as the delay. It warns if the second time is more than this
+/// many times as long as the first.
 const MAX_RETRY_TIME_RATIO: u32 = 4;
 
 /// What the brokers reported about one subscription.
@@ -35,14 +37,14 @@ pub struct Inspection {
     pub notes: Vec<Note>,
 }
 
-/// The settings of a source or a destination, or why they weren't read. There is no note if the
-/// broker wasn't asked.
+/// The settings of a source or a destination, or notes that say why they weren't read. The list of
+/// notes is empty if the broker wasn't asked.
 type Answer<T> = Result<T, Vec<Note>>;
 
 type LastAnswer = tokio::sync::Mutex<Option<(Instant, Answer<SinkInfo>)>>;
 
-/// The last answer about each destination, so that the broker isn't asked for each of its
-/// subscriptions.
+/// The broker's last answer about each destination. Subscriptions that share a destination reuse
+/// the answer, instead of each asking the broker.
 pub(super) type SinkAnswers = Mutex<HashMap<Endpoint, Arc<LastAnswer>>>;
 
 /// Checks a configuration against its brokers. Receives nothing and changes nothing.
@@ -52,7 +54,8 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
     let inspections = stream::iter(config.subscriptions.iter().zip(&facts))
         .map(async |(subscription, facts)| {
             let mut inspector = Inspector::new(&connections, subscription, Phase::Rehearsal);
-            // Comes first, because checking a source can connect to it as a consumer.
+            // Read the position first. Checking a source can connect to it as a consumer, and the
+            // position would then count this check among the consumers.
             let (mut start, start_notes) =
                 connections.describe_position(&subscription.source).await;
             let mut notes = inspector.read_source().await;
@@ -92,8 +95,9 @@ impl Inspector {
         Self { connections, subscription, phase, source: None, destinations: HashMap::new() }
     }
 
-    /// Starts with what opening the subscription has shown. Embedded queues, and those with
-    /// `provision = "assume"`, are never read again.
+    /// Starts with the settings that the brokers reported when the subscription was opened. The
+    /// settings of embedded queues, and of queues with `provision = "assume"`, are never read
+    /// again.
     pub(crate) fn after_opening(
         connections: &Connections,
         subscription: &Subscription,
@@ -114,7 +118,8 @@ impl Inspector {
         inspector
     }
 
-    /// Asks the broker about the source. Returns why that has failed, if it has.
+    /// Asks the broker for the source's settings. Returns notes that say why the request has
+    /// failed, or no notes if it hasn't.
     pub(crate) async fn read_source(&mut self) -> Vec<Note> {
         let config = &self.subscription.source;
         let answer = self.connections.ask(&config.endpoint, self.phase, |connection| {
@@ -127,7 +132,8 @@ impl Inspector {
                 Vec::new()
             }
             Err(failures) => {
-                // An old warning, such as one about an alarm, would distract from the error.
+                // Drop the warnings of the last answer. An old warning, such as one about a
+                // broker's alarm, would distract from the error.
                 if let Some(old) = &mut self.source
                     && has_error(&failures)
                 {
@@ -138,8 +144,8 @@ impl Inspector {
         }
     }
 
-    /// Does the same for the destinations. Reuses the answers that other subscriptions got within
-    /// `max_age`.
+    /// Like `read_source`, for the destinations. Reuses the answers that other subscriptions got
+    /// within `max_age`.
     pub(crate) async fn read_destinations(&mut self, max_age: Duration) -> Vec<Note> {
         let mut failures = Vec::new();
         for sink in self.subscription.outputs() {
@@ -179,7 +185,8 @@ impl Inspector {
         notes
     }
 
-    /// The findings that the configuration alone doesn't reveal.
+    /// The findings (the warnings with an F- number) that appear only with the settings that the
+    /// broker has reported. `offline` describes the subscription from the configuration alone.
     pub(crate) fn findings(&self, offline: &SubscriptionInfo) -> Vec<Finding> {
         let Some(info) = &self.source else { return Vec::new() };
         let known = review(slice::from_ref(offline));
@@ -229,7 +236,8 @@ impl Connections {
         phase: Phase,
         validate: impl FnOnce(Arc<dyn Connection>) -> BoxFuture<'a, Result<T, ProvisionError>>,
     ) -> Answer<T> {
-        // Nobody else can change embedded queues, and only a host may open their store.
+        // Embedded queues need no check, because only the host can change them. Also,
+        // `check --connect` must not open the embedded broker's files: only a host may.
         if endpoint.connection.is_embedded() || is_unchecked(endpoint, phase) {
             return Err(Vec::new());
         }
@@ -244,7 +252,8 @@ impl Connections {
     }
 }
 
-/// A message that its destination refuses stays at the source, and keeps coming back (C-14).
+/// Warns if a destination for rejected messages has a lower size limit than the source. A rejected
+/// message that the destination refuses stays at the source, and keeps coming back (C-14).
 fn compare_sizes(source: Option<&SourceInfo>, sink: &Endpoint, info: &SinkInfo) -> Option<Note> {
     let (source_bytes, sink_bytes) = (source?.max_message_bytes?, info.max_message_bytes?);
     (sink_bytes < source_bytes).then(|| {
@@ -254,7 +263,9 @@ fn compare_sizes(source: Option<&SourceInfo>, sink: &Endpoint, info: &SinkInfo) 
     })
 }
 
-/// The previous consumer's retries may have outlasted outages that ours turn into dead letters.
+/// Warns if our retries end much sooner than retries that wait for the queue's visibility timeout,
+/// as those of the queue's previous consumer may have done. An outage that the previous consumer
+/// outlasted could now turn messages into dead letters.
 fn compare_retry_times(facts: &SubscriptionInfo, source: &SourceInfo) -> Option<Note> {
     let timeout = source.visibility_timeout?;
     let budget = if let Budget::Deliveries(max) = facts.budget { Some(max) } else { None };

@@ -8,13 +8,15 @@ use pumphouse_broker_common::{Broker, ConnectContext, Connection, ConnectionConf
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// How long a failure is reused, so that many subscriptions don't repeat a slow attempt in turn.
+/// For this long after a failed attempt to connect, callers get the same error without a new
+/// attempt. Otherwise many subscriptions would repeat a slow attempt, one after the other.
 const MAX_FAILURE_AGE: Duration = Duration::from_secs(1);
 const MAX_DEPTH_REQUESTS: usize = 16;
 
 pub(super) struct LazyConnection {
     pub(super) config: Arc<ConnectionConfig>,
-    /// Each connection has its own limit, so that a silent one can't use up that of the others.
+    /// Limits the concurrent requests for the depths of queues. Each connection has its own limit,
+    /// so that a broker that doesn't answer can't take the permits of other connections.
     pub(super) depth_requests: Semaphore,
     broker: Arc<dyn Broker>,
     connection: Mutex<Option<Arc<dyn Connection>>>,

@@ -42,12 +42,13 @@ pub(crate) struct Endpoints {
     pub(crate) sinks: Sinks,
     /// The destinations of its handlers, in the order of the bindings.
     pub(crate) publishes_to: Vec<GrantedSinks>,
-    /// The queue of the broker's own dead-letter policy. The host only measures its depth (S-7).
+    /// The queue to which the broker's own (*native*) dead-letter policy moves messages. The host
+    /// only measures the number of messages in this queue (S-7).
     pub(crate) native_queue: Option<Arc<dyn Sink>>,
 }
 
-/// The connections of one configuration. Each is created when something first needs it, so one that
-/// fails affects only its own subscriptions.
+/// The connections of one configuration. Each connection is created when something first needs it,
+/// so a connection that fails affects only the subscriptions that use it.
 #[derive(Clone)]
 pub struct Connections {
     configured: Arc<[Arc<LazyConnection>]>,
@@ -56,8 +57,8 @@ pub struct Connections {
 }
 
 impl Connections {
-    /// Prepares the connections without a host, to publish messages. Don't use them for embedded
-    /// queues: only the host can open their store.
+    /// Prepares the connections without a host, to publish messages. Don't use these connections
+    /// for embedded queues, because only the host can open the embedded broker's files.
     #[must_use]
     pub fn new(config: &Config) -> Self {
         Self::with_clock(config, Arc::new(SystemClock::new()))
@@ -72,7 +73,8 @@ impl Connections {
         Self { configured: reuse_or_create(config, &[]), context, sink_answers: Arc::default() }
     }
 
-    /// Limits the messages of all subscriptions. A reload keeps it.
+    /// The limit on the memory that the received messages of all subscriptions take together. A
+    /// reload keeps the same limit.
     pub(crate) fn message_memory(&self) -> &MessageMemory {
         &self.context.message_memory
     }
@@ -84,7 +86,8 @@ impl Connections {
         Ok(connections)
     }
 
-    /// Prepares the connections for a new configuration. Shares those whose section is unchanged.
+    /// Prepares the connections for a new configuration. Reuses each connection whose section in
+    /// the configuration file is unchanged.
     pub(crate) async fn reopen(&self, config: &Config) -> Result<Self, OpenError> {
         let connections = Self {
             configured: reuse_or_create(config, &self.configured),
@@ -100,7 +103,8 @@ impl Connections {
         let mut endpoints = config.subscriptions.iter().flat_map(Subscription::endpoints);
         let is_used = endpoints.any(|endpoint| endpoint.connection.is_embedded());
 
-        // An earlier configuration may have left messages behind, which the host must report.
+        // Also open an embedded broker that no subscription uses, if its directory exists. An
+        // earlier configuration may have left messages there, which the host must report.
         if is_used || EmbeddedBroker::directory(&self.context.state_directory).exists() {
             lazy.connect(&self.context).await?;
         }
@@ -116,7 +120,8 @@ impl Connections {
         }
     }
 
-    /// Closes all connections. Call it after the last message, because some clients have threads.
+    /// Closes all connections. Call this after the last message is settled. Closing is needed
+    /// because some brokers' clients run their own threads.
     pub async fn close(&self) {
         let connections: Vec<_> = self.configured.iter().filter_map(|lazy| lazy.get()).collect();
         join_all(connections.iter().map(|connection| connection.close())).await;
@@ -200,7 +205,8 @@ impl Connections {
         self.open_sink(publisher).await
     }
 
-    /// Opens a rejection destination for reading.
+    /// Opens a destination of rejected messages as a source, so that a job can read its dead
+    /// letters.
     pub(crate) async fn open_dead_letters(
         &self,
         reader: &SourceConfig,
@@ -306,7 +312,9 @@ fn reuse_or_create(config: &Config, old: &[Arc<LazyConnection>]) -> Arc<[Arc<Laz
     config.connections.iter().filter_map(find_or_create).collect()
 }
 
-/// The embedded broker stays the same until a restart, because its store can't be opened twice.
+/// Whether both configurations stand for the same connection. Two configurations of the embedded
+/// broker always do, because its files can't be opened twice. So the embedded broker stays the same
+/// until a restart.
 fn is_same(a: &ConnectionConfig, b: &ConnectionConfig) -> bool {
     a == b || (a.is_embedded() && b.is_embedded())
 }
@@ -315,7 +323,8 @@ fn endpoint(sink: &Option<SinkConfig>) -> Option<&Endpoint> {
     sink.as_ref().map(|sink| &sink.endpoint)
 }
 
-/// `None` if the queue is one of the subscription's destinations, which are measured anyway.
+/// The queue of the broker's own dead-letter policy, whose depth the host measures. `None` if that
+/// queue is also one of the subscription's destinations, because those are measured anyway.
 fn native_queue<'a>(subscription: &Subscription, info: &'a SourceInfo) -> Option<&'a Endpoint> {
     let queue = info.native_queue.as_ref()?;
     let is_destination = subscription.sinks().any(|(_, sink)| {

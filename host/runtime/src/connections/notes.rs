@@ -88,7 +88,8 @@ impl Note {
                 return notes.map(note).collect();
             }
             ProvisionError::Unavailable { .. } => NoteKind::Unreachable,
-            // Receiving and settling may work without this request.
+            // The broker has only refused to show the settings. Receiving and settling may work
+            // without that request, so this isn't an error.
             ProvisionError::Denied { .. } | ProvisionError::Refused { .. }
                 if phase == Phase::Running || is_assumed =>
             {
@@ -100,7 +101,8 @@ impl Note {
     }
 }
 
-/// With `provision = "create"`, a missing resource is an error only after the start.
+/// With `provision = "create"`, a missing resource is no error before the start, because the host
+/// will create it. If it is missing after the start, somebody has deleted it.
 fn classify(difference: Difference, endpoint: &Endpoint, phase: Phase) -> (NoteKind, String) {
     match (difference, phase) {
         (missing @ Difference::Missing(_), _) if endpoint.provision != Provision::Create => {

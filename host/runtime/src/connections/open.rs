@@ -15,8 +15,8 @@ use super::{Connections, Endpoints, SharedSinks};
 /// Maximum duration of one attempt to open a subscription.
 pub(super) const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a start or a reload waits for brokers. A silent one must not delay the subscriptions of
-/// the others.
+/// How long a start or a reload waits for brokers. A broker that doesn't answer must not delay the
+/// subscriptions of other brokers.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// The first attempt to open a subscription. It may still be running.
@@ -79,9 +79,10 @@ pub(crate) async fn open_all(
     attempts
 }
 
-/// Adds what the broker reported to the facts behind F-2, F-3 and F-7. The source decides whether
-/// deliveries are counted, not the configuration: the broker's dead-letter policy may differ from
-/// the configured one.
+/// Adds what the broker has reported to `facts`, which come from the configuration. The warnings
+/// F-2, F-3 and F-7 depend on the result. The open source decides whether deliveries are counted,
+/// not the configuration, because the broker's real dead-letter policy may differ from the
+/// configured one.
 pub(crate) fn with_broker_info(
     facts: &SubscriptionInfo,
     subscription: &Subscription,

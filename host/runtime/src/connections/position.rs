@@ -8,8 +8,8 @@ use super::notes::{Note, NoteKind, Phase};
 use super::open::OPEN_TIMEOUT;
 
 impl Connections {
-    /// Returns one line, and notes about it. An embedded queue has neither, because only a host may
-    /// open those.
+    /// Returns one line that says where the source will start, and notes about that position.
+    /// Returns neither for an embedded queue, because only a host may open embedded queues.
     pub(super) async fn describe_position(
         &self,
         source: &SourceConfig,
@@ -31,7 +31,8 @@ impl Connections {
         (None, vec![NoteKind::Unverified.with(format!("where {endpoint} starts: {problem}"))])
     }
 
-    /// For a new group or subscription, also returns another one of the same topic.
+    /// If the source's consumer group or subscription is new, also returns the name of another one
+    /// that reads the same topic.
     async fn read_position(
         &self,
         source: &SourceConfig,
@@ -44,7 +45,7 @@ impl Connections {
 
         let other_reader = match position.start {
             StartingPoint::Unfinished => None,
-            // The host needs no permission to list the other readers.
+            // Ignore a failure, because the permission to list the other readers is optional.
             StartingPoint::Earliest | StartingPoint::Latest => {
                 connection.other_reader(source).await.ok().flatten()
             }
@@ -74,7 +75,8 @@ fn describe(source: &SourceConfig, position: &Position) -> String {
     Vec::from_iter([start].into_iter().chain(waiting).chain(consumers)).join("; ")
 }
 
-/// A misspelt name looks like a new reader.
+/// Warns that a new group or subscription reads a topic that already has a reader. The operator may
+/// have meant the existing reader, and misspelt its name.
 fn warn_about_new_reader(source: &SourceConfig, position: &Position, other: &str) -> Note {
     let effect = if position.start == StartingPoint::Earliest {
         "handles the messages again that it has finished"

@@ -11,13 +11,16 @@ use pumphouse_contract::{Outgoing, TextError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-/// How long a depth is reused. Shorter than the interval at which one subscription measures it.
+/// How long a destination's measured depth (its number of messages) is reused. This is shorter than
+/// the interval at which a subscription measures the depth, so each subscription normally gets a
+/// new result each time.
 const MAX_DEPTH_AGE: Duration = Duration::from_secs(10);
 
 type OpenResult = Result<Arc<dyn Sink>, OpenError>;
 
-/// The destinations of subscriptions that are opened together. Each is checked only once, even if
-/// the check fails. A retry starts with an empty set.
+/// The destinations of subscriptions that are opened together. Each destination is opened only
+/// once, and its subscriptions share the result, even if that is an error. So a subscription that
+/// tries again uses a new, empty set.
 #[derive(Default)]
 pub(crate) struct SharedSinks(Mutex<HashMap<Endpoint, Arc<OnceCell<OpenResult>>>>);
 
@@ -37,7 +40,8 @@ impl SharedSinks {
     }
 }
 
-/// Reuses the depth, so that the broker isn't asked for each subscription.
+/// A destination that caches its depth, so that the broker isn't asked once for each subscription
+/// that shares the destination.
 struct SharedSink {
     sink: Arc<dyn Sink>,
     depth: tokio::sync::Mutex<Option<(Instant, Depth)>>,

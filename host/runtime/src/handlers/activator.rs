@@ -1,12 +1,13 @@
 //! The one way to change a handler.
 //!
 //! A deployment, a rollback, a replaced file and a reload all end in [`Activator::change`]. It
-//! prepares the code, checks that it starts, and activates it. A changed setting or secret needs only
-//! the last step, [`Activator::activate`]. Nothing else changes the active version or its values. The
-//! admin API takes the first two steps in advance, so that it can refuse a change.
+//! prepares the code, checks that an instance starts, and activates the code. A changed setting or
+//! secret needs only the last step, [`Activator::activate`]. Nothing else changes the active
+//! version or its *values* (its settings and secrets). The admin API takes the first two steps
+//! before it writes a change to the store, so that it can refuse the change.
 //!
-//! Callers name the code that they want with [`Activator::reconcile`]. Until that code runs, older
-//! code may run as a *stand-in*, so that messages needn't wait.
+//! Callers use [`Activator::reconcile`] to name the code that should run: the *wanted* code. Until
+//! the wanted code runs, older code may run as a *stand-in*, so that messages needn't wait.
 //!
 //! **The tenant's settings belong to the code.** While new code is compiled, the old code keeps its
 //! old settings. **Secrets, grants and limits don't wait**, because a change may be a revocation.
@@ -30,7 +31,7 @@ use super::grants::{OperatorValues, add_tenant_values, defines, has_files};
 use crate::tenant_data::{HandlerData, TenantData};
 use crate::watch::config::ConfigFile;
 
-/// How often to check whether a handler has got its secrets and keys.
+/// How often to check whether a handler has got its secrets and its cloud credentials.
 const GRANTS_INTERVAL: Duration = Duration::from_millis(200);
 
 type Result<T> = std::result::Result<T, ComponentError>;
@@ -42,7 +43,8 @@ pub(crate) enum Code<'a> {
     File(&'a Path),
     /// An upload. It is fetched from the store unless this host's disk has it.
     Upload(&'a Component),
-    /// An upload that a rollback has chosen. The host reads it before any waiting deployment.
+    /// An upload that a rollback has chosen. The compiler reads this upload ahead of waiting
+    /// deployments.
     Rollback(&'a Component),
     /// The version that the handler ran before a reload.
     BeforeReload(&'a LoadedVersion),
@@ -50,10 +52,11 @@ pub(crate) enum Code<'a> {
 
 /// Why code is activated.
 pub(super) enum Purpose {
-    /// The file or the history names it. It gets the tenant's current settings.
+    /// The handler's file or history names this code. The code gets the tenant's current settings.
     Wanted,
-    /// It only stands in for the wanted code, so it never replaces a version. If the tenant's current
-    /// settings belong to other code, it gets these.
+    /// The code only stands in until the wanted code is ready, so it never replaces a running
+    /// version. If the tenant's current settings belong to other code, the stand-in gets the
+    /// settings in this variant.
     StandIn(Arc<Settings>),
 }
 
@@ -67,7 +70,7 @@ pub(crate) struct Activator {
     values: Mutex<Values>,
     /// Notified when the handler gets other secrets or settings.
     values_changed: Notify,
-    /// `None` once the handler has a version.
+    /// The code that the handler ran before a reload. `None` once the handler has a version.
     predecessor: Mutex<Option<Predecessor>>,
 }
 
@@ -76,8 +79,8 @@ struct Values {
     operator: OperatorValues,
     /// The tenant's settings for the code that runs.
     settings: Arc<Settings>,
-    /// The [generation](TenantData::generation) that was last applied. `None` if the operator's values
-    /// haven't been applied yet.
+    /// The [generation](TenantData::generation) of the tenants' data that was last applied. `None`
+    /// if the operator's current values haven't been applied yet, which forces the next update.
     generation: Option<u64>,
 }
 
@@ -110,8 +113,9 @@ impl Activator {
         }
     }
 
-    /// Makes the handler run this code. `digest` is that of the code, if it is known. If that fails,
-    /// the handler keeps what it runs. Dropping the future cancels the change.
+    /// Makes the handler run this code. `digest` is the code's digest, if the caller knows it. If
+    /// the change fails, the handler keeps the code that it runs. Dropping the future cancels the
+    /// change.
     pub(super) async fn reconcile(&self, code: Code<'_>, digest: Option<&str>) -> Result<()> {
         if let Some(current) = self.loaded.current() {
             let is_running = Some(current.digest()) == digest;
@@ -125,19 +129,22 @@ impl Activator {
                     && Some(old.version.digest()) == digest =>
             {
                 match self.start_predecessor().await {
-                    // The host may have lost the compiled code, but the file is still there.
+                    // The wanted code is the predecessor's, but the host may have lost the compiled
+                    // form. The component's file still exists, so compile it again.
                     Err(ComponentError::Host(_)) => self.change(code, Purpose::Wanted).await,
                     result => result,
                 }
             }
             Some(old) if self.can_stand_in(&old) => self.change_with_stand_in(code).await,
-            // The old code may fail every message without its grants, so the messages wait.
+            // No code can stand in, so messages wait for the wanted code. A predecessor that has
+            // lost a grant might fail every message.
             Some(_) | None => self.change(code, Purpose::Wanted).await,
         }
     }
 
-    /// Whether the reload has taken nothing from the predecessor. A new value of the operator's would
-    /// hide the tenant's value with the same name.
+    /// Whether the predecessor still has all of its grants and values after the reload. It also
+    /// loses a value if the operator adds a setting or secret with the same name as one of the
+    /// tenant's, because the operator's value hides the tenant's.
     fn can_stand_in(&self, old: &Predecessor) -> bool {
         let secrets = self.data().secrets;
         let is_hidden = |name: &String| defines(&self.config, name) && !defines(&old.config, name);
@@ -145,7 +152,8 @@ impl Activator {
             && !old.settings.keys().chain(secrets.names()).any(is_hidden)
     }
 
-    /// Lets the predecessor run while the new code is prepared, and if that is refused.
+    /// Lets the predecessor run while the new code is prepared. If the new code is refused, the
+    /// predecessor keeps running.
     async fn change_with_stand_in(&self, code: Code<'_>) -> Result<()> {
         match select(pin!(self.change(code, Purpose::Wanted)), pin!(self.start_predecessor())).await
         {
@@ -158,7 +166,7 @@ impl Activator {
         }
     }
 
-    /// Runs the version from before the reload, unless the handler already has one.
+    /// Runs the version from before the reload, unless the handler already runs a version.
     pub(super) async fn start_predecessor(&self) -> Result<()> {
         let Some(old) = self.predecessor.lock().clone() else { return Ok(()) };
         self.change(Code::BeforeReload(&old.version), Purpose::StandIn(old.settings)).await
@@ -169,13 +177,16 @@ impl Activator {
         let is_replacement = self.loaded.current().is_some();
         let version = self.prepare(code).await?;
 
-        // If the configuration was replaced together with the file, its reload replaces this handler.
+        // If the configuration was replaced together with the component's file, the new code must
+        // not run with the old settings. So wait for the reload. If it changes this handler's
+        // configuration, it replaces the handler and cancels this change.
         if is_replacement && let (Code::File(_), Some(config_file)) = (code, &self.config_file) {
             config_file.wait_for_reload().await;
         }
 
-        // The host that took an upload has just started it. If the other hosts did that too, an
-        // outage would leave them on different versions.
+        // Skip the start check if an upload replaces a running version. The host that took the
+        // upload has just checked it. If every host checked again, an outage could fail the check
+        // on some hosts only, and the hosts would run different versions.
         if self.runs_file() || self.loaded.current().is_none() {
             let settings = self.settings_of_new(&version, &purpose, &self.data())?;
             match code {
@@ -185,7 +196,8 @@ impl Activator {
         }
         self.activate(&mut self.values.lock(), Some((version, purpose)))?;
 
-        // Nothing refuses a rollback, but the status must show if its version doesn't start.
+        // No start check can refuse a rollback, but the status must show if the version doesn't
+        // start.
         if matches!(code, Code::Rollback(_)) {
             self.loaded.check_start_in_background();
         }
@@ -217,7 +229,8 @@ impl Activator {
         self.loaded.check_start(version, self.grants_with(settings)).await
     }
 
-    /// The same for a version that was accepted earlier, and needn't take batches.
+    /// Like `check_start`, for a version that was accepted earlier. Doesn't require that the
+    /// version takes batches, because it may be older than its subscription's `batch`.
     pub(crate) async fn check_restart(
         &self,
         version: &PreparedVersion,
@@ -232,8 +245,8 @@ impl Activator {
         add_tenant_values(grants, &self.config, settings, &self.data())
     }
 
-    /// Gives later calls this version, its settings and the latest secrets, in one step. Without a
-    /// version, the code stays.
+    /// Gives later calls the `new` version, its settings and the latest secrets, in one step. If
+    /// `new` is `None`, the handler keeps its code, and only its values change.
     fn activate(&self, values: &mut Values, new: Option<(PreparedVersion, Purpose)>) -> Result<()> {
         let (generation, data) = (self.tenant_data.generation(), self.data());
         let current = self.loaded.current();
@@ -253,8 +266,9 @@ impl Activator {
         let keeps_code = version.is_none();
         if self.loaded.switch(version, grants)? {
             self.values_changed.notify_one();
-            // This host may not have tried the new values: they come from a file, from another
-            // host, or from a change of a secret or a forced setting, which nothing refuses.
+            // This host may not have checked that an instance starts with the new values. They may
+            // come from a file or from another host, and a changed secret or a forced setting is
+            // never checked in advance. Check now, so that the status shows a failure.
             if keeps_code {
                 self.loaded.check_start_in_background();
             }
@@ -267,7 +281,8 @@ impl Activator {
         Ok(())
     }
 
-    /// Fails if the history has meanwhile named other code than the wanted version.
+    /// The settings for a version that is about to become active. Fails if the version was wanted,
+    /// but the history has meanwhile named another version.
     fn settings_of_new(
         &self,
         version: &PreparedVersion,
@@ -283,7 +298,8 @@ impl Activator {
         }
     }
 
-    /// The tenant's current settings. `None` if they belong to other code than this.
+    /// The tenant's current settings. `None` if they belong to another version than the one with
+    /// this digest.
     fn settings_for(&self, digest: Option<&str>, data: &HandlerData) -> Option<Arc<Settings>> {
         // The store hasn't answered yet. If the handler has settings, `data` blocks its calls.
         let Ok(desired) = &data.desired else { return Some(Arc::default()) };
@@ -325,7 +341,8 @@ impl Activator {
     /// Waits until code that has failed with this error should be tried again.
     pub(super) async fn wait_for_retry(&self, error: &ComponentError, delay: Duration) {
         if matches!(error, ComponentError::NotStarted(_)) {
-            // A new secret or setting may be the one that it lacks.
+            // The instance may have failed to start because it lacks a secret or a setting. So try
+            // again as soon as a value changes.
             let _ = timeout(delay, self.values_changed.notified()).await;
         } else {
             sleep(delay).await;
@@ -341,16 +358,19 @@ impl Activator {
         self.loaded.current().is_some() || self.predecessor.lock().is_some()
     }
 
-    /// What this handler leaves to its replacement, which has this configuration.
+    /// The code and settings that this handler passes on when a reload replaces it. `next` is the
+    /// configuration of the replacement.
     pub(super) fn to_predecessor(&self, next: &HandlerConfig) -> Option<Predecessor> {
-        // An upload never stands in for a file, nor a file for an upload.
+        // If the reload switches the handler between a `component` file and uploads, the old code
+        // never stands in for the new code.
         if self.runs_file() != next.component.is_some() {
             return None;
         }
 
         let values = self.values.lock();
         let Some(version) = self.loaded.current() else {
-            // A later reload may undo the one that has stopped the predecessor.
+            // This handler has no version, so pass its own predecessor on. If an earlier reload
+            // took a grant from the predecessor, this reload may give the grant back.
             return self.predecessor.lock().clone();
         };
         let (settings, config) = (values.settings.clone(), Arc::new(self.config.clone()));

@@ -1,6 +1,7 @@
 //! Compresses a component's chunks for the store. See docs/adr/0075.
 //!
-//! A chunk takes milliseconds, which would delay the other tasks of an async thread.
+//! The work runs on a blocking thread, because a chunk takes milliseconds. On an async thread, that
+//! would delay the other tasks.
 
 use std::io;
 
@@ -11,8 +12,9 @@ pub(super) async fn compress(chunk: Vec<u8>) -> io::Result<Vec<u8>> {
     spawn_blocking(move || zstd::bulk::compress(&chunk, zstd::DEFAULT_COMPRESSION_LEVEL)).await?
 }
 
-/// Returns other bytes unchanged, because a store may have chunks from before they were compressed.
-/// The component's digest shows whether they are damaged.
+/// Returns the bytes unchanged if they can't be decompressed, because a store may still have chunks
+/// that an older host wrote without compression. If such a chunk is damaged instead, the check of
+/// the component's digest finds that.
 pub(super) async fn decompress(stored: Vec<u8>) -> io::Result<Vec<u8>> {
     Ok(spawn_blocking(|| zstd::bulk::decompress(&stored, CHUNK_BYTES).unwrap_or(stored)).await?)
 }

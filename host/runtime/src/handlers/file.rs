@@ -1,5 +1,5 @@
-//! Makes a handler run the component in its file, also after the file has changed. A file that can't
-//! be used changes nothing, and the handler's status says why.
+//! Makes a handler run the component in its `component` file, and loads the file again whenever it
+//! changes. If the new file can't be used, the handler keeps its code, and its status says why.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use tokio::sync::oneshot;
 use super::activator::{Activator, Code};
 use crate::watch::{Scan, Scanner, Watch};
 
-/// The delay after a scan is at least this many times its processor time. So scanning uses less
-/// than 1% of a core, however many files there are.
+/// The delay after a scan is at least this many times the processor time that the scan took. So
+/// scanning uses less than 1% of a core, however many files there are.
 const DELAY_FACTOR: u32 = 192;
 
 /// Checks the files at this interval, or less often if there are thousands.
@@ -38,16 +38,18 @@ impl FileFollower {
         }
     }
 
-    /// Loads the file now and after each change. Drops `first_attempt` when that has ended.
+    /// Loads the file now and after each change. Drops `first_attempt` when the first load has
+    /// succeeded or failed, which wakes the start or the reload that waits for it.
     pub(super) async fn run(mut self, first_attempt: oneshot::Sender<()>) -> Option<()> {
         let (mut first_attempt, mut failures) = (Some(first_attempt), 0_u32);
         loop {
             let error = self.load().await.err().map(|error| error.with_path(&self.path));
             let handler = &self.activator.loaded;
             match error.as_ref().map(|error| &error.cause) {
-                // That is no problem: the file is loaded when it no longer changes.
+                // The file changed while it was being loaded. The status needn't show that, because
+                // the file is loaded again when it stops changing.
                 Some(ComponentError::FileChanged) => {}
-                // The status already shows the problem of the grants.
+                // The sandbox already shows missing grants in the handler's status.
                 None | Some(ComponentError::MissingGrants(_)) => handler.set_problem(None),
                 Some(_) => handler.set_problem(error.as_ref().map(ToString::to_string)),
             }
@@ -61,7 +63,8 @@ impl FileFollower {
 
     async fn load(&self) -> Result<(), ComponentError> {
         let Self { activator, path, .. } = self;
-        // Without other code to compare it with, reading the file twice would only delay the start.
+        // The digest shows whether the file still has the handler's earlier code. If there is no
+        // earlier code, reading the file for the digest would only delay the start.
         let digest = if activator.has_earlier_code() {
             activator.loaded.read_digest(path).await
         } else {
@@ -76,7 +79,7 @@ impl FileFollower {
         }
     }
 
-    /// Returns when the file has another content than the one that is being loaded.
+    /// Returns when the file's content differs from the content that is being loaded.
     async fn wait_until_replaced(mut self, digest: Option<String>) -> Option<()> {
         loop {
             self.wait_until_written().await?;
@@ -115,7 +118,8 @@ impl FileFollower {
                 if is_resized {
                     return None;
                 }
-                // An unreadable file counts as a content too, so that loading reports the problem.
+                // An unreadable file counts as empty content. So the wait ends for such a file too,
+                // and the next load reports the problem.
                 Some(handler.read_digest(path).await.unwrap_or_default().into_bytes())
             }
         };
@@ -123,7 +127,8 @@ impl FileFollower {
     }
 }
 
-/// Such a file is probably still being written, so it isn't worth reading.
+/// Whether the file's size has changed between the last two scans. Such a file is probably still
+/// being written, so it isn't worth reading.
 fn is_resized(scan: &Scan<Fingerprint>) -> bool {
     scan.now.size != scan.before.size
 }

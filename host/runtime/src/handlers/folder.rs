@@ -1,7 +1,8 @@
 //! The components of one handler on this host's disk.
 //!
-//! A file stays while somebody holds a [`Component`] for it. The one that ran last also stays, for
-//! a start while the store is unavailable. The store has the others.
+//! A component's file stays on the disk while a [`Component`] for it exists. The file of the
+//! version that ran last also stays, so that the host can start while the store is unavailable. All
+//! other files are deleted, because the store has their components.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +17,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
 use super::compression::{compress, decompress};
 
-/// In the state directory. It has a folder for each tenant, and in that one for each handler.
+/// The folder for components, in the state directory. It has a folder for each tenant, which has a
+/// folder for each of the tenant's handlers.
 const DIRECTORY: &str = "components";
 /// Contains the digest of the version that ran last.
 const LAST_RUN_FILE: &str = "last-run";
@@ -30,7 +32,8 @@ pub(crate) fn retain_tenants(state: &Path, tenants: &[String]) {
             continue;
         }
 
-        // The operator may keep other files here.
+        // The operator may keep other files here, so delete only the folders that have the host's
+        // `last-run` file.
         let handlers = fs::read_dir(folder.path()).into_iter().flatten().flatten();
         for handler in handlers.filter(|it| it.path().join(LAST_RUN_FILE).exists()) {
             let _ = fs::remove_dir_all(handler.path());
@@ -43,7 +46,8 @@ pub(crate) struct Folder {
     handler: String,
     path: PathBuf,
     store: Arc<dyn Versions>,
-    /// Has a file once for each [`KeptFile`].
+    /// The files that must not be deleted. A path is listed once for each [`KeptFile`] that refers
+    /// to it.
     kept: Mutex<Vec<PathBuf>>,
 }
 
@@ -53,7 +57,8 @@ impl Folder {
         Arc::new(Self { handler: handler.to_owned(), path, store, kept: Mutex::default() })
     }
 
-    /// The file needn't exist yet.
+    /// Keeps this version's file on the disk until the result is dropped. The file needn't exist
+    /// yet.
     pub(crate) fn component(self: &Arc<Self>, digest: &Digest) -> Component {
         Component { file: self.keep(self.path_of(digest)), digest: digest.clone() }
     }
@@ -75,7 +80,8 @@ impl Folder {
         history.value.last_activation().is_some_and(|entry| entry.kind == ChangeKind::Rollback)
     }
 
-    /// Also removes that version's file, unless it is in use.
+    /// Forgets which version ran last. Also removes the file of that version, unless the file is in
+    /// use.
     pub(crate) fn forget_last_run(&self) {
         let record = self.path.join(LAST_RUN_FILE);
         let _ = fs::remove_file(&record);
@@ -91,7 +97,8 @@ impl Folder {
         KeptFile { folder: self.clone(), path }
     }
 
-    /// Removes all files that nobody keeps, including those that a crash has left.
+    /// Removes one entry for `path` from `kept`. Then deletes all files that are no longer needed,
+    /// including files that a crash has left behind.
     fn release(&self, path: &Path) {
         let mut kept = self.kept.lock();
         if let Some(position) = kept.iter().position(|it| it == path) {
@@ -179,7 +186,8 @@ impl Component {
         new.persist(self.path()).await.map_err(disk_error)
     }
 
-    /// Keeps the file for the next start, instead of the one that ran before.
+    /// Records this version as the one that ran last. Its file then stays on the disk for the
+    /// host's next start, instead of the previous version's file.
     pub(crate) async fn record_as_last_run(&self) -> io::Result<()> {
         let folder = &self.file.folder;
         if folder.last_run().as_ref() == Some(&self.digest) {
@@ -192,7 +200,7 @@ impl Component {
     }
 }
 
-/// A file that gets its name when it is complete.
+/// A file that is written under a temporary name, and renamed when it is complete.
 struct NewFile {
     writer: BufWriter<File>,
     temporary: KeptFile,

@@ -29,7 +29,8 @@ impl OperatorValues {
         Self { settings, secrets, problems }
     }
 
-    /// Fills in the values that can't be read now. A file may be missing only for a moment.
+    /// Copies the values that can't be read now from `earlier`, because a file may be missing only
+    /// for a moment.
     pub(super) fn keep_unreadable_from(&mut self, earlier: &Self) {
         for (name, value) in &earlier.settings {
             self.settings.entry(name.clone()).or_insert_with(|| value.clone());
@@ -39,12 +40,13 @@ impl OperatorValues {
         }
     }
 
-    /// Why the latest attempt to read them has failed.
+    /// Why the latest attempt couldn't read some of the values. `None` if it read all of them.
     pub(super) fn error(&self) -> Option<Error> {
         (!self.problems.is_empty()).then(|| Error::Grants(self.problems.clone()))
     }
 
-    /// The operator's grants. If a value has never been read, they allow no call.
+    /// The operator's grants. If one of the values has never been read, the grants block all calls
+    /// of the handler.
     pub(super) fn to_grants(&self, handler: &HandlerConfig) -> Grants {
         let (configured, grants) = (&handler.grants, without_values(handler));
         if self.settings.len() < configured.config.len()
@@ -78,8 +80,9 @@ pub(crate) fn defines(handler: &HandlerConfig, name: &str) -> bool {
     handler.grants.config.contains_key(name) || handler.grants.secrets.contains_key(name)
 }
 
-/// Leaves out the names that the operator has added to the grants since the tenant set them. A
-/// handler that must not be called gets none of its tenant's values.
+/// Adds the tenant's settings and secrets to the operator's grants. If the operator has meanwhile
+/// defined a value with the same name, the operator's value wins. A handler that must not be called
+/// gets none of its tenant's values.
 pub(super) fn add_tenant_values(
     mut grants: Grants,
     handler: &HandlerConfig,
@@ -145,7 +148,8 @@ pub fn resolve_secrets(secrets: &BTreeMap<String, Secret>) -> Result<BTreeMap<St
     if problems.is_empty() { Ok(values) } else { Err(Error::Grants(problems)) }
 }
 
-/// `None` if no host is allowed.
+/// The grant for HTTP requests. `None` if there are no rules, so that the handler may reach no
+/// server.
 pub fn allow_http(rules: &[HttpRule]) -> Option<HttpGrant> {
     (!rules.is_empty()).then(|| HttpGrant { rules: rules.to_vec() })
 }

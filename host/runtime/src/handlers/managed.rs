@@ -8,14 +8,17 @@ use tokio_util::task::AbortOnDropHandle;
 use super::activator::Activator;
 use super::uploads::UploadFollower;
 
-/// A reload replaces it if its configuration changes. Dropping it ends its task.
+/// A handler of the active configuration. A reload replaces this value if the handler's
+/// configuration changes. Dropping the value ends its task.
 pub(crate) struct ManagedHandler {
     pub(crate) loaded: Arc<LoadedHandler>,
     pub(crate) activator: Arc<Activator>,
-    /// `None` if the handler runs a file.
+    /// `None` if the handler takes no uploads: it runs a `component` file, or the program that
+    /// embeds the host has loaded it.
     pub(crate) uploads: Option<Arc<UploadFollower>>,
-    /// Follows the file or the history. `None` if the program that embeds the host has loaded the
-    /// handler. The host then changes neither its code nor its values.
+    /// The task that follows the handler's file or history. `None` if the program that embeds the
+    /// host has loaded the handler. The host then changes neither the handler's code nor its
+    /// values.
     pub(super) task: Option<AbortOnDropHandle<Option<()>>>,
 }
 
@@ -42,7 +45,8 @@ impl ManagedHandler {
         self.uploads.as_ref().is_some_and(|uploads| uploads.is_undeployed())
     }
 
-    /// Whether the handler's first version is on its way: it is being compiled, or hasn't failed.
+    /// Whether the handler has no version yet, but should get one soon: a version is being
+    /// compiled, or loading hasn't failed so far.
     pub(crate) fn is_loading(&self) -> bool {
         let status = self.loaded.status();
         status.digest.is_empty()
@@ -50,7 +54,8 @@ impl ManagedHandler {
             && !self.is_undeployed()
     }
 
-    /// Stops changing and listing the handler. It can still be called.
+    /// Stops updating the handler, and removes it from the sandbox's list. The handler can still be
+    /// called.
     pub(crate) fn unload(&self) {
         if let Some(task) = &self.task {
             task.abort();

@@ -1,7 +1,10 @@
-//! Loads the configured handlers into the sandbox, and keeps them as they should be.
+//! Loads the configured handlers into the sandbox, and keeps their code, settings and secrets up to
+//! date.
 //!
-//! `activator.rs` has the one way to change a handler. Each handler has a task that tells it which
-//! code is wanted: `file.rs` follows a file, and `uploads.rs` follows a history in the store.
+//! `activator.rs` has the one way to change a handler. Each handler has a task that tells its
+//! activator which code should run. The task in `file.rs` follows the handler's `component` file.
+//! The task in `uploads.rs` follows the handler's *history*: the store's list of the versions that
+//! were uploaded and deployed.
 
 mod activator;
 mod compression;
@@ -42,8 +45,8 @@ use crate::watch::config::ConfigFile;
 
 /// Maximum number of handlers that are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 64;
-/// How long a start or a reload waits for components. One that compiles slowly must not delay the
-/// other handlers, nor a revocation.
+/// How long a start or a reload waits for components. A component that compiles slowly must not
+/// delay the other handlers, nor a reload that revokes a grant.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The handlers of a configuration, by full name.
@@ -72,7 +75,8 @@ pub(crate) fn set_tenants<'a>(
 ) {
     for name in names {
         let mut limits = config.tenants.get(name).map(|tenant| tenant.limits).unwrap_or_default();
-        // The sandbox's own default differs between its pools, so `status` couldn't show it.
+        // Always set the limit. The sandbox's own default differs between its pools of instances,
+        // so `status` couldn't show that default as one number.
         limits.instances = Some(config.tenant_concurrency(name));
         sandbox.set_tenant(name, limits);
     }
@@ -86,7 +90,8 @@ pub(crate) struct HandlerLoader {
     state: PathBuf,
     scanner: Scanner,
     pub(crate) config_file: Option<Arc<ConfigFile>>,
-    /// By handler. They outlast reloads, because an upload may be using one.
+    /// The folder with each handler's uploaded components. A folder is kept across reloads, because
+    /// an upload may be writing to it during a reload.
     folders: Mutex<BTreeMap<String, Arc<Folder>>>,
 }
 
@@ -111,9 +116,9 @@ impl HandlerLoader {
     }
 
     /// Loads these handlers concurrently. If a component can't be used, its handler keeps the
-    /// earlier version or has none yet. If a secret can't be read, its handler waits for it. Fails
-    /// if the configuration of any handler is wrong, or would stop a handler that works, and names
-    /// all of them.
+    /// earlier version or has no version yet. If a secret can't be read, its handler waits for the
+    /// secret. Fails if the configuration of any handler is wrong, or would stop a handler that
+    /// works. The error names all such handlers.
     pub(crate) async fn load(
         &self,
         config: &Config,
@@ -209,8 +214,9 @@ impl HandlerLoader {
         self.folders.lock().entry(handler.to_owned()).or_insert_with(new).clone()
     }
 
-    /// Deletes this host's copies of the components of tenants that it doesn't have. Otherwise a
-    /// later tenant with the same name could fall back to one.
+    /// Deletes this host's copies of the components of all tenants that aren't in `config`.
+    /// Otherwise a later tenant with the same name could fall back to a component of the removed
+    /// tenant.
     pub(crate) async fn forget_other_tenants(&self, config: &Config) {
         let (state, tenants) = (self.state.clone(), Vec::from_iter(config.tenants.keys().cloned()));
         let _ = run_blocking(move || folder::retain_tenants(&state, &tenants)).await;

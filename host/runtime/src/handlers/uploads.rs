@@ -1,5 +1,6 @@
-//! Makes a handler run the version and the canary that its history names. If the store fails, the
-//! handler keeps what it runs.
+//! Makes a handler run the version and the canary that its history in the store names. Each
+//! deployment or rollback adds a numbered *entry* to the history. If the store fails, the handler
+//! keeps the code that it runs.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -20,20 +21,23 @@ use super::folder::{Component, Folder};
 /// After this many attempts, the host reports the rollout as failed, but keeps trying.
 const ATTEMPTS_UNTIL_FAILED: u32 = 3;
 
-/// For example, after a backup was restored.
+/// The problem that the status shows if this host has run a version, but the history names none.
+/// That can happen after the store was restored from a backup.
 const LOST_HISTORY: &str =
     "the store has lost the deployed version, so new hosts can't get it; deploy it again";
 
-/// The code that a handler should run. It outlasts a reload, and a change of a setting.
+/// The code that a handler should run. A reload or a changed setting keeps this value, so neither
+/// resets the canary's counts.
 struct Wanted {
     desired: DesiredState,
     /// Keeps the file of an upload until it is loaded.
     active: Option<Component>,
     /// Keeps the canary's file.
     canary: Option<Component>,
-    /// The results of the canary. Every new entry in the history ends a canary.
+    /// The results of the canary. A new entry in the history always ends the running canary, so the
+    /// results never need to carry over to the next `Wanted`.
     recorder: Arc<CanaryRecorder>,
-    /// When this host read the entry, and so began to count.
+    /// When this host read the history's entry, and so began to count the canary's results.
     since: Instant,
 }
 
@@ -56,13 +60,15 @@ pub(crate) struct UploadFollower {
     folder: Arc<Folder>,
     /// `None` while neither the store nor the disk has named a version.
     wanted: watch::Sender<Option<Arc<Wanted>>>,
-    /// The number of the last entry that this host has finished. 0 stands for none.
+    /// The number of the last entry whose version and canary this host has started. 0 stands for
+    /// none.
     finished: AtomicU64,
-    /// The number of the last entry that this host couldn't follow. 0 stands for none.
+    /// The number of the last entry whose version or canary this host couldn't start. 0 stands for
+    /// none.
     failed: AtomicU64,
 }
 
-// What the rest of the host asks.
+// The methods that the rest of the host calls.
 impl UploadFollower {
     pub(super) fn new(activator: Arc<Activator>, folder: Arc<Folder>, old: Option<&Self>) -> Self {
         let wanted = watch::Sender::new(old.and_then(Self::wanted));
@@ -80,7 +86,8 @@ impl UploadFollower {
 
     /// Takes the wanted code from this host's copy of the history.
     pub(super) fn update(&self) {
-        // The copy is read under the channel's lock, so that an older state can't replace a newer one.
+        // The copy is read under the channel's lock, so that an older state can't replace a newer
+        // one.
         self.wanted.send_if_modified(|wanted| {
             let Some(desired) = self.read_desired() else { return false };
             let is_new = wanted.as_ref().is_none_or(|wanted| !wanted.has_code_of(&desired));
@@ -91,7 +98,8 @@ impl UploadFollower {
         });
     }
 
-    /// Until the store answers, the handler runs the version on the disk.
+    /// The code that the handler should run. Until the store has answered, that is the version that
+    /// ran last on this host, whose file is on the disk.
     fn read_desired(&self) -> Option<DesiredState> {
         let error = match self.activator.data().desired {
             Ok(desired) => return Some(desired.state.clone()),
@@ -111,7 +119,8 @@ impl UploadFollower {
         self.wanted().is_some_and(|wanted| wanted.active.is_none())
     }
 
-    /// How long this host has known an entry. Zero unless it is the latest one that it knows.
+    /// How long ago this host read the history's entry with this number. Zero unless that entry is
+    /// the latest one that this host knows.
     pub(crate) fn known_for(&self, number: u64) -> Duration {
         let wanted = self.wanted().filter(|wanted| wanted.desired.number == number);
         wanted.map(|wanted| wanted.since.elapsed()).unwrap_or_default()
@@ -128,7 +137,8 @@ impl UploadFollower {
         })
     }
 
-    /// Adds how far this host has followed the history.
+    /// Adds to the report which entries of the history this host has applied or failed to apply,
+    /// and the state of the canary.
     pub(crate) fn add_to_report(&self, report: &mut HandlerReport) {
         let failed = self.failed.load(Ordering::Relaxed);
         report.failed_change = (failed > 0).then_some(failed);
@@ -147,8 +157,9 @@ struct Task {
 }
 
 impl UploadFollower {
-    /// Never returns. A newer entry cancels the work for an older one. Drops `first_attempt` when
-    /// that has ended.
+    /// Never returns. A newer entry in the history cancels the work for an older entry. Drops
+    /// `first_attempt` when the first load has succeeded or failed, which wakes the start or the
+    /// reload that waits for it.
     pub(super) async fn run(self: Arc<Self>, first_attempt: oneshot::Sender<()>) -> Option<()> {
         let mut changes = self.wanted.subscribe();
         let mut task = Task { follower: self, running: None, first_attempt: Some(first_attempt) };
@@ -171,7 +182,7 @@ impl UploadFollower {
 }
 
 impl Task {
-    /// Returns when the version and the canary run, or if they never will.
+    /// Returns when the wanted version and canary run, or when another attempt can't help.
     async fn follow(&mut self, wanted: &Wanted) {
         let follower = self.follower.clone();
         let UploadFollower { activator, folder, finished, failed, .. } = &*follower;
@@ -198,7 +209,7 @@ impl Task {
             };
 
             if matches!(error, ComponentError::MissingGrants(_)) {
-                // The status already shows the problem of the grants.
+                // The sandbox already shows missing grants in the handler's status.
                 handler.set_problem(None);
             } else {
                 handler.set_problem(Some(format!("{subject} {error}")));
@@ -229,7 +240,9 @@ impl Task {
                 self.keep_file(component).await;
                 Ok(())
             }
-            // A service may be away briefly, and the earlier version may have been rolled back.
+            // Don't fall back to the earlier version after these errors. They may only mean that a
+            // service is briefly unavailable, and the earlier version may be a bad one that was
+            // rolled back.
             Err(error @ (ComponentError::NotStarted(_) | ComponentError::MissingGrants(_))) => {
                 Err(error)
             }
@@ -240,8 +253,10 @@ impl Task {
         }
     }
 
-    /// After a restart, runs the version that this host would have kept without the restart. If the
-    /// history no longer has that version, it may belong to a tenant that was erased meanwhile.
+    /// If the wanted version can't be loaded after a restart, runs the version that ran last on
+    /// this host. Without the restart, the host would have kept that version too. Does nothing if
+    /// the history no longer has that version, because it may belong to a tenant that was erased
+    /// meanwhile.
     async fn fall_back_from(&mut self, failed: &Digest) {
         let UploadFollower { activator, folder, .. } = &*self.follower;
         if !activator.has_earlier_code()
@@ -263,7 +278,8 @@ impl Task {
         }
     }
 
-    /// Also removes the previous version's file.
+    /// Keeps the file of the running version, also for the host's next start. Removes the previous
+    /// version's file.
     async fn keep_file(&mut self, component: Component) {
         if let Err(error) = component.record_as_last_run().await {
             let handler = self.follower.activator.loaded.name();

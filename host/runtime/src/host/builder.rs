@@ -81,8 +81,9 @@ impl Host {
 }
 
 impl Builder {
-    /// Uses this store instead of the files in `host.state`. For `host.store`, pass the result of
-    /// `pumphouse_postgres::open`. The first start moves the contents of those files into it.
+    /// Uses this store instead of the files in `host.state`. If the configuration has `host.store`,
+    /// pass the result of `pumphouse_postgres::open`. The first start with such a shared store
+    /// moves the data from the files in `host.state` into the store.
     pub fn store(mut self, store: Store) -> Self {
         self.store = Some(store);
         self
@@ -102,9 +103,9 @@ impl Builder {
         self
     }
 
-    /// Names the file that the program passes to [`Host::reload`] whenever it changes. If a handler's
-    /// component is replaced together with that file, the new code then waits for the reload, and
-    /// never runs with the old settings.
+    /// Names the configuration file that the program passes to [`Host::reload`] whenever the file
+    /// changes. If a handler's component and the configuration file are replaced together, the new
+    /// code then waits for the reload, and never runs with the old settings.
     pub fn config_file(mut self, path: &Path) -> Self {
         self.config_file = Some(ConfigFile::new(path));
         self
@@ -116,9 +117,9 @@ impl Builder {
         self
     }
 
-    /// Compiles components and runs each tenant's handlers in confined processes of this program.
-    /// Without it, both happen in this process, and the host starts only with
-    /// `host.isolation = "none"`.
+    /// Compiles components and runs each tenant's handlers in confined processes that run the
+    /// program `worker`. Without a worker program, the host compiles and runs handlers in its own
+    /// process, and it starts only with `host.isolation = "none"`.
     pub fn worker_program(mut self, worker: WorkerProgram) -> Self {
         self.worker_program = Some(worker);
         self
@@ -138,16 +139,18 @@ impl Builder {
         self
     }
 
-    /// Opens the databases in `grants.database` with this, such as the result of
-    /// `pumphouse_sql::databases`. Without it, the subscriptions of those handlers wait, and
-    /// nothing keeps `grants.tcp` away from the server of `host.store`.
+    /// Uses `databases`, such as the result of `pumphouse_sql::databases`, to open the databases in
+    /// `grants.database`. By default, the host can't open any, so the subscriptions of handlers
+    /// with a database wait. The host then also doesn't know the server of `host.store`, and can't
+    /// stop a handler from connecting to that server through `grants.tcp`.
     pub fn databases(mut self, databases: Arc<dyn Databases>) -> Self {
         self.databases = Some(databases);
         self
     }
 
-    /// Serves the admin API on this listener, which must be bound to `host.admin.listen`. With a
-    /// duplicate of one socket, a host can replace another without a gap.
+    /// Serves the admin API on this listener, which must be bound to `host.admin.listen`. If the
+    /// old and the new host each get a duplicate of the same socket, the port stays open while one
+    /// host replaces the other.
     pub fn admin_listener(mut self, listener: TcpListener) -> Self {
         self.admin_listener = Some(listener);
         self
@@ -186,10 +189,12 @@ impl Builder {
     pub async fn start(self) -> Result<Host> {
         let config = self.config;
         let lock = StateLock::acquire(&config.host.state).await?;
-        // Each later step writes to the folder, so check all of its databases first.
+        // The later steps write to the state folder. So check all of its databases first, and
+        // change none of them if a newer version of Pumphouse wrote one.
         refuse_newer_state(&config.host.state)?;
 
-        // Bind before any message is received, so that a port in use costs no deliveries.
+        // Bind the ports before any message is received. Otherwise a port that is in use would fail
+        // the start after the broker has already counted deliveries.
         let listeners = Listeners::bind(&config.host, self.admin_listener).await?;
 
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
@@ -220,7 +225,8 @@ impl Builder {
             let loaded = load_handlers(&loader, &config, self.handlers).await?;
             Ok::<_, Error>((sandbox, loader, loaded))
         };
-        // Opening a source receives nothing yet, so it needn't wait for the handlers.
+        // Opening a source receives no messages yet, so the sources are opened while the handlers
+        // are loaded.
         let subscriptions = Vec::from_iter(config.subscriptions.iter().map(|it| it.name.clone()));
         let opening = async { Ok(open_all(&subscriptions, &config, &connections).await) };
         let ((sandbox, loader, loaded), attempts) = try_join(loading, opening).await?;
@@ -311,7 +317,8 @@ pub fn refuse_newer_state(state: &Path) -> Result<()> {
     EmbeddedBroker::refuse_newer(state).map_err(|it| Error::IncompatibleState(it.message))
 }
 
-/// Opens the store even if no subscription needs it yet, because a reload may change that.
+/// Opens the store even if no subscription needs it yet, because a reload may add a subscription
+/// that does.
 async fn open_store(config: &Config, given: Option<Store>) -> Result<Store> {
     let directory = &config.host.state;
     match given {

@@ -32,9 +32,12 @@ use crate::timeline;
 
 /// How often to check that the state directory is still in place.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a stopping host waits for the admin API, the last log lines and the last minute.
+/// How long a stopping host waits for its background tasks: the admin API, and the writes of the
+/// last log lines and of the timeline's last minute. The wait for the workers to end has the same
+/// limit.
 const TASK_TIMEOUT: Duration = Duration::from_secs(2);
-/// When a stopping host first logs what it waits for, and how often it repeats that.
+/// How long a step of the shutdown may take before the host logs what it waits for, and how often
+/// the host repeats that log line.
 const FIRST_PROGRESS_LOG_DELAY: Duration = Duration::from_secs(1);
 const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -53,7 +56,7 @@ pub struct Host {
     tasks: TaskTracker,
     /// Cancelled by [`Self::abort`].
     aborted: CancellationToken,
-    /// Cancelled after the last message. It ends `tasks`.
+    /// Cancelled after the last message is settled. That ends the `tasks` that are still running.
     stopped: CancellationToken,
 }
 
@@ -85,7 +88,8 @@ impl Host {
         tasks.spawn(until(&stopped, handlers::follow_store(services.clone())));
         tasks.spawn(until(&stopped, judge::judge_canaries(services.clone())));
 
-        // The tasks above go on until the last message is settled. These end when the stop begins.
+        // The tasks above run until the last message is settled. The tasks below end as soon as the
+        // host begins to stop.
         let closing = &registry.closing;
         tasks.spawn(until(closing, handlers::follow_files(registry.clone())));
         tasks.spawn(until(closing, concurrency::watch(registry.clone())));
@@ -128,8 +132,8 @@ impl Host {
     }
 
     /// Applies the configuration in a file. Unchanged subscriptions keep running, and changed ones
-    /// finish their calls in the background. If you cancel the future, stop the host: the tenants
-    /// may already have their new limits.
+    /// finish their calls in the background. If you cancel the future, stop the host, because the
+    /// reload may be half done: the tenants may already have their new limits.
     ///
     /// # Errors
     ///
@@ -174,8 +178,9 @@ impl Host {
         tracing::error!("state folder removed or replaced: stopping");
     }
 
-    /// Stops receiving, waits up to `host.shutdown_timeout` for running calls, jobs and last calls,
-    /// and closes the connections. The result says whether all messages were settled.
+    /// Stops receiving, and waits up to `host.shutdown_timeout` for running calls, for dead-letter
+    /// jobs, and for the last call in which each instance finishes its background work. Then closes
+    /// the connections. The result says whether all messages were settled.
     pub async fn stop(&self) -> Stopped {
         self.services.registry.closing.cancel();
         let _changing = self.changing.lock().await;
@@ -188,7 +193,8 @@ impl Host {
         Stopped { clean: is_settled && self.lock.is_held() }
     }
 
-    /// Gives the handlers' instances their last calls.
+    /// Gives the handlers' instances their *last calls*, in which they finish background work such
+    /// as timers and tasks. Cancels the last calls at the deadline, or if the host is aborted.
     async fn finish_background_work(&self, deadline: Instant) {
         let last_calls = timeout_at(deadline, self.services.sandbox.finish_background_work());
         let last_calls = self.aborted.run_until_cancelled(last_calls);

@@ -36,8 +36,8 @@ async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
     let loaded = loaded.map_err(Error::Config)?;
     log_warnings(&loaded);
 
-    // The file may be empty by mistake or still being written. That must not stop all
-    // subscriptions.
+    // The file may be empty by mistake, or because it is still being written. Applying it would
+    // stop all subscriptions.
     if loaded.config.subscriptions.is_empty() && !old.config.subscriptions.is_empty() {
         return Err(Error::NoSubscriptions);
     }
@@ -48,8 +48,9 @@ async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
         return Ok(());
     }
 
-    // The pools keep their size until a restart. The tenants' default limit and the status must
-    // match them.
+    // The sandbox's pools of instances keep their size until a restart. So keep the old
+    // `max_instances`: the tenants' default limit and the status are derived from it, and must
+    // match the real pools.
     let mut config = loaded.config;
     config.host.max_instances = old.config.host.max_instances;
 
@@ -72,17 +73,21 @@ async fn load_and_apply(path: &Path, services: &Services) -> Result<()> {
     Ok(())
 }
 
-/// Logs the warnings of a configuration. Call it before the start; a reload calls it itself.
+/// Logs the warnings of a configuration. Call this function before you start a host. A reload calls
+/// it automatically.
 pub fn log_warnings(loaded: &Loaded) {
-    // F-3 is logged when a subscription opens, because its broker may know more than the file.
+    // The warning that `max_deliveries` has no effect (F-3) is logged later, when the subscription
+    // starts. By then the broker has reported whether it counts deliveries, which the file alone
+    // may not show.
     let logged_later = Code::Rule(Rule::F3);
     for warning in loaded.warnings.iter().filter(|warning| warning.code != logged_later) {
         tracing::warn!(finding = %warning, "configuration warning");
     }
 }
 
-/// Does everything that can fail before the old configuration is touched. Opens sources and
-/// destinations first, and loads handlers last, because that replaces their old versions.
+/// Does all steps of a reload that can fail, while the old configuration is still active. Opens
+/// sources and destinations first. Loads the handlers last, because each loaded handler replaces
+/// the old one in the sandbox's list.
 async fn prepare(
     config: Config,
     changes: &Changes,
@@ -95,7 +100,9 @@ async fn prepare(
     let unreadable_urls = databases::unreadable_urls(&config).await?;
     protect_working_subscriptions(&attempts, &unreadable_urls, registry)?;
     if config.tenants.keys().any(|name| !old.config.tenants.contains_key(name)) {
-        // Another host may just have erased an earlier tenant with the same name.
+        // The reload adds a tenant. Another host may just have erased an earlier tenant with the
+        // same name, so refresh this host's copy of the tenants' data. Otherwise the new tenant
+        // could get the old tenant's code and secrets.
         let _ = timeout(STORE_TIMEOUT, tenant_data.refresh()).await;
     }
     // Loading depends on the tenants' limits, so apply them first. Restore the old ones if loading
@@ -151,7 +158,8 @@ fn to_start(delta: &Delta) -> Vec<String> {
     delta.started.iter().chain(&delta.restarted).cloned().collect()
 }
 
-/// Waits for nothing: the replaced subscriptions finish their calls in the background.
+/// Makes the new configuration active. Doesn't wait: the replaced subscriptions finish their calls
+/// in the background.
 fn apply(
     changes: &Changes,
     services: &Services,
@@ -174,7 +182,9 @@ fn apply(
     log_changes(changes);
 }
 
-/// A handler's old instances still have its old grants, so they must not run again if it has lost one.
+/// An instance normally gets a last call before it ends, to finish its background work. That call
+/// runs with the handler's old grants. So if the reload removes a handler, or takes away a grant
+/// other than a setting, the old instances get no last calls.
 fn cancel_revoked_last_calls(handlers: &Delta, old: &ActiveConfig, new: &Config) {
     for name in handlers.restarted.iter().chain(&handlers.stopped) {
         let Some(before) = old.config.handlers.get(name) else { continue };

@@ -1,4 +1,5 @@
-//! Writes a change of a handler's code or settings to the store, from where every host takes it.
+//! Writes a change of a handler's code or settings to the store. Every host reads the change from
+//! there.
 
 use pumphouse_admin::{Author, DeploymentError};
 use pumphouse_config::Config;
@@ -6,8 +7,9 @@ use pumphouse_store::versions::{ChangeError, ChangeRequest, HandlerChange, Histo
 
 use super::Services;
 
-/// Changes a history if it still has this revision, and returns the new one. This host applies
-/// the change immediately, and the others within a second.
+/// Changes a handler's history (its list of deployments, and its settings) if the store still has
+/// this `revision` of it. Returns the new history. This host applies the change immediately, and
+/// the other hosts within a second.
 pub(crate) async fn store_change(
     services: &Services,
     handler: &str,
@@ -23,20 +25,22 @@ pub(crate) async fn store_change(
         log_version_change(handler, entry, author);
     }
 
-    // After a failure, the next poll applies it.
+    // If this refresh fails, the next poll of the store applies the change.
     let _ = services.tenant_data.refresh().await;
     services.update_handlers();
     Ok(history)
 }
 
-/// A canary must not be able to do lasting harm.
+/// Refuses a canary whose failure could do harm that a rollback doesn't undo.
 pub(crate) fn check_canary_is_safe(config: &Config, name: &str) -> Result<(), DeploymentError> {
     let Some(handler) = config.handlers.get(name) else { return Ok(()) };
     if handler.has_manual_transactions() {
         return Err(DeploymentError::CanaryWithManualTransactions);
     }
 
-    // It gives up on a new destination after its commit. Only a mark keeps its messages then.
+    // A handler's outgoing messages are published after its transaction is committed. If a new
+    // destination keeps failing, a canary gives up on publishing. Its outgoing messages then
+    // survive only in the mark, and a subscription writes marks only if it has `deduplicate`.
     if handler.grants.database.is_none() || handler.grants.publish.is_empty() {
         return Ok(());
     }

@@ -15,14 +15,16 @@ use tokio_util::sync::CancellationToken;
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Readers can't make the host write more often than this.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
-/// After this time, a reader gets the lines that the store already has.
+/// How long a reader waits for the write. After this time, the reader gets only the lines that the
+/// store already has.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Lets readers ask for an early write.
 #[derive(Default)]
 pub(crate) struct LogFlush {
     requested: Notify,
-    /// Cancelled after the next write. A write that has already begun may lack a reader's lines.
+    /// Cancelled when the next write has ended. Readers wait for the next write and not for a
+    /// running one, because a write that has already begun may lack the latest lines.
     next_write: Mutex<CancellationToken>,
 }
 
@@ -33,7 +35,8 @@ impl LogFlush {
         let _ = timeout(FLUSH_TIMEOUT, written.cancelled()).await;
     }
 
-    /// Returns the token that the readers of this write wait for.
+    /// Waits until the next write is due. Returns the token that readers wait for. The caller must
+    /// cancel the token after the write.
     pub(crate) async fn wait_until_due(&self) -> CancellationToken {
         sleep(MIN_INTERVAL).await;
         let _ = timeout(INTERVAL.saturating_sub(MIN_INTERVAL), self.requested.notified()).await;
@@ -41,7 +44,8 @@ impl LogFlush {
     }
 }
 
-/// The store's lines, including all that this host had buffered before a reader's first request.
+/// The log lines in the store. A reader's first request makes this host write its buffered lines,
+/// so that the answer includes them.
 pub(crate) struct FlushedLogs {
     pub(crate) stored: Arc<dyn Logs>,
     pub(crate) flush: Arc<LogFlush>,
@@ -54,7 +58,8 @@ impl Logs for FlushedLogs {
 
     fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>> {
         Box::pin(async move {
-            // A reader with a cursor will ask again.
+            // Only a first request needs an early write. A reader with a cursor is polling, so a
+            // later request gets the buffered lines.
             if after == 0 {
                 self.flush.request().await;
             }

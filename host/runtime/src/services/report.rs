@@ -58,7 +58,8 @@ async fn collect(services: &Services, is_local: bool) -> Reports {
     reports
 }
 
-/// The machine's name. The admin port distinguishes hosts on one machine.
+/// The machine's name, followed by the admin port if there is one. The port tells several hosts on
+/// one machine apart.
 pub(crate) fn host_name(admin: Option<SocketAddr>) -> Arc<str> {
     let machine = std::fs::read_to_string("/proc/sys/kernel/hostname")
         .or_else(|_| std::env::var("HOSTNAME"))

@@ -1,5 +1,6 @@
-//! What the host knew when it last ran. With it, a host can start while the store is unavailable,
-//! and can tell a store that has lost data from a new one.
+//! A file with what the host knew about the store when it last ran. With this file, a host can
+//! start while the store is unavailable. The host can also notice that the store has lost data, and
+//! doesn't mistake it for a new store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -13,7 +14,8 @@ use serde::{Deserialize, Serialize};
 
 pub(super) const LAST_KNOWN_FILE: &str = "last-known.json";
 
-/// A field that is `None` is unknown. What depends on it then waits for the store.
+/// The content of the file. A field that is `None` is unknown, so the subscriptions or handlers
+/// that depend on the field wait until the store answers.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct LastKnown {
@@ -21,13 +23,15 @@ pub(crate) struct LastKnown {
     pub(crate) living_hosts: u32,
     /// The pauses in a shared store, by subscription.
     pub(crate) pauses: Option<BTreeMap<String, StoredPause>>,
-    /// The tenants that this host has run. A tenant stays until the host has handled its removal.
+    /// The tenants that this host has run. A tenant that has left the configuration stays in this
+    /// set until `tasks/removal.rs` has handled its removal.
     pub(crate) own_tenants: BTreeSet<String>,
     /// The suspensions and resets, by tenant.
     pub(crate) tenant_records: BTreeMap<String, TenantRecord>,
-    /// These handlers must not run without their tenants' secrets. The values never reach this file.
+    /// The handlers whose tenants have set secrets. These handlers must not run until the store has
+    /// delivered the secrets. This file has only the handlers' names, never the secrets.
     pub(crate) handlers_with_secrets: Option<BTreeSet<String>>,
-    /// The same for settings.
+    /// The handlers whose tenants have set settings. These handlers wait for the store too.
     pub(crate) handlers_with_settings: Option<BTreeSet<String>>,
 }
 
@@ -59,8 +63,8 @@ impl LastKnownFile {
 
     /// Writes the file if `change` changes anything.
     ///
-    /// If that fails, it removes the old file. The next start then waits for the store, instead of
-    /// missing a pause or a secret.
+    /// If the write fails, removes the old file, because it is outdated. The next start then waits
+    /// for the store, instead of missing a pause or a secret.
     pub(crate) fn update(&self, change: impl FnOnce(&mut LastKnown)) {
         let mut content = self.content.lock();
         let old = content.clone();

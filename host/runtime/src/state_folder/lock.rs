@@ -8,7 +8,8 @@ use std::time::Duration;
 use crate::error::{Error, Result};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
-/// A minute: twice the default shutdown timeout.
+/// Together the attempts take a minute. That is twice the default shutdown timeout, so a host that
+/// is stopping has time to release the lock.
 const MAX_ATTEMPTS: u32 = 240;
 
 /// A lock on the directory. The system releases it when the process ends, even after a crash.

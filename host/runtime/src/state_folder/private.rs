@@ -12,7 +12,7 @@ use super::token::{ADDRESS_FILE, TOKEN_FILE};
 
 /// All permissions of the group and of other users.
 const OTHERS: u32 = 0o077;
-/// Of those, the permissions to read and to search.
+/// Only the permissions of the group and of other users to read and to search.
 const OTHERS_READ: u32 = 0o055;
 
 /// The entries of the state directory that may have private data, except the cache.
@@ -40,11 +40,13 @@ const ENTRIES: [&str; 19] = [
 
 /// Makes the host's existing files private, and all files that this process creates from now on.
 ///
-/// The directory keeps its mode. It may belong to another user or hold other files.
+/// The state directory itself keeps its mode, because it may belong to another user or hold other
+/// files.
 pub fn make_private(state: &Path) {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 
-    // The sandbox must still see whether others could write to the cache.
+    // The cache keeps its write permissions. If other users could write to the cache, its compiled
+    // code can't be trusted, and the sandbox needs the permissions to notice that.
     let entries = ENTRIES.map(|name| (name, OTHERS)).into_iter().chain([("cache", OTHERS_READ)]);
     for (name, permissions) in entries {
         let path = state.join(name);

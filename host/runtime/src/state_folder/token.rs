@@ -1,8 +1,9 @@
 //! The admin token: how a host gets it, and how the commands of the same user find it.
 //!
-//! Without `host.admin.token`, a host generates a token at each start and writes it to its state
-//! directory, next to its address. It also creates a symlink to that directory in the user's home,
-//! so that a command can find the token from the port alone. See ADR 30.
+//! Without `host.admin.token`, a host generates a token at each start. It writes the token and the
+//! address of the admin API to its state directory. The host also creates a symlink to that
+//! directory in the user's home, so that a command can find the token from the port alone. See ADR
+//! 30.
 
 use std::fs;
 use std::io::{self, Write};
@@ -70,7 +71,8 @@ fn generate(state: &Path, address: SocketAddr) -> Result<Secret> {
 
     match written {
         Ok(()) => {}
-        // A host must start on a full disk, because handling messages frees space.
+        // Go on with the existing token file. A host must be able to start on a full disk, because
+        // handling messages frees space.
         Err(error) if file.exists() => {
             tracing::warn!(path = %file.display(), %error, "admin token not renewed");
         }
@@ -79,7 +81,8 @@ fn generate(state: &Path, address: SocketAddr) -> Result<Secret> {
     Ok(Secret::File(file))
 }
 
-/// Replaces a file with a private one. Readers see the old or the new line.
+/// Replaces a file with a new one that has this line, and that only its owner can read. Readers see
+/// either the old or the new line, never a part of one.
 fn write_atomically(path: &Path, line: &str) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let _ = fs::remove_file(&temporary);
@@ -89,7 +92,8 @@ fn write_atomically(path: &Path, line: &str) -> io::Result<()> {
     fs::rename(temporary, path)
 }
 
-/// Publishes each new value of the secret. Keeps the token while its file is missing or invalid.
+/// Reads the secret repeatedly, and sends each new value to `token`. While the secret's file is
+/// missing or invalid, the previous token stays valid.
 async fn poll_token(secret: Secret, token: watch::Sender<String>) {
     let mut has_warned = false;
     while !token.is_closed() {
@@ -114,8 +118,8 @@ async fn poll_token(secret: Secret, token: watch::Sender<String>) {
     }
 }
 
-/// Returns `None` if the user has no writable home directory. The commands then need the
-/// configuration file.
+/// Creates the symlink to the state directory. Returns `None` if the user has no writable home
+/// directory. The commands then need the configuration file to find the token.
 fn create_link(state: &Path, port: u16) -> Option<PathBuf> {
     let link = link_path(port)?;
     fs::create_dir_all(link.parent()?).ok()?;

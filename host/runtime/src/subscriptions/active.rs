@@ -31,8 +31,9 @@ pub(crate) struct ActiveConfig {
 }
 
 impl ActiveConfig {
-    /// Reuses the old concurrency limits and unchanged rate limiters, so that they also apply
-    /// during a reload.
+    /// Reuses the old configuration's concurrency limits, and its rate limiters whose rate is
+    /// unchanged. During a reload, old and new pumps run at the same time, and must count towards
+    /// the same limits.
     pub(crate) fn new(
         config: Config,
         connections: Connections,

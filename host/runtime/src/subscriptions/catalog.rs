@@ -104,8 +104,8 @@ impl Catalog for Registry {
     }
 }
 
-/// Whether only this subscription gets what the host publishes to its source, as far as the
-/// configuration shows.
+/// Whether a message that the host publishes to the subscription's source reaches only this
+/// subscription, as far as the configuration shows.
 pub(crate) fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing {
     let source = active.facts_of(&subscription.name).map(|facts| &facts.source);
     if active.facts.iter().filter(|other| Some(&other.source) == source).count() > 1 {

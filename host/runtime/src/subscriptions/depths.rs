@@ -1,5 +1,5 @@
-//! Measures how many messages are in sources, rejection destinations (S-7) and queues that nobody
-//! reads.
+//! Measures the *depth* (the number of messages) of sources, of destinations for rejected messages
+//! (S-7), and of queues that no subscription reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ use crate::connections::Endpoints;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 const INTERVAL: Duration = Duration::from_secs(15);
-/// Sources are measured less often, because no alert depends on them, and SQS charges for it.
+/// Sources are measured less often than destinations, because no alert depends on a source's depth,
+/// and SQS charges for each request.
 const SOURCE_INTERVAL: Duration = Duration::from_mins(1);
 /// Delays the first measurement, because starting many subscriptions already sends many requests.
 const FIRST_DELAY_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
@@ -63,8 +64,9 @@ pub(crate) fn spawn(
     }
 }
 
-/// `destination` is `None` for the queue of a native policy. If a request fails, the metric keeps
-/// the last depth instead of showing an empty destination.
+/// Keeps the metric with one destination's depth up to date. `destination` is `None` for the queue
+/// of the broker's own (native) dead-letter policy. If a request fails, the metric keeps the last
+/// depth instead of showing an empty destination.
 async fn watch(
     subscription: String,
     destination: Option<Destination>,
@@ -94,7 +96,9 @@ async fn watch(
                 }
             }
             (Ok(Ok(reported)), None) => {
-                // Only a scan adds what a broker has moved, so an empty index proves nothing.
+                // The broker moves messages to this queue without the host. They reach the store's
+                // index of dead letters only when a job scans the queue. So an empty index doesn't
+                // mean that the queue is empty.
                 let depth = complete(reported).await;
                 let depth = if depth.messages == Some(0) { reported } else { depth };
                 metrics.set_native_depth(&subscription, depth);
@@ -119,7 +123,8 @@ pub(crate) fn is_measured_by_request(source: &SourceConfig) -> bool {
 }
 
 /// Measures a source in the background, until its subscription stops. If a request fails, the depth
-/// is unknown. That isn't logged: the pump reports outages, and the permission is optional.
+/// is unknown. The failure isn't logged, because the pump already reports outages, and the
+/// permission to read the depth is optional.
 pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveConfig) {
     if !is_measured_by_request(&state.config.source) {
         return;
@@ -144,7 +149,8 @@ pub(crate) fn spawn_for_source(state: &Arc<SubscriptionState>, active: &ActiveCo
     }));
 }
 
-/// False if the broker doesn't report the source's depth, or doesn't answer.
+/// Whether messages wait in the source. False if the broker doesn't report the source's depth, or
+/// doesn't answer.
 pub(crate) async fn has_messages(source: &SourceConfig, active: &ActiveConfig) -> bool {
     if !source.endpoint.broker().reports_depth {
         return false;

@@ -1,4 +1,5 @@
-//! This host among the others that share its store. `tasks/cluster.rs` keeps it up to date.
+//! What this host knows about the other hosts that share its store. `tasks/cluster.rs` keeps that
+//! up to date.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,13 +17,16 @@ use tokio::time::{Instant, sleep};
 
 use crate::state_folder::last_known::LastKnownFile;
 
-/// Limits the writes of handlers that ask for holds all the time.
+/// The minimum time between two writes of holds. A *hold* is a handler's request that its
+/// subscription starts no calls for a while. A handler that asks for holds all the time must not
+/// flood the store with writes.
 const MIN_HOLD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a host knows about the other hosts, and what it still has to tell them.
 #[derive(Default)]
 pub(crate) struct Membership {
-    /// Includes this host. 0 if it is unknown, and for a single host.
+    /// The number of living hosts, including this one. 0 if the number is unknown, or if the store
+    /// isn't shared.
     living_hosts: Arc<AtomicU32>,
     /// `None` for a single host.
     last_known: Option<Arc<LastKnownFile>>,
@@ -37,7 +41,7 @@ pub(crate) struct Membership {
 /// How the exchanges with the store have gone.
 #[derive(Default)]
 struct Contact {
-    /// Why the last one failed.
+    /// Why the last exchange failed, if it did.
     error: Option<StoreError>,
     last_failure: Option<Instant>,
 }
@@ -80,8 +84,8 @@ impl Membership {
         })
     }
 
-    /// Whether the store has failed a moment ago. The other hosts then look dead until their next
-    /// heartbeat.
+    /// Whether the store has failed a moment ago. The other hosts may not have been able to send
+    /// heartbeats either, so they can look dead until their next heartbeat.
     pub(crate) fn had_outage(&self) -> bool {
         self.contact.lock().last_failure.is_some_and(|failure| failure.elapsed() < HOST_TIMEOUT)
     }
@@ -122,7 +126,8 @@ impl Membership {
 
     /// Writes new holds to the store, and never returns.
     ///
-    /// Drops a hold that can't be stored. The other hosts' handlers then ask for their own.
+    /// Drops a hold that can't be stored. The other hosts then keep calling the handler, until it
+    /// asks for a hold there too.
     pub(crate) async fn send_holds(&self, cluster: &dyn Cluster) {
         loop {
             self.has_new_holds.notified().await;

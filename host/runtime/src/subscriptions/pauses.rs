@@ -10,11 +10,13 @@ use pumphouse_store::pauses::PauseState;
 use crate::error::{Error, Result};
 use crate::state_folder::last_known::{LastKnownFile, StoredPause};
 
-/// A subscription is paused if the store, its configuration or `run --paused` says so. The last two
-/// are the operator's pauses, so they last until the operator pauses or resumes the subscription.
+/// A subscription is paused if the store, its configuration or `run --paused` says so. A pause from
+/// the configuration or the flag counts as the operator's, so a tenant can't end it. It applies
+/// until the operator pauses or resumes the subscription with a command.
 #[derive(Default)]
 pub(crate) struct KnownPauses {
-    /// What the store said last. `None` if it has never answered, and there is no copy.
+    /// The pauses in the store's last answer. `None` if the store has never answered, and the host
+    /// has no copy from its last run.
     stored: Option<BTreeMap<String, StoredPause>>,
     has_store_answered: bool,
     /// `None` unless the store is shared.
@@ -24,7 +26,8 @@ pub(crate) struct KnownPauses {
     paused_in_config: HashSet<String>,
     /// The subscriptions that the operator has paused or resumed while this host runs.
     changed_by_operator: HashSet<String>,
-    /// The changes while this host runs: who has paused a subscription, or `None` after a resume.
+    /// The pauses and resumes since this host started, which take precedence over `stored`. The
+    /// value is who has paused the subscription, or `None` after a resume.
     overrides: HashMap<String, Option<Actor>>,
     own_writes: u64,
     /// The subscriptions that were paused on this host while the store failed.
@@ -67,12 +70,14 @@ impl KnownPauses {
         self.overrides.get(subscription).copied().unwrap_or(stored)
     }
 
-    /// Whether this is a tenant, and the operator has paused the subscription.
+    /// Whether `by` may not pause or resume the subscription: a tenant can't change the operator's
+    /// pause.
     pub(crate) fn forbids(&self, subscription: &str, by: Actor) -> bool {
         by == Actor::Tenant && self.paused_by(subscription) == Some(Actor::Operator)
     }
 
-    /// Records a subscription's key `paused`. Setting it cancels an earlier resume.
+    /// Records the key `paused` of a subscription's configuration. If the key has just become true,
+    /// it overrides an earlier resume.
     pub(crate) fn set_in_config(&mut self, subscription: &str, is_paused: bool) {
         if !is_paused {
             self.paused_in_config.remove(subscription);
@@ -89,7 +94,7 @@ impl KnownPauses {
         self.overrides.insert(subscription.to_owned(), is_paused.then_some(by));
     }
 
-    /// Records that the store has a pause or a resume of this host.
+    /// Records that the store has confirmed a pause or a resume that this host wrote.
     pub(crate) fn record_own_write(&mut self, subscription: &str, written: StoredPause) {
         self.own_writes += 1;
         self.unsaved.remove(subscription);
@@ -101,7 +106,8 @@ impl KnownPauses {
     }
 
     /// Records that the store didn't confirm a change. A pause is written again later. A resume
-    /// lasts only until the store answers, because repeating it could undo a later pause.
+    /// isn't, because repeating it could undo a later pause. So an unconfirmed resume applies only
+    /// until the store's next answer.
     pub(crate) fn record_failed_write(&mut self, subscription: &str, is_paused: bool, by: Actor) {
         if is_paused {
             self.unsaved.insert(subscription.to_owned(), by);
@@ -119,12 +125,14 @@ impl KnownPauses {
         self.unsaved.clone().into_iter().collect()
     }
 
-    /// Forgets a tenant's pause, because the operator's has replaced it.
+    /// Forgets a tenant's pause that the store doesn't have yet, because the operator's pause has
+    /// replaced it.
     pub(crate) fn forget_unsaved_of_tenant(&mut self, subscription: &str) {
         self.unsaved.retain(|name, by| name != subscription || *by == Actor::Operator);
     }
 
-    /// If this number changes while the store is read, the answer may be outdated.
+    /// How many pauses and resumes this host has written to the store. If this number changes while
+    /// the store is read, the store's answer may be outdated.
     pub(crate) fn own_writes(&self) -> u64 {
         self.own_writes
     }
@@ -134,7 +142,8 @@ impl KnownPauses {
         let is_first = !std::mem::replace(&mut self.has_store_answered, true);
         let mut changed = Vec::new();
 
-        // A row without a revision has only a hold.
+        // Skip the rows of subscriptions that were never paused or resumed. Such a row has no
+        // revision, and exists only to record a hold.
         for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
             let PauseState { subscription, is_paused, by, revision, .. } = pause;
             let new = StoredPause { is_paused: *is_paused, by: *by, revision: *revision };
@@ -147,7 +156,9 @@ impl KnownPauses {
                 continue;
             }
 
-            // What the first answer says happened before the start, so it overrides nothing.
+            // The store's first answer describes pauses and resumes from before this host started.
+            // So it doesn't override `run --paused`, the configuration, or a command that this host
+            // has got since.
             if !is_first {
                 self.set_locally(subscription, *is_paused, *by);
                 if let Some(&by) = self.unsaved.get(subscription)

@@ -29,7 +29,8 @@ pub(crate) type CollectCounts = Arc<dyn Fn(&SubscriptionState) + Send + Sync>;
 /// The subscriptions by name, and the active configuration.
 pub(crate) struct Registry {
     subscriptions: Mutex<BTreeMap<String, Arc<SubscriptionState>>>,
-    /// Subscriptions that a reload has replaced or removed, until they have settled their messages.
+    /// The subscriptions that a reload has replaced or removed. Each stays in this list until it
+    /// has settled its messages.
     retired: Arc<Mutex<Vec<Arc<SubscriptionState>>>>,
     active: Mutex<Arc<ActiveConfig>>,
     /// The digest of the last file that was accepted, even if it changed nothing.
@@ -38,7 +39,8 @@ pub(crate) struct Registry {
     reload_error: Mutex<Option<String>>,
     stored_pauses: Arc<dyn Pauses>,
     pauses: Mutex<KnownPauses>,
-    /// When the holds in the store end, for subscriptions that start later.
+    /// When each hold in the store ends, by subscription. During a hold, a subscription starts no
+    /// calls. The times are kept here so that a subscription that starts later gets its hold too.
     holds: Mutex<BTreeMap<String, Instant>>,
     collect_counts: CollectCounts,
     /// `host.shutdown_timeout` at the start. A reload doesn't change it.
@@ -86,7 +88,8 @@ impl Registry {
         *self.config_digest.lock() = digest;
     }
 
-    /// Adds a subscription that has no pump yet, and retires the one with its name.
+    /// Adds a subscription that has no pump yet. If a subscription with the same name exists,
+    /// retires it.
     pub(crate) fn insert(&self, subscription: &Subscription) -> Arc<SubscriptionState> {
         let Subscription { name, paused, .. } = subscription;
         let mut pauses = self.pauses.lock();
@@ -96,7 +99,8 @@ impl Registry {
 
         let old = subscriptions.remove(name);
         if let Some(old) = &old {
-            // A retired pump would still call the handler for the messages that it has received.
+            // Pause the old subscription too. Otherwise its retired pump would still call the
+            // handler for the messages that it has already received.
             if is_paused {
                 old.set_paused(true);
             }
@@ -114,7 +118,8 @@ impl Registry {
     pub(crate) fn remove(&self, name: &str) {
         let mut subscriptions = self.subscriptions.lock();
         if let Some(old) = subscriptions.remove(name) {
-            // The drain wins over `retire`: waiting messages are released, not handled.
+            // `retire` alone would still handle the messages that wait for a call. Draining first
+            // releases them instead.
             old.drain();
             self.retire(&old);
         }
@@ -122,7 +127,8 @@ impl Registry {
 
     /// Lets a subscription finish its messages in the background, however long that takes.
     fn retire(&self, subscription: &Arc<SubscriptionState>) {
-        // Collect now: the replacement shares the counters, but may belong to another tenant.
+        // Collect the counts now. The replacement uses the same counters, but may belong to another
+        // tenant, whose charts would then show these outcomes.
         (self.collect_counts)(subscription);
         subscription.retire();
         self.retired.lock().push(subscription.clone());
@@ -181,7 +187,8 @@ impl Registry {
         let stored = self.stored_pauses.list().await?;
         self.apply_pauses(&stored, own_writes);
 
-        // Otherwise, new hosts would run these subscriptions.
+        // Write back the pauses that the store has lost. Otherwise a new host wouldn't know about
+        // them, and would run these subscriptions.
         let lost = self.pauses.lock().lost(&stored);
         for (subscription, pause) in lost {
             if cluster.restore_pause(&subscription, pause.revision, pause.by).await? {
@@ -191,7 +198,9 @@ impl Registry {
         Ok(())
     }
 
-    /// Ignores the store's answer if this host has changed a pause since it counted `own_writes`.
+    /// Applies the pauses and holds that the store has answered with. `own_writes` is the number of
+    /// pauses and resumes that this host had written before it asked. If the host has written
+    /// another one since, the answer may be outdated, and is ignored.
     fn apply_pauses(&self, stored: &[PauseState], own_writes: u64) {
         let mut pauses = self.pauses.lock();
         if pauses.own_writes() != own_writes {
@@ -301,8 +310,9 @@ impl Subscriptions for Registry {
                     pauses.forget_unsaved_of_tenant(name);
                     return Ok(false);
                 }
-                // Don't wait for the store, because it may be slow or away. A tenant's resume must
-                // wait, because the operator may just have paused on another host.
+                // Apply the change on this host without waiting for the store, which may be slow or
+                // unavailable. Only a tenant's resume must wait for the store, because the operator
+                // may just have paused the subscription on another host.
                 if is_paused || by == Actor::Operator {
                     pauses.set_locally(name, is_paused, by);
                     self.set_paused_here(name, is_paused);
@@ -311,7 +321,8 @@ impl Subscriptions for Registry {
 
             let written = self.stored_pauses.set(name, is_paused, by).await;
             let mut pauses = self.pauses.lock();
-            // In both cases, a later command may have replaced this one.
+            // While the write ran, a later command may have replaced this one. So both checks below
+            // look at the current state.
             if pauses.forbids(name, by) {
                 return Ok(false);
             }
@@ -320,7 +331,8 @@ impl Subscriptions for Registry {
             }
             let Some(revision) = written? else { return Ok(false) };
 
-            // An older pause, resume or hold from the store may have been applied meanwhile.
+            // While the write ran, this host may have applied an older pause, resume or hold from
+            // the store. This command is newer, so it overrides them.
             if pauses.is_paused(name) != is_paused {
                 self.set_paused_here(name, is_paused);
             } else if !is_paused && let Some(pump) = self.get(name).and_then(|state| state.pump()) {

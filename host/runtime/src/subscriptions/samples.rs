@@ -1,10 +1,10 @@
-//! Remembers how often a subscription's `concurrency` was the bottleneck. `tasks/concurrency.rs` takes
-//! the samples.
+//! Remembers how often a subscription's `concurrency` was the bottleneck. `tasks/concurrency.rs`
+//! takes the samples.
 
 use std::sync::atomic::{AtomicU8, Ordering::Relaxed};
 
-/// The hint appears if this many of the last eight samples were limited. So a short burst of messages
-/// causes none.
+/// The status suggests a higher `concurrency` if that limit was the bottleneck in at least this
+/// many of the last eight samples. So a short burst of messages doesn't cause the hint.
 const MIN_LIMITED_SAMPLES: u32 = 5;
 
 /// The last eight samples of a subscription. A bit is set if its `concurrency` was the bottleneck.

@@ -36,20 +36,23 @@ use crate::connections::{Endpoints, GrantedSinks, SharedSinks};
 /// Delay between attempts to open a subscription that can't be opened yet.
 const OPEN_BACKOFF: Backoff =
     Backoff { base: Duration::from_secs(1), max: Duration::from_secs(30), jitter: Jitter::Equal };
-/// How often to check whether the handlers and the pauses are available. It delays the first
-/// message after the first deployment.
+/// How often a waiting subscription checks whether its handlers can be called, and whether the host
+/// knows the pauses. After a handler's first deployment, the first message can wait this much
+/// longer.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often to check whether messages wait for a handler that isn't compiled yet.
 const DEPTH_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a start waits to learn which handlers have left states in the store.
+/// How long a starting subscription waits for the store to say which handlers have *states*. A
+/// state records how far one handler has got with a message that several handlers share.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum duration of one check of a handler's database.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Maximum time that a receive waits for messages. A stop waits for the last receive, and
-/// `docker stop` kills the host after ten seconds.
+/// Maximum time that a receive waits for messages. A stopping host waits for its last receive, so
+/// this must be shorter than the ten seconds after which `docker stop` kills the host.
 const RECEIVE_WAIT: Duration = Duration::from_secs(8);
-/// How much longer than its wait a receive may take. Shorter than every broker's own timeout, so
-/// that a request without an answer counts as a receive timeout.
+/// How much longer than its wait for messages a receive may take before the pump gives up on it.
+/// This is shorter than every broker's own timeout, so that a request without an answer counts as a
+/// receive timeout.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(5);
 
 /// Changes a subscription before its pump starts.
@@ -69,13 +72,14 @@ pub(crate) struct PumpFactory {
     pub(crate) customize: Option<Customize>,
     /// Locked while a message is handled that may have crashed the host before (C-17).
     pub(crate) suspect_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Subscriptions that have warned that their deliveries aren't counted (F-3).
+    /// The subscriptions for which the host has already warned that `max_deliveries` has no effect
+    /// (F-3).
     pub(crate) warned_uncounted: Mutex<BTreeSet<String>>,
 }
 
 impl PumpFactory {
-    /// Starts these subscriptions in the background. Each replaces the one with its name, and
-    /// retries until it succeeds or is stopped.
+    /// Starts these subscriptions in the background. Each replaces the subscription with the same
+    /// name, and keeps trying to start until it succeeds or is stopped.
     pub(crate) fn start_all(self: &Arc<Self>, attempts: Vec<OpenAttempt>) {
         for attempt in attempts {
             let starter = Starter {
@@ -150,7 +154,8 @@ impl Starter {
         }
     }
 
-    /// Doesn't connect. `None` if this program can't use databases.
+    /// Gets the pools of the handlers' databases, without connecting. `None` if a handler has a
+    /// database, but this program can't use databases.
     fn databases(&self) -> Option<Databases> {
         let mut databases = Databases::new();
         for name in self.state.config.handlers() {
@@ -161,7 +166,8 @@ impl Starter {
         Some(databases)
     }
 
-    /// A wrong URL or role must show before the first message arrives.
+    /// Waits until the handler's database can be used. So the status shows a wrong URL or role
+    /// before the first message is received.
     async fn wait_for_database(&self, handler: &str, database: &dyn Database) -> Option<()> {
         let needs_marks = self.state.config.deduplicate.is_some();
         let mut failures = 0;
@@ -188,8 +194,8 @@ impl Starter {
         }
     }
 
-    /// Receiving before each handler has its component, its secrets and its credentials would cost
-    /// the messages deliveries.
+    /// Waits until each handler has its component, its secrets and its credentials. A message that
+    /// is received earlier couldn't be handled, but the broker would still count the delivery.
     async fn wait_for_handlers(&self) -> Option<()> {
         loop {
             let (mut undeployed, mut problems) = (Vec::new(), Vec::new());
@@ -220,8 +226,9 @@ impl Starter {
         }
     }
 
-    /// Moves the handlers ahead in the compiler's queue once the source has messages. Never returns,
-    /// and runs next to the wait for the handlers, so a slow broker doesn't delay the start.
+    /// Moves the handlers ahead in the compiler's queue once the source has messages. Never
+    /// returns. It runs concurrently with the wait for the handlers, so that a broker that is slow
+    /// to report its depth doesn't delay the start.
     async fn prioritize_if_messages_wait(&self) {
         loop {
             let is_compiling = self.missing_handlers().any(|it| it.status().compiling.is_some());
@@ -247,7 +254,9 @@ impl Starter {
         handlers.map(|handler| &handler.loaded).filter(|handler| handler.current().is_none())
     }
 
-    /// A missing first deployment is a problem only if it keeps messages from another handler.
+    /// Shows in the status why the handlers can't be called. If none of the subscription's handlers
+    /// is deployed yet, that is normal. If only some are, it is a problem, because the deployed
+    /// handlers get no messages either.
     fn report_handlers(&self, undeployed: &[&str], problems: &[String]) {
         if !problems.is_empty() {
             self.state.set_problem(problems.join("; "));
@@ -272,7 +281,8 @@ impl Starter {
         let pumphouse_config::Subscription { name, tenant, unmatched, .. } = &self.state.config;
         let scope: Arc<str> = format!("{tenant}/{name}").into();
 
-        // The pump from before a reload may still save states, so the store can't tell yet.
+        // If a reload has removed a handler, don't rely on the store to show that. The old pump may
+        // still be saving that handler's states.
         let may_have_lost_binding =
             self.state.has_lost_binding() || self.store_has_removed_handler(&scope).await;
         Routing {
@@ -283,8 +293,11 @@ impl Starter {
         }
     }
 
-    /// False if the store doesn't answer. That may repeat a call, but a subscription that needs no
-    /// store must work without it.
+    /// Whether the stored states show that the subscription used to have another handler. A
+    /// remaining handler may then already have finished a message that comes again.
+    ///
+    /// False if the store doesn't answer. The remaining handler may then get such a message twice,
+    /// but a subscription that needs no store must be able to start without it.
     async fn store_has_removed_handler(&self, scope: &str) -> bool {
         let request = self.factory.store.binding_states.handlers(scope);
         let Ok(Ok(with_states)) = timeout(STORE_TIMEOUT, request).await else {
@@ -292,7 +305,8 @@ impl Starter {
             return false;
         };
 
-        // A handler has states only for messages that it shared with another one.
+        // A handler has states only for messages that it shared with another handler. So if the
+        // subscription has only one handler now, any state shows that a handler was removed.
         let is_alone = self.state.config.bindings.len() == 1;
         let is_removed = |name| !self.state.config.handlers().any(|other| other == name);
         with_states.iter().any(|name| is_alone || is_removed(name))
@@ -308,13 +322,15 @@ impl Starter {
         Some(())
     }
 
-    /// The subscription as the rules see it, with what its broker reported.
+    /// The facts about the subscription that the findings, such as F-3, are based on. They come
+    /// from the configuration and from what the broker has reported.
     fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
         let offline = self.active.facts_of(self.name())?;
         Some(with_broker_info(offline, &self.state.config, &endpoints.broker_info))
     }
 
-    /// Logs finding F-3 with what the broker reported, once per subscription and process.
+    /// Warns if `max_deliveries` has no effect (F-3), for example because the broker doesn't count
+    /// deliveries. Warns only once for each subscription, even across reloads.
     fn warn_if_uncounted(&self, endpoints: &Endpoints) {
         let all = &self.active.facts;
         let Some(facts) = self.facts(endpoints) else { return };
@@ -383,7 +399,8 @@ impl Starter {
     ) -> Option<BindingSettings> {
         let Self { state, factory, active } = self;
         let config = active.config.handlers.get(handler)?;
-        // Separates the binding's entries in the state store from those of others.
+        // The scope keeps this binding's entries in the store, such as its marks, apart from the
+        // entries of other bindings.
         let scope: Arc<str> = format!("{}/{}/{handler}", state.config.tenant, self.name()).into();
 
         Some(BindingSettings {
@@ -430,8 +447,9 @@ impl Starter {
             policy: subscription.policy.clone(),
             reads_dead_letters: subscription.reads_dead_letters,
             lease: subscription.lease(&self.active.config.handlers),
-            // A drain waits for the open receive request, and then needs time for the messages it
-            // returns.
+            // A stopping pump waits for its open receive request, and then needs time for the
+            // messages that the request returns. So the request gets at most half of the shutdown
+            // timeout.
             receive_wait: RECEIVE_WAIT.min(self.factory.registry.shutdown_timeout / 2),
             receive_margin: RECEIVE_MARGIN,
         }

@@ -24,12 +24,16 @@ enum Phase {
 
 pub(crate) struct SubscriptionState {
     pub(crate) config: pumphouse_config::Subscription,
-    /// Whether this reload or an earlier one has removed or changed one of several bindings.
+    /// Whether a reload has removed or changed a binding (one handler with its filter) while the
+    /// subscription had several. A remaining handler may then already have finished a message that
+    /// comes again, so the pump must ask the store.
     has_lost_binding: bool,
     phase: Mutex<Phase>,
-    /// What the pump from before a reload has left, until this subscription has its own.
+    /// What the pump from before a reload passes on to the new pump. Kept until the new pump
+    /// starts.
     predecessor: Mutex<Option<Handover>>,
-    /// How its source or destinations have come to differ from the configuration since it started.
+    /// The error that the repeated checks of the source and destinations have found, such as a
+    /// queue that was deleted after the start.
     broker_problem: Mutex<Option<String>>,
     /// The risky and the unverified settings of its source and destinations.
     warnings: Mutex<Vec<String>>,
@@ -38,9 +42,10 @@ pub(crate) struct SubscriptionState {
     pub(crate) concurrency_samples: ConcurrencySamples,
     /// Only changed while `phase` is locked.
     is_paused: AtomicBool,
-    /// Whether its problem before the start is only that its handlers are still being loaded.
+    /// Whether the subscription hasn't started only because its handlers are still being loaded.
     waits_for_loading: AtomicBool,
-    /// The end of a hold from the shared store.
+    /// When the hold in the shared store ends. A handler asks for a hold, on any host, so that its
+    /// subscription starts no calls for a while.
     held_until: Mutex<Option<Instant>>,
     /// Cancelled when the subscription stops.
     pub(crate) stopping: CancellationToken,
@@ -152,7 +157,8 @@ impl SubscriptionState {
         }
     }
 
-    /// Starts no calls until this time, also if the pump starts later. Never shortens a hold.
+    /// Makes the pump start no calls until this time, even if the pump itself starts later. Never
+    /// shortens a hold that the pump already has.
     pub(crate) fn set_hold(&self, until: Option<Instant>) {
         *self.held_until.lock() = until;
         if let Some(pump) = self.pump() {
@@ -181,7 +187,8 @@ impl SubscriptionState {
         }
     }
 
-    /// Starts no more receives, but handles what was or is being received.
+    /// Starts no more receives. The pump still handles the messages that it has, and those that an
+    /// open receive returns.
     pub(crate) fn retire(&self) {
         self.stopping.cancel();
         if let Some(pump) = self.pump() {
@@ -209,7 +216,8 @@ impl SubscriptionState {
         self.has_lost_binding
     }
 
-    /// The outcomes since the last call, of each handler that has any.
+    /// The counts of each handler's outcomes since this method was last called. Omits handlers
+    /// without outcomes.
     pub(crate) fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
         self.pump().map(|pump| pump.take_counts()).unwrap_or_default()
     }
@@ -238,7 +246,7 @@ impl SubscriptionState {
             Phase::Stopped => (Condition::Stopped, None),
         };
 
-        // The counts from before a reload continue when the new pump starts.
+        // Show the counts from before the reload, because the new pump will continue from them.
         let earlier = self.predecessor.lock().as_ref().map(Handover::status);
         let binding_status = |Binding { handler, .. }: &Binding| {
             let mut bindings = earlier.iter().flat_map(|status| &status.bindings);

@@ -1,4 +1,5 @@
-//! Repeats the startup checks, because a deleted or changed queue doesn't always cause an error.
+//! Repeats the checks of a subscription's source and destinations while the subscription runs. If
+//! somebody deletes or changes a queue, the pump's own requests don't always fail.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,8 @@ use crate::connections::inspect::Inspector;
 use crate::connections::notes::{Note, NoteKind};
 
 const MIN_INTERVAL: Duration = Duration::from_secs(15);
-/// Many subscriptions are checked less often, because brokers limit the rate of these requests.
+/// The interval between checks is at least this long for each subscription of the host, because
+/// brokers limit the rate of these requests.
 const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 
 /// Keeps a subscription's problem and warnings up to date, until it stops.
@@ -54,7 +56,8 @@ impl Validator {
         failures.dedup();
         match failures.first().map(|worst| worst.kind) {
             Some(NoteKind::Error) => self.show_errors(&failures),
-            // The pump reports outages, and the last result stays.
+            // The broker didn't answer. The pump already reports outages, so keep showing the
+            // result of the last round.
             Some(NoteKind::Unreachable) => return,
             _ => self.clear_errors(),
         }
@@ -97,7 +100,7 @@ impl Validator {
 
         for finding @ Finding { rule, text, .. } in &inspector.findings(facts) {
             let note = Note::from(finding);
-            // The starter logs F-3, only once for each process.
+            // Don't log F-3 here. `starter.rs` logs it, and only once for each subscription.
             if *rule != Rule::F3 && !known.contains(&note.text) {
                 tracing::warn!(subscription, %rule, finding = text, "finding");
             }

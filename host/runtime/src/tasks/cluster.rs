@@ -1,5 +1,7 @@
-//! Keeps a host in step with the others that share its store. Once a second, it sends a heartbeat
-//! and reads the pauses and holds. If the store fails, it goes on with what it knew last.
+//! Keeps a host in step with the other hosts that share its store. Once a second, the host sends a
+//! heartbeat, and reads the pauses and holds. (A *hold* is a handler's request that its
+//! subscription starts no calls for a while.) If the store fails, the host goes on with what it
+//! read last.
 
 use std::time::Duration;
 
@@ -14,7 +16,8 @@ use crate::services::report::own_report;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Sends the first heartbeat, so that the host knows its share of each rate before it receives.
+/// Sends the first heartbeat, whose answer is the number of hosts. The hosts divide each
+/// `messages_rate` among them, so this host needs that number before it receives messages.
 pub(crate) async fn join(services: &Services) {
     if let Some(cluster) = &services.store.cluster {
         exchange(&**cluster, true, services).await;
@@ -27,7 +30,8 @@ pub(crate) async fn report_now(services: &Services) -> Result<(), StoreError> {
     services.membership.heartbeat(cluster, || own_report(services)).await.map(drop)
 }
 
-/// Runs until `stop` is cancelled, and then leaves. Does nothing for a single host.
+/// Runs until `stop` is cancelled, and then tells the store that this host has left. Does nothing
+/// if the store isn't shared.
 pub(crate) async fn run(services: Services, stop: CancellationToken) {
     let Some(cluster) = services.store.cluster.as_deref() else { return };
     let exchanges = async {
@@ -41,7 +45,8 @@ pub(crate) async fn run(services: Services, stop: CancellationToken) {
     let _ = timeout(INTERVAL, cluster.leave()).await;
 }
 
-/// Two requests, because a store that is full or read-only can still report the pauses.
+/// Sends a heartbeat and reads the pauses. These are separate requests, because a store that is
+/// full or read-only refuses the heartbeat, but can still report the pauses.
 async fn exchange(cluster: &dyn Cluster, is_joining: bool, services: &Services) {
     let Services { membership, registry, .. } = services;
     let report = || {

@@ -1,5 +1,6 @@
-//! Finds the subscriptions that a higher `concurrency` would make faster: their messages wait for
-//! slots while processors are idle. `pumphouse status` and the web UI name them.
+//! Finds the subscriptions that a higher `concurrency` would make faster: their messages wait
+//! because of that limit, while processors are idle. `pumphouse status` and the web UI name these
+//! subscriptions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tokio::time::sleep;
 use crate::subscriptions::registry::Registry;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
-/// With a smaller share of idle processors, more calls would gain little.
+/// If a smaller share of the processors' time is idle, more concurrent calls would gain little.
 const MIN_IDLE_SHARE: f64 = 0.25;
 
 /// Never returns.

@@ -1,5 +1,6 @@
-//! Passes changes on to the handlers: from the store, and from the files of the operator's secrets.
-//! Each source has its own task, so one that hangs doesn't delay a revocation in the other.
+//! Passes changes on to the handlers. The changes come from the store, and from the files with the
+//! operator's secrets and settings. The store and the files have separate tasks, so that if one of
+//! them hangs, a secret can still be revoked through the other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use tokio::time::sleep;
 use crate::services::Services;
 use crate::subscriptions::registry::Registry;
 
-/// How often the host asks the store for changes. The same three requests cover all handlers.
+/// How often the host asks the store for changes. While nothing changes, a round takes three
+/// requests, however many handlers there are.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the files are read.
 const FILE_INTERVAL: Duration = Duration::from_secs(2);
@@ -20,7 +22,9 @@ pub(crate) async fn follow_store(services: Services) {
     let data = &services.tenant_data;
     let (mut has_current_key, mut has_failed) = (false, false);
     loop {
-        // Only once: hosts that list the keys in different orders would never stop.
+        // Encrypt the stored secrets with the current key only until that has succeeded once. Hosts
+        // that list the keys in different orders disagree about the current key, and would
+        // otherwise encrypt the secrets back and forth forever.
         has_current_key = has_current_key || data.secrets.encrypt_with_current_key().await.is_ok();
         sleep(STORE_INTERVAL).await;
 
@@ -34,8 +38,8 @@ pub(crate) async fn follow_store(services: Services) {
     }
 }
 
-/// Never returns. Reads the content instead of watching the metadata, because Kubernetes rotates a
-/// secret by swapping a symlink.
+/// Never returns. Reads the files' content instead of watching their metadata, because Kubernetes
+/// rotates a secret by swapping a symlink.
 pub(crate) async fn follow_files(registry: Arc<Registry>) {
     loop {
         sleep(FILE_INTERVAL).await;

@@ -1,5 +1,5 @@
-//! Promotes canaries and rolls them back. Every host does that with the counts of all hosts, and
-//! the store accepts the first verdict.
+//! Promotes canaries and rolls them back. Every host judges each canary, using the successes and
+//! failures that all hosts have counted. The store accepts only the first host's verdict.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ use crate::services::{Services, report};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Stands for the hosts in the history. No token can have this name.
+/// The author that a handler's history shows when a host has promoted or rolled back a canary. No
+/// token can have this name.
 const AUTHOR: &str = "automatic";
 
 /// Never returns. Sends no request to the store while this host runs no canary.
@@ -41,11 +42,14 @@ async fn judge_all(services: &Services) {
     for (name, desired) in states.into_iter().filter(|(_, it)| it.canary.is_some()) {
         let Some(handler) = services.handler(&name) else { continue };
         let Some(uploads) = &handler.uploads else { continue };
-        // Not the age in the store: a restart loses the counts, and the canary may have caused it.
+        // The age is the time for which this host has known the canary, not the time since its
+        // deployment. A restart loses the counts, and the canary may have caused the restart. So
+        // after a restart, the canary must run for its minimum time again.
         let age = uploads.known_for(desired.number);
         let rollout = Rollout::new(&name, desired, &reports);
 
-        // `deploy` has checked this, but a reload or a restart can change the answer.
+        // `deploy` has checked that the canary is safe, but a reload or a restart may have changed
+        // the configuration since.
         let safety = check_canary_is_safe(&services.registry.active().config, &name);
         let change = match safety {
             Ok(()) => judge(&rollout, age),
@@ -65,12 +69,14 @@ fn judge(rollout: &Rollout, age: Duration) -> Option<HandlerChange> {
     match verdict(counts, age, canary.plan) {
         Verdict::Continue => None,
         Verdict::RollBack => Some(HandlerChange::RollBackCanary(explain(counts))),
-        // A missing host may have seen failures, or be unable to run the version.
+        // Promote only if every living host is known to run the canary. Any other host may have
+        // seen failures, or be unable to run the version.
         Verdict::Promote => rollout.is_finished().then_some(HandlerChange::PromoteCanary),
     }
 }
 
-/// The error comes first, because tables show only one line.
+/// Explains why a canary is rolled back. The canary's error comes first, because tables show only
+/// the first line.
 fn explain(counts: &CanaryCounts) -> String {
     let CanaryCounts { succeeded, failed, first_failure, .. } = counts;
     let failure = first_failure.clone().unwrap_or_default();
@@ -96,7 +102,7 @@ async fn end_canary(
 
     let handler = handler.loaded.name();
     match store_change(services, handler, revision, &request, &author).await {
-        // After a conflict, another host or a user came first.
+        // A conflict means that another host or a user has changed the history first.
         Ok(_) | Err(ChangeError::Conflict) => {}
         Err(error) => tracing::warn!(handler, %error, "canary not ended; trying again"),
     }

@@ -1,5 +1,6 @@
-//! Writes the handlers' log lines to the store, for `pumphouse logs`. Calls never wait for this:
-//! they add their lines to their tenant's buffer in the sandbox.
+//! Writes the handlers' log lines to the store, for `pumphouse logs`. Calls never wait for the
+//! store: a call only adds its lines to its tenant's buffer in the sandbox, and this task empties
+//! the buffers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -67,7 +68,8 @@ impl Writer {
             }
         }
 
-        // These come last, so that a flood doesn't push its own count out of the store.
+        // The lines that report dropped lines come last. The store keeps only a handler's latest
+        // lines, so a flood of lines would otherwise push the report out of the store.
         for (handler, count) in std::mem::take(&mut self.lost) {
             batch.add(&handler, &self.describe_dropped(count));
         }
@@ -76,7 +78,8 @@ impl Writer {
         }
     }
 
-    /// Doesn't repeat a failed write, because it may have been applied.
+    /// Doesn't repeat a failed write, because the store may have applied it, and would then have
+    /// the lines twice. The lines count as dropped instead.
     async fn write(&mut self, batch: Batch) {
         let Err(error) = self.services.store.logs.append(batch.lines).await else { return };
 

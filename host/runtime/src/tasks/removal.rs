@@ -1,6 +1,9 @@
-//! Keeps a removed tenant's tokens and data from a later tenant with the same name. A tenant that no
-//! living host has is suspended, until the operator restores or erases it. See ADR 61.
-//! Also resets tenants.
+//! Makes sure that a new tenant doesn't get the tokens and data of a removed tenant with the same
+//! name. If no living host has a tenant in its configuration, the tenant is *suspended*: its
+//! handlers and tokens don't work until the operator restores or erases it. If the tenant's hosts
+//! were only down, the suspension ends when one of them returns. See ADR 61.
+//!
+//! This module also *resets* tenants, which ends their workers and deletes their compiled code.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +21,7 @@ use super::cluster;
 use crate::services::{Services, report};
 use crate::state_folder::last_known::LastKnownFile;
 
-/// How often a host looks for tenants that no host has.
+/// How often a host looks for tenants that are in no living host's configuration.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a start or a reload waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,7 +40,8 @@ impl TenantRemoval {
         Self { services, last_known, deciding: Mutex::default() }
     }
 
-    /// Never returns. It notices if the last host with a tenant stops or dies.
+    /// Never returns. The check is repeated because the last host that has a tenant can stop or die
+    /// at any time.
     pub(crate) async fn run(self: Arc<Self>) {
         loop {
             sleep(INTERVAL).await;
@@ -47,9 +51,12 @@ impl TenantRemoval {
         }
     }
 
-    /// Call it after a reload that has added or removed a tenant, before the next one can undo that.
+    /// Call this after a reload that has added or removed a tenant, and before the next reload
+    /// begins. Otherwise the next reload could add a removed tenant again, and the removal would go
+    /// unnoticed.
     pub(crate) async fn apply_reload(&self) {
-        // If two hosts reload concurrently, at least one then sees both new configurations.
+        // Report the new configuration before reading those of the other hosts. If two hosts reload
+        // concurrently, at least one of them then sees both new configurations.
         let _ = timeout(STORE_TIMEOUT, cluster::report_now(&self.services)).await;
         self.apply_configuration().await;
     }
@@ -84,7 +91,8 @@ impl TenantRemoval {
         Ok(())
     }
 
-    /// Ends the suspensions that began only because this host was away.
+    /// Ends the suspensions of these tenants if the only reason was that no living host had the
+    /// tenant. This host has run the tenants before and still has them, so it was only away.
     async fn resume_tenants(&self, tenants: Names) -> Result<(), StoreError> {
         let (records, old) = (&self.services.tenant_data.records, Some(Suspension::NoHost));
         for tenant in tenants {
@@ -97,7 +105,12 @@ impl TenantRemoval {
         Ok(())
     }
 
-    /// Returns false if it must be repeated.
+    /// Suspends the tenants that have tokens or data, but are in no living host's configuration.
+    /// `own` has the tenants that this host has run. If such a tenant is gone, this host knows that
+    /// it was removed, and revokes its tokens.
+    ///
+    /// Returns false if the check must be repeated, because a host's report may be missing, or a
+    /// suspension has changed meanwhile.
     async fn suspend_tenants_without_host(
         &self,
         configured: &Names,
@@ -149,7 +162,7 @@ impl TenantRemoval {
         ))
     }
 
-    /// Returns whether there were any.
+    /// Returns whether the tenant had any tokens.
     async fn revoke_tokens(&self, tenant: &str) -> Result<bool, StoreError> {
         let store = &self.services.store.tokens;
         let mut tokens = store.list().await?;
@@ -163,14 +176,15 @@ impl TenantRemoval {
         Ok(!tokens.is_empty())
     }
 
-    /// `None` if a living host may be missing.
+    /// The reports of all hosts. `None` if the report of a living host may be missing.
     async fn all_reports(&self) -> Option<Reports> {
         let reports = report::of_all_hosts(&self.services).await;
         reports.is_complete().then_some(reports)
     }
 
-    /// Returns whether there was any data. Tokens, histories and secrets come last, because they keep
-    /// the tenant suspended if the request ends halfway.
+    /// Returns whether the tenant had any data. Tokens, histories and secrets are erased last,
+    /// because a tenant stays suspended only while it has some of them. If the request ends
+    /// halfway, the suspension then still protects the remaining data.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;
@@ -214,7 +228,7 @@ impl TenantLifecycle for TenantRemoval {
 
     fn reset<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a> {
         Box::pin(async move {
-            // Comes first, because the request may end halfway.
+            // Log first, so that the audit log has the request even if it ends halfway.
             tracing::info!(target: "pumphouse::audit", caller, tenant, "reset of tenant started");
             Ok(self.services.tenant_data.records.reset(tenant, &self.services.sandbox).await?)
         })
@@ -227,7 +241,7 @@ impl TenantLifecycle for TenantRemoval {
                 return Err(RemovalError::StillConfigured(host.to_owned()));
             }
 
-            // Comes first, because the request may end halfway.
+            // Log first, so that the audit log has the request even if it ends halfway.
             tracing::info!(target: "pumphouse::audit", caller, tenant, "erasure of tenant started");
             if self.erase_data(tenant).await? { Ok(()) } else { Err(RemovalError::NoData) }
         })

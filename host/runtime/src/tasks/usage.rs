@@ -75,7 +75,8 @@ impl Logged {
     fn new_usage(&mut self, name: &str, usage: &Usage) -> Option<Usage> {
         let before = self.0.insert(name.to_owned(), *usage).unwrap_or_default();
         let new = usage.since(&before);
-        // A last call may only have made requests.
+        // An instance's last call, in which it finishes its background work, handles no message. So
+        // its requests to the host may be the only sign that the handler has run.
         let has_run = new.calls > 0 || new.dropped > 0 || new.host_calls > 0;
         (has_run || new.log_dropped > 0).then_some(new)
     }

@@ -1,4 +1,5 @@
-//! The secrets of one handler, as the store has them and as the handler gets them.
+//! The secrets of one handler: encrypted as the store has them, and decrypted as the handler gets
+//! them.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,7 @@ impl DecryptedSecrets {
         self.values.is_empty() && self.problem.is_none()
     }
 
-    /// Includes the unreadable ones.
+    /// The names of all secrets, including those that this host can't decrypt.
     pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
         self.values.keys().chain(&self.unreadable)
     }

@@ -12,8 +12,8 @@ use super::Generation;
 use super::missing::Missing;
 use crate::state_folder::last_known::LastKnownFile;
 
-/// The part of a handler's history that applies now. The state and the settings come from the same
-/// write.
+/// The part of a handler's history that applies now. `state` and `settings` come from the same
+/// write to the store, so the settings always belong to the code that `state` names.
 #[derive(Default)]
 pub(crate) struct Revision {
     pub(crate) state: DesiredState,
@@ -52,7 +52,8 @@ impl KnownHistories {
         }
     }
 
-    /// What a handler should have, and why it must wait for its settings.
+    /// The code and the settings that a handler should have. If its settings are missing, also
+    /// returns the reason why the handler must wait.
     pub(super) fn of(&self, handler: &str) -> (Result<Arc<Revision>, StoreError>, Option<String>) {
         let known = self.known.lock();
         let desired = match known.missing.first_read_error() {
@@ -70,8 +71,8 @@ impl KnownHistories {
         with_settings.map(|(name, _)| name).chain(known.missing.handlers()).cloned().collect()
     }
 
-    /// Sends one request if nothing has changed. Otherwise it also calls `before_changes`, before
-    /// the changes take effect.
+    /// Updates this host's copy from the store, which takes one request if nothing has changed. If
+    /// a history has changed, calls `before_changes` before the change takes effect.
     pub(super) async fn refresh(
         &self,
         before_changes: impl AsyncFnOnce(),
@@ -98,7 +99,8 @@ impl KnownHistories {
         Ok(())
     }
 
-    /// Keeps the known entry of each handler that hasn't changed.
+    /// Reads the current revision of every handler. Returns the same `Arc` as before for a handler
+    /// that hasn't changed, because `is_same` compares the pointers.
     async fn read_all(&self) -> Result<BTreeMap<String, Arc<Revision>>, StoreError> {
         let states = self.store.list().await?.value;
         let known = self.known.lock().handlers.clone();
@@ -120,8 +122,9 @@ impl KnownHistories {
         Ok(handlers)
     }
 
-    /// Reads the settings that belong to a new state. If only this handler's history can't be read,
-    /// the handler keeps its old revision, or else waits. Fails if the whole store does.
+    /// Reads the settings that belong to a new state. If the store works but can't read this
+    /// handler's history, the handler keeps its old revision, or waits if it has none. Fails if the
+    /// whole store is unavailable.
     async fn read_revision(
         &self,
         handler: &str,
@@ -150,7 +153,8 @@ impl KnownHistories {
             .unwrap_or_else(|| Arc::new(Revision { state, problem, ..Revision::default() })))
     }
 
-    /// Never replaces a history that another host has added meanwhile.
+    /// Writes this host's copy of a handler's lost settings back to the store. Never replaces a
+    /// history that another host has added meanwhile.
     async fn restore_lost(&self, handler: &str, settings: &Settings) -> Result<(), StoreError> {
         if self.store.replace(handler, 0, &History::with_settings(settings.clone())).await? {
             tracing::warn!(handler, "lost settings restored in the store");
@@ -160,8 +164,9 @@ impl KnownHistories {
 
     /// Deletes a tenant's versions and settings. Returns whether there were any.
     pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
-        // If the store has lost a history, its handler stays blocked until the store has a new one. That
-        // must not affect a later tenant with the same name.
+        // If the store has lost a history, its handler stays blocked until the store has a new
+        // history. So write an empty history in place of each lost one. Otherwise the handler would
+        // also be blocked for a later tenant with the same name.
         let mut handlers = self.handlers_with_settings();
         handlers.retain(|handler| tenant_of(handler) == tenant);
         for handler in &handlers {

@@ -17,7 +17,8 @@ pub(crate) struct SecretsKey {
     earlier: Vec<LessSafeKey>,
 }
 
-/// Where a secret belongs. It can't be decrypted for any other handler or name.
+/// The handler and the name of a secret. Both go into the encryption, so a secret that is copied to
+/// another handler or name can't be decrypted.
 #[derive(Clone, Copy)]
 pub(crate) struct SecretId<'a> {
     pub(crate) handler: &'a str,
@@ -25,7 +26,8 @@ pub(crate) struct SecretId<'a> {
 }
 
 impl SecretId<'_> {
-    /// Neither part can contain a zero byte.
+    /// A zero byte separates the parts. Neither part can contain one, so two different ids never
+    /// give the same text.
     fn to_aad(self) -> Aad<String> {
         Aad::from(format!("{}\0{}", self.handler, self.name))
     }

@@ -1,5 +1,5 @@
 //! Keeps a handler from running without the settings or the secrets that its tenant has set.
-//! Calling it would turn its messages into dead letters.
+//! Without them, its calls would fail, and its messages would become dead letters.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ const UNREAD: &str = "this host hasn't read the tenant's settings and secrets ye
 const LOST: &str = "the store has lost the tenant's settings or secrets; restore it, or pause the \
                     handler's subscriptions and set all values again";
 
-/// The handlers that had values when this host last ran, until the store delivers those values.
+/// The handlers that had settings or secrets when this host last ran, and whose values the store
+/// hasn't delivered since the start.
 pub(super) struct Missing {
     /// `None` stands for all handlers, because the host doesn't know which of them have values.
     handlers: Option<BTreeSet<String>>,
@@ -32,8 +33,9 @@ impl Missing {
         if self.has_store_answered { None } else { self.first_error.as_ref() }
     }
 
-    /// No command removes a handler's record, so one that the store doesn't have was lost. Returns
-    /// whether the answer has changed anything.
+    /// Records an answer of the store. The handlers for which the store has a record are no longer
+    /// missing. The others keep waiting: no command removes a handler's record, so the store must
+    /// have lost it. Returns whether the answer has changed anything.
     pub(super) fn record_answer(&mut self, is_stored: impl Fn(&str) -> bool) -> bool {
         let is_first = !std::mem::replace(&mut self.has_store_answered, true);
         let handlers = self.handlers.get_or_insert_default();

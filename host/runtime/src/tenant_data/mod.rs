@@ -1,8 +1,8 @@
 //! This host's copy of what tenants have put into the store: the code and the settings that each
 //! handler should have, its secrets, and the tenants' suspensions and resets.
 //!
-//! If the store fails, the copy stays. If the store loses something, the host writes its copy back.
-//! See ADR 49.
+//! If the store fails, the host keeps using its copy. If the store loses something, the host writes
+//! its copy back. See ADR 49.
 
 mod document;
 mod histories;
@@ -41,7 +41,8 @@ pub(crate) struct TenantData {
 
 /// What a tenant has given one handler.
 pub(crate) struct HandlerData {
-    /// The store's error, if it has never answered.
+    /// The code and the settings that the handler should have. The store's error, if the store has
+    /// never answered.
     pub(crate) desired: Result<Arc<Revision>, StoreError>,
     pub(crate) secrets: Arc<DecryptedSecrets>,
     /// Why the handler must not be called: its tenant is suspended, or values are missing.
@@ -59,7 +60,8 @@ impl Generation {
 }
 
 impl TenantData {
-    /// Reads the key and all data. If the store fails, handlers that may have values wait.
+    /// Reads `host.secrets_key`, and all tenants' data from the store. If the store fails, the host
+    /// still starts, but the handlers that may have settings or secrets wait for them.
     pub(crate) async fn load(
         config: &Config,
         store: &Store,
@@ -80,7 +82,8 @@ impl TenantData {
         Ok(data)
     }
 
-    /// Increases whenever [`Self::of`] may give another answer. Read it before you call that.
+    /// A number that increases whenever [`Self::of`] may give another answer. Read the number
+    /// before you call `of`, so that you can't miss a change between the two calls.
     pub(crate) fn generation(&self) -> u64 {
         self.generation.0.load(Ordering::SeqCst)
     }

@@ -1,4 +1,5 @@
-//! Which tenants are suspended, and which were reset. See ADR 61.
+//! Which tenants are suspended, and which were reset. A suspended tenant's handlers and tokens
+//! don't work. A reset ends a tenant's workers, and deletes its compiled code. See ADR 61.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,7 +85,8 @@ impl KnownRecords {
         Ok(is_replaced)
     }
 
-    /// Resets a tenant on this host. The other hosts follow, including those that return later.
+    /// Records a reset in the store, and applies it on this host. The other hosts apply the reset
+    /// when they next read the store, even if they are down now.
     pub(crate) async fn reset(&self, tenant: &str, sandbox: &Sandbox) -> Result<(), StoreError> {
         self.store.record_reset(tenant.to_owned()).await?;
         self.refresh().await?;

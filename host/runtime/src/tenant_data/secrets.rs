@@ -16,9 +16,10 @@ use super::key::{SecretId, SecretsKey};
 use super::missing::Missing;
 use crate::state_folder::last_known::LastKnownFile;
 
-/// Keeps each request short when a host starts.
+/// A starting host reads all documents. This limit keeps each of its requests short.
 const MAX_DOCUMENTS_PER_READ: usize = 100;
-/// An attempt fails only if another change of the same handler succeeds.
+/// How often to try a change of a handler's secrets. An attempt is repeated only if another change
+/// of the same handler's secrets came first.
 const MAX_ATTEMPTS: usize = 20;
 
 pub(crate) struct KnownSecrets {
@@ -36,7 +37,7 @@ struct Known {
     missing: Missing,
 }
 
-// Follows the store.
+// The methods that keep this host's copy up to date.
 impl KnownSecrets {
     pub(super) fn new(
         store: Arc<dyn Secrets>,
@@ -55,7 +56,7 @@ impl KnownSecrets {
         }
     }
 
-    /// A handler's secrets, and why it must wait for some of them.
+    /// A handler's secrets. If some are missing, also returns the reason why the handler must wait.
     pub(super) fn of(&self, handler: &str) -> (Arc<DecryptedSecrets>, Option<String>) {
         let known = self.known.lock();
         match known.handlers.get(handler) {
@@ -103,7 +104,8 @@ impl KnownSecrets {
         Ok(())
     }
 
-    /// Never replaces a document that another host has added meanwhile.
+    /// Writes this host's copies of lost documents back to the store. Never replaces a document
+    /// that another host has added meanwhile.
     async fn restore_lost(&self, revisions: &BTreeMap<String, i64>) -> Result<(), StoreError> {
         let lost = self.known.lock().lost(revisions);
         for StoredSecrets { handler, document, .. } in lost {
@@ -148,7 +150,7 @@ impl Known {
     }
 }
 
-// Changes the store.
+// The methods that change the secrets in the store.
 impl KnownSecrets {
     /// A handler's document and its revision.
     pub(crate) async fn read(&self, handler: &str) -> Result<(Document, Option<i64>), ValueError> {
@@ -179,8 +181,9 @@ impl KnownSecrets {
         Err(ValueError::Conflict("too many concurrent changes of this handler; try again".into()))
     }
 
-    /// Returns whether the tenant had secrets. Leaves empty documents, because other hosts would
-    /// restore missing ones.
+    /// Erases a tenant's secrets, and returns whether there were any. Writes empty documents
+    /// instead of deleting them, because other hosts would take a deleted document for lost, and
+    /// write their copy back.
     pub(crate) async fn erase_tenant(&self, tenant: &str) -> Result<bool, StoreError> {
         let empty = serde_json::json!(Document::new()).to_string();
         let mut had_secrets = false;
@@ -201,8 +204,9 @@ impl KnownSecrets {
         }
     }
 
-    /// Encrypts a new secret. Refuses if this host can't decrypt any of the existing ones, because
-    /// the other hosts then couldn't decrypt the new one.
+    /// Encrypts a new secret. Refuses if the configured handlers have secrets, and this host can
+    /// decrypt none of them. This host's key is then probably wrong, and the other hosts couldn't
+    /// decrypt the new secret.
     pub(crate) async fn encrypt(
         &self,
         config: &Config,
@@ -231,7 +235,8 @@ impl KnownSecrets {
         encrypt(key, id, value)
     }
 
-    /// Encrypts all secrets that have an earlier key again. Fails only if the store does.
+    /// Finds the secrets that were encrypted with an earlier key, and encrypts them with the
+    /// current key. Fails only if the store fails.
     pub(crate) async fn encrypt_with_current_key(&self) -> Result<(), ValueError> {
         let Some(key) = self.key.as_ref().filter(|key| key.has_earlier_keys()) else {
             return Ok(());
@@ -249,7 +254,8 @@ impl KnownSecrets {
             }
         }
 
-        // The operator removes the old key after this line.
+        // This log line tells the operator that the old key can be removed, so it must not appear
+        // while a secret still needs that key.
         if is_complete {
             tracing::info!(target: "pumphouse::audit", "secrets encrypted with the current key");
         }

@@ -88,9 +88,11 @@ impl Chart {
         series
     }
 
-    /// A missing row means that the source was empty, that its broker reports no depth, or that no
-    /// host ran. It counts as 0 only if the source has a depth now, and a host measured any depth
-    /// in that minute.
+    /// The number of messages that waited in the source at the end of a minute.
+    ///
+    /// A missing row can mean that the source was empty, that its broker reports no depth, or that
+    /// no host ran. So a missing row counts as 0 only if the source has a depth now, and a host
+    /// measured the depth of any source in that minute.
     fn waiting(&self, series: &str, minute: i64) -> Option<u64> {
         if let Some(figures) = self.get(series, minute) {
             return figures.waiting();
@@ -101,7 +103,8 @@ impl Chart {
         (has_depth(series, *self.minutes.end()) && has_depth(ALL, minute)).then_some(0)
     }
 
-    /// The store may be in the next minute a moment before this host is.
+    /// Places a deployment in the chart. The store's clock may reach the next minute a moment
+    /// before this host does, so a deployment after the chart's end goes into the last minute.
     fn mark(&self, change: &DeploymentRow) -> Option<DeploymentMark> {
         let index = change.minute.min(*self.minutes.end()) - self.minutes.start();
         Some(DeploymentMark {

@@ -1,8 +1,9 @@
 //! Records what the subscriptions do, for the rates in the status and the charts of the last hour
-//! (ADR 54). Messages never wait for this: their pumps only increment counters.
+//! (ADR 54). Messages never wait for the recording: the pumps only increment counters, which a
+//! background task reads.
 //!
-//! `recorder.rs` has the minutes that are still in memory, and `chart.rs` joins them with those in
-//! the store.
+//! The counts are kept by minute, and the current minute is the *running* one. `recorder.rs` has
+//! the minutes that are still in memory, and `chart.rs` joins them with the minutes in the store.
 
 mod chart;
 mod rates;
@@ -67,7 +68,8 @@ impl HostTimeline {
     fn sample(&self, registry: &Registry) {
         registry.all_with_retired().iter().for_each(|subscription| self.collect(subscription));
 
-        // Release the recorder before reading the registry: a reload locks them in the other order.
+        // Unlock the recorder before reading the registry. A reload locks the registry first and
+        // then the recorder, so holding both here could deadlock.
         let is_over = self.recorder.lock().is_minute_over();
         if is_over {
             let sources = read_sources(registry);
@@ -75,7 +77,8 @@ impl HostTimeline {
         }
     }
 
-    /// Writes the minutes that have ended, and sets the clock by the store's answer.
+    /// Writes the minutes that have ended. The store answers with its time, which sets the
+    /// recorder's clock.
     async fn write_minutes(&self) -> Result<(), StoreError> {
         let Some(rows) = self.recorder.lock().rows_to_write() else { return Ok(()) };
         let written = rows.iter().map(|row| row.minute).collect();
@@ -89,7 +92,8 @@ impl HostTimeline {
         result.map(drop)
     }
 
-    /// Reports the handlers whose digests differ from those in `reported`.
+    /// Tells the store which version each handler runs, so that charts can show deployments.
+    /// `reported` has the digests that this host has already sent.
     async fn write_versions(
         &self,
         registry: &Registry,
@@ -184,7 +188,8 @@ impl TimelineApi {
                 return Ok(Chart::new(memory));
             }
 
-            // The host has just started. After this, it knows the store's time.
+            // The host has just started, and doesn't know the store's time yet. The answer to this
+            // write has the time, so the next round gets a snapshot.
             self.timeline.write_minutes().await?;
         }
     }

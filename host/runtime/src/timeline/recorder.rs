@@ -1,7 +1,9 @@
-//! The running minute, and the ended ones that the store hasn't confirmed.
+//! Keeps the counts of the running minute, and the ended minutes that the store hasn't confirmed
+//! yet.
 //!
-//! Each subscription has a series. Each tenant's total and the host's total have one too, so that a
-//! request needn't add up the rows of all subscriptions.
+//! A *series* is a named sequence of rows, one for each minute. Each subscription has a series.
+//! Each tenant's total and the host's total have one too, so that a request for a chart needn't add
+//! up the rows of all subscriptions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +16,8 @@ use tokio::time::Instant;
 /// How many minutes are kept while the store fails.
 const MAX_UNCONFIRMED: usize = 5;
 
-/// The total of all tenants. A running host writes this row even for an idle minute.
+/// The name of the series with the total of all tenants. A running host writes a row of this series
+/// even for an idle minute, so that a chart can tell an idle minute from one in which no host ran.
 pub(super) const ALL: &str = "";
 
 /// The series of a tenant's total, or of all tenants.
@@ -22,7 +25,8 @@ pub(super) fn total_series(tenant: Option<&str>) -> String {
     tenant.map_or_else(|| ALL.to_owned(), |tenant| format!("{tenant}/"))
 }
 
-/// Includes the tenant, so that a subscription's new tenant doesn't see the old one's rows.
+/// Identifies a subscription's series. The key includes the tenant: if a reload gives the
+/// subscription's name to another tenant, the new tenant must not see the old tenant's rows.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SubscriptionKey {
     tenant: String,
@@ -60,7 +64,8 @@ pub(super) struct Snapshot {
     pub(super) running_minute: i64,
     /// The first minute that the store hasn't confirmed.
     pub(super) unconfirmed_from: i64,
-    /// The rows from that minute on. The running minute also has the idle series.
+    /// The rows from `unconfirmed_from` on. Ended minutes omit idle series, but the running minute
+    /// has them.
     pub(super) rows: Vec<MinuteRow>,
 }
 
@@ -83,8 +88,9 @@ impl Recorder {
         self.next_minute().is_some()
     }
 
-    /// The minute to start, if the running one is over. Ignores a clock correction back to the
-    /// previous minute, because that minute's rows can't change.
+    /// The minute to start, if the running one is over. If the store's answer sets the clock back
+    /// into the previous minute, the running minute continues, because the rows of an ended minute
+    /// can't change.
     fn next_minute(&self) -> Option<i64> {
         let minute = self.clock.as_ref()?.minute();
         (minute != self.running_minute && minute + 1 != self.running_minute).then_some(minute)
@@ -100,8 +106,9 @@ impl Recorder {
         self.running_minute = next;
     }
 
-    /// Ends the running minute early, because the host stops. The rows get no depths: after a
-    /// restart in the same minute, the embedded queues would count twice.
+    /// Ends the running minute early, because the host stops. The rows get no depths. If the host
+    /// restarts within the minute, it writes more rows for that minute under a new id, and charts
+    /// would count the messages in its embedded queues twice.
     pub(super) fn finish(&mut self) {
         if self.clock.is_some() && !self.counts.is_empty() {
             self.end_minute(&Sources::new());
@@ -138,7 +145,8 @@ impl Recorder {
             .collect()
     }
 
-    /// `None` if no write is needed. The first one has no rows, and only asks for the time.
+    /// `None` if no write is needed. The first write has no rows, and only asks the store for its
+    /// time.
     pub(super) fn rows_to_write(&self) -> Option<Vec<MinuteRow>> {
         let is_needed = self.clock.is_none() || !self.unconfirmed.is_empty();
         is_needed.then(|| self.unconfirmed.values().flatten().cloned().collect())

@@ -1,4 +1,5 @@
-//! Says when to reload the configuration, and whether a reload is due.
+//! Watches the configuration file. `ConfigWatcher` tells the program when to reload the file, and
+//! `ConfigFile` lets a handler's new code wait for that reload.
 
 use std::future::{pending, ready};
 use std::path::{Path, PathBuf};
@@ -10,11 +11,13 @@ use tokio::time::{Instant, sleep};
 
 use super::{SCAN_INTERVAL, Scan, Scanner, Watch};
 
-/// Larger files can't be configurations, so they aren't read for a comparison.
+/// A file above this size can't be a configuration, so the watcher doesn't read it to compare its
+/// content between scans.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// How long a new component waits for a reload. The metadata of some network file systems never
-/// stops changing, so the reload may never come.
+/// How long a replaced component waits for the reload of a changed configuration file. On some
+/// network file systems, a file's metadata never stops changing. The file then always looks
+/// changed, and without this limit the component could wait forever.
 const MAX_RELOAD_WAIT: Duration = Duration::from_secs(15);
 const RELOAD_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -69,7 +72,8 @@ impl ConfigWatcher {
         Self { path: path.to_owned(), loaded, watch, _scanner: scanner }
     }
 
-    /// Waits for the next change. Removing the file isn't one. Cancel-safe.
+    /// Waits for the next change of the file. Removing the file doesn't count as a change.
+    /// Cancel-safe.
     pub async fn changed(&mut self) {
         let read = |scan: &Scan<Fingerprint>| match scan.now.size {
             1..=MAX_FILE_BYTES => ready(std::fs::read(&self.path).ok()),
@@ -90,7 +94,8 @@ impl ConfigWatcher {
 mod tests {
     use super::*;
 
-    /// Returns between two scans, so that each `has_changed` covers exactly one.
+    /// Returns halfway between two scans, so that each later call of `has_changed` covers exactly
+    /// one scan.
     async fn start(path: &Path) -> ConfigWatcher {
         let watcher = ConfigWatcher::start(path);
         tokio::time::sleep(SCAN_INTERVAL / 2).await;

@@ -1,8 +1,9 @@
-//! Notices when files have changed and are no longer being written. The configuration, the handlers'
-//! components and the sources in `pumphouse dev` are all watched this way.
+//! Notices when files have changed and are no longer being written. The configuration, the
+//! handlers' components and the sources in `pumphouse dev` are all watched this way.
 //!
-//! It polls, because notifications miss changes on network file systems and behind links. Programs
-//! write a file in several steps, so a change counts only when two scans in a row agree.
+//! This module polls, because the system's notifications miss changes on network file systems and
+//! behind links. One round of polling is a *scan*. Programs write a file in several steps, so a
+//! change counts only when two scans in a row agree.
 
 pub(crate) mod config;
 
@@ -17,7 +18,7 @@ use crate::error::run_blocking;
 /// How often a host checks its files.
 pub(crate) const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Scans for one [`Watch`]. Returns false when that has ended.
+/// Reads the metadata for one [`Watch`]. Returns false when the watch has ended.
 type Check = Box<dyn Fn() -> bool + Send>;
 
 /// One task that scans for many watches. It ends when the last clone is dropped.
@@ -25,16 +26,16 @@ type Check = Box<dyn Fn() -> bool + Send>;
 pub struct Scanner(mpsc::UnboundedSender<Check>);
 
 impl Scanner {
-    /// `delay` gets the processor time of a scan, and says how long to wait before the next one.
-    /// Needs a Tokio runtime.
+    /// Starts the task. `delay` gets the processor time that the last scan took, and returns how
+    /// long to wait before the next scan. Needs a Tokio runtime.
     pub fn start(delay: impl Fn(Duration) -> Duration + Send + 'static) -> Self {
         let (sender, added) = mpsc::unbounded_channel();
         tokio::spawn(scan_repeatedly(added, delay));
         Self(sender)
     }
 
-    /// Watches the metadata that `read` returns, until that is `None`. The first scan compares it
-    /// with `known`.
+    /// Watches the metadata that `read` returns. The watch ends when `read` returns `None`. The
+    /// first scan compares the metadata with `known`.
     pub fn watch<T>(&self, known: T, read: impl Fn() -> Option<T> + Send + 'static) -> Watch<T>
     where
         T: Clone + PartialEq + Send + Sync + 'static,
@@ -57,7 +58,8 @@ pub struct Scan<T> {
 }
 
 impl<T: PartialEq> Scan<T> {
-    /// Returns whether to wake the watch: for each change, and once more when the changes end.
+    /// Records the result of a new scan. Returns whether to wake the watch: after each scan that
+    /// finds a change, and after the first scan that finds no more changes.
     fn advance(&mut self, now: T) -> bool {
         let was_changing = self.is_changing();
         self.before = std::mem::replace(&mut self.now, now);
@@ -69,11 +71,13 @@ impl<T: PartialEq> Scan<T> {
     }
 }
 
-/// The changes of a file or a folder. A clone sees the same ones, and hides none from the original.
+/// The changes of a file or a folder. A clone sees the same changes, and reading a change from the
+/// clone doesn't hide it from the original.
 #[derive(Clone)]
 pub struct Watch<T> {
     scans: watch::Receiver<Scan<T>>,
-    /// The content after the last change of metadata, and how often it was found again since.
+    /// The content that was read after the last change of the metadata. `repeats` counts how many
+    /// reads in a row have found the same content again.
     content: Option<Vec<u8>>,
     repeats: u64,
 }
@@ -82,8 +86,9 @@ impl<T: Clone + PartialEq> Watch<T> {
     /// Waits until a change is complete, and returns the new metadata. `None` if the watch has
     /// ended. Cancel-safe.
     ///
-    /// On some network file systems, the metadata never stops changing. So a change is also complete
-    /// if `read_content` finds the same bytes twice in a row. It returns `None` if it can't tell.
+    /// On some network file systems, the metadata never stops changing. So a change is also
+    /// complete if `read_content` finds the same bytes twice in a row. `read_content` returns
+    /// `None` if it can't tell what the content is.
     pub async fn written<F>(&mut self, read_content: impl Fn(&Scan<T>) -> F) -> Option<T>
     where
         F: Future<Output = Option<Vec<u8>>>,
@@ -125,7 +130,8 @@ async fn scan_repeatedly(
     }
 }
 
-/// Returns the checks that go on, and the processor time of the scan.
+/// Runs each check once. Returns the checks whose watches haven't ended, and the processor time
+/// that the scan took.
 fn scan(mut checks: Vec<Check>) -> (Vec<Check>, Duration) {
     let start = thread_cpu_time();
     checks.retain(|check| check());

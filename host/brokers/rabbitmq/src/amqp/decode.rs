@@ -1,7 +1,8 @@
 //! Reads AMQP's types without copying them.
 //!
-//! A sender chooses these bytes. So nothing here allocates or recurses: the items of a list are
-//! read only when somebody asks for them.
+//! Any sender of a message controls these bytes, and could try to exhaust our memory or stack. So
+//! nothing here allocates or recurses: the items of a list are read only when a caller asks for
+//! them.
 
 use std::iter::from_fn;
 
@@ -12,9 +13,11 @@ const NULL: u8 = 0x40;
 /// One encoded value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Value<'a> {
-    /// Says what the value means, for example that a list is a frame. `None` unless it's a number.
+    /// Says what the value means, for example that a list is a transfer frame. `None` if the value
+    /// has no descriptor, or one that isn't a number.
     pub(crate) descriptor: Option<u64>,
-    /// All its bytes. In an array, they lack the type.
+    /// The whole encoded value. For an item of an array, only its data, because the array states
+    /// the type once for all items.
     pub(crate) encoded: &'a [u8],
     pub(super) code: u8,
     pub(super) data: &'a [u8],
@@ -48,7 +51,7 @@ impl Default for Value<'_> {
 }
 
 impl<'a> Value<'a> {
-    /// Removes the first value from `input`. `None` if that doesn't start with a whole one.
+    /// Removes the first value from `input`. `None` if `input` doesn't start with a complete value.
     pub(crate) fn take(input: &mut &'a [u8]) -> Option<Self> {
         let start = *input;
         let (descriptor, code) = take_constructor(input)?;
@@ -84,12 +87,14 @@ impl<'a> Value<'a> {
         self.code == NULL
     }
 
-    /// Whether it's a string, a binary value, a long or a double, like the host's headers.
+    /// Whether the value is a string, a binary value, a long or a double. The host's headers have
+    /// these types too, so such a value keeps its type when the host publishes it again.
     pub(crate) fn is_plain(self) -> bool {
         matches!(self.code, 0xa1 | 0xb1 | 0xa0 | 0xb0 | 0x55 | 0x81 | 0x82)
     }
 
-    /// Whether an id may have its type: a string, a binary value, an unsigned long or a UUID.
+    /// Whether the value has a type that AMQP allows for an id: a string, a binary value, an
+    /// unsigned long or a UUID.
     pub(crate) fn is_id(self) -> bool {
         matches!(self.code, 0xa1 | 0xb1 | 0xa0 | 0xb0 | 0x44 | 0x53 | 0x80 | 0x98)
     }
@@ -117,7 +122,8 @@ impl<'a> Value<'a> {
     /// The items of a list or an array, or the keys and values of a map in turn.
     pub(crate) fn items(self) -> impl Iterator<Item = Self> {
         let mut rest = if self.code >= 0xc0 { self.data } else { &[] };
-        // Items of an array can have no bytes, so a few bytes could claim billions of them.
+        // An array's items can be zero bytes long, as nulls are. A few bytes could then claim
+        // billions of items, so cap the count at the number of bytes.
         let count = take_size(self.code, &mut rest).unwrap_or(0).min(self.data.len());
         let shared_type = if self.code >= 0xe0 { take_constructor(&mut rest) } else { None };
 
@@ -160,7 +166,8 @@ fn take_constructor(input: &mut &[u8]) -> Option<(Option<u64>, u8)> {
     }
 }
 
-/// The upper half of a type's code says how long its data is.
+/// Takes a value's data. The upper four bits of the type's code give the data's length, or say that
+/// the length comes first.
 fn take_data<'a>(code: u8, input: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = match code >> 4 {
         0x4 => 0,
@@ -171,7 +178,8 @@ fn take_data<'a>(code: u8, input: &mut &'a [u8]) -> Option<&'a [u8]> {
     input.split_off(..length)
 }
 
-/// Takes a length or a count. Types of variable length have a code for each of its two widths.
+/// Takes a length or a count, which is one or four bytes wide. Each type of variable length has two
+/// codes, and the code says which width follows.
 fn take_size(code: u8, input: &mut &[u8]) -> Option<usize> {
     let width = if code & 0x10 == 0 { 1 } else { 4 };
     big_endian(input.split_off(..width)?).try_into().ok()

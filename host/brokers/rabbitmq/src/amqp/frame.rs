@@ -1,4 +1,5 @@
-//! Frames: a size, a *performative* that says what to do, and for a transfer a part of a message.
+//! Reads and writes frames. A frame has a size and a *performative*, which is AMQP's word for a
+//! command. A transfer frame also carries a message, or a part of one.
 
 use bytes::{Buf, Bytes, BytesMut};
 use pumphouse_broker_common::ErrorKind;
@@ -29,19 +30,23 @@ pub(super) const MODIFIED: u64 = 0x27;
 pub(super) const MAX_FRAME_BYTES: u32 = 128 << 10;
 /// The size of the frames into which RabbitMQ splits a message.
 pub(super) const INCOMING_FRAME_BYTES: u32 = 16 << 10;
-/// How many of them RabbitMQ may send until we renew the window: 8 MiB. A renewal comes after half
-/// of them, so the window doesn't delay small messages.
+/// The session's *window*: how many transfer frames RabbitMQ may send until we allow more. At
+/// `INCOMING_FRAME_BYTES` each, that is 8 MiB. We renew the window when half of it is used, so a
+/// stream of small messages doesn't have to wait for the renewal.
 pub(super) const INCOMING_WINDOW: u32 = 512;
-/// How many transfers we may send. RabbitMQ's window is the real limit.
+/// How many transfer frames we announce that we may send. The number is huge, because RabbitMQ's
+/// incoming window is the real limit.
 pub(super) const OUTGOING_WINDOW: u32 = 1 << 30;
 
 const HEADER_BYTES: usize = 8;
-/// An internal error of RabbitMQ comes with a stack trace.
+/// We shorten RabbitMQ's error texts to this size, because an internal error includes a stack
+/// trace.
 const MAX_ERROR_BYTES: usize = 300;
 
 pub(super) fn write(output: &mut Vec<u8>, performative: u64, fields: &[Field<'_>], payload: &[u8]) {
     let start = output.len();
-    // The size, the header's length in words, whether the frame is SASL's, and the channel.
+    // The frame's header: its size (filled in below), the header's length in 4-byte words, the
+    // frame's type (1 for SASL), and the channel.
     output.extend([0, 0, 0, 0, 2, u8::from(performative == SASL_INIT), 0, 0]);
     Field::List(fields).write_as(performative, output);
     output.extend_from_slice(payload);
@@ -78,7 +83,8 @@ pub(super) fn to_error(error: Value<'_>) -> Error {
         _ => ErrorKind::Unavailable,
     };
     let text = description.or(condition).unwrap_or("the server closed the connection");
-    // RabbitMQ uses the same condition when it shuts down, or when an operator closes the connection.
+    // RabbitMQ also reports `amqp:internal-error` when it shuts down, or when an operator closes
+    // the connection. Only the text tells those cases from a crash.
     let is_crash =
         condition == Some("amqp:internal-error") && !text.starts_with("Connection forced");
     let status = is_crash.then_some(INTERNAL_ERROR);
@@ -91,7 +97,7 @@ pub(super) struct Output {
     pub(super) bytes: Vec<u8>,
     pub(super) next_incoming_id: u32,
     pub(super) next_outgoing_id: u32,
-    /// The first outgoing id that RabbitMQ doesn't accept yet.
+    /// The end of RabbitMQ's window: the id of the first transfer frame that we may not send yet.
     pub(super) window_end: u32,
 }
 

@@ -33,7 +33,7 @@ pub(crate) enum Login {
 }
 
 impl Login {
-    /// The name of its mechanism, and what proves it.
+    /// The name of the SASL mechanism, and the credentials to send with it.
     pub(crate) fn to_sasl(&self) -> (&'static str, String) {
         match self {
             Self::Password { username, password } => ("PLAIN", format!("\0{username}\0{password}")),
@@ -52,7 +52,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Makes new connections start at the next node, unless they already start elsewhere.
+    /// Makes new connections try the next node first, unless they already prefer another node than
+    /// this one.
     pub(super) fn avoid(&self) {
         let Self { index, preferred } = self;
         let _ = preferred.compare_exchange(*index, index + 1, Ordering::Relaxed, Ordering::Relaxed);
@@ -63,7 +64,7 @@ impl Node {
 pub(crate) struct Transport {
     pub(super) node: Node,
     pub(super) stream: Box<dyn Stream>,
-    /// What was read, and isn't a whole frame yet.
+    /// The bytes that we have read, but not yet taken as a frame.
     pub(super) input: BytesMut,
     /// The largest frame that RabbitMQ accepts.
     pub(super) max_frame_bytes: usize,
@@ -117,7 +118,8 @@ impl Transport {
     }
 
     async fn exchange_open(&mut self, virtual_host: &str) -> Result<(), Error> {
-        // RabbitMQ sends a heartbeat within this time, so several must be missing before we give up.
+        // We ask RabbitMQ for a heartbeat at least this often. The time is a fraction of
+        // `max_silence`, so several heartbeats must be missing before we give up on the connection.
         let idle_millis = (self.max_silence / 4).as_millis().clamp(1_000, 60_000) as u32;
         let hostname = format!("vhost:{virtual_host}");
         let properties = Map(&[(Symbol("product"), Text("Pumphouse"))]);
@@ -148,7 +150,8 @@ impl Transport {
     }
 
     async fn exchange_header(&mut self, header: [u8; 8]) -> Result<(), Error> {
-        // If this fails, the read says why. TLS reports a refused client certificate only there.
+        // Ignore a failed write, because the read below then fails with a better error. For
+        // example, TLS reports a refused client certificate only on a read.
         let _ = self.write(&header).await;
         let mut answer = [0; 8];
         let problem = match self.stream.read_exact(&mut answer).await {

@@ -1,7 +1,9 @@
 //! The part of AMQP 1.0 that we need for RabbitMQ. ADR 86 says why we use no library.
 //!
-//! A [`Session`] is one connection with one AMQP session. It has a link for sending, a link for
-//! receiving, or both. Any error ends all of them, and RabbitMQ then requeues what is unsettled.
+//! A [`Session`] is one connection with one AMQP session. A *link* carries messages in one
+//! direction, to or from one address. A session has a link for sending, a link for receiving, or
+//! both. Any error ends the links, the session and the connection. RabbitMQ then requeues all
+//! unsettled messages.
 //!
 //! Start at `session.rs`. `sender.rs` and `receiver.rs` have the state of the links, `handshake.rs`
 //! opens the connection, and the other files convert bytes.
@@ -23,17 +25,19 @@ pub(crate) use self::handshake::{Login, Node, Stream, Transport, io_error};
 pub(crate) use self::receiver::{DeliveryState, Transfer};
 pub(crate) use self::session::{Links, Session, Tasks};
 
-/// A failed call. Management requests and internal errors have a status, as in HTTP.
+/// A failed call to RabbitMQ. The error has an HTTP-like status if a management request has failed,
+/// or if RabbitMQ's session has crashed.
 pub(crate) type Error = CallError<u16>;
 
-/// The status with which RabbitMQ ends a session that has crashed.
+/// The status that we give to the error when a session has crashed inside RabbitMQ.
 pub(crate) const INTERNAL_ERROR: u16 = 500;
 
-/// Explains [`Session::is_blocked`].
+/// The error text for a session that is blocked. See [`Session::is_blocked`].
 pub(crate) const ALARM: &str =
     "the server accepts no messages, check it for a memory or disk alarm";
 
-/// The descriptors of a message's sections.
+/// The descriptors of a message's sections. A descriptor is a number in front of an encoded value
+/// that says what the value means.
 pub(crate) mod section {
     pub(crate) const HEADER: u64 = 0x70;
     pub(crate) const DELIVERY_ANNOTATIONS: u64 = 0x71;

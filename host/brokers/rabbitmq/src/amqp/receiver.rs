@@ -1,12 +1,16 @@
 //! The link that receives messages.
 //!
-//! RabbitMQ sends one message for each unit of *credit*. We grant as much as the open receives ask
-//! for (C-18). Credit that a receive leaves unused stays for the next one, because a quorum queue
-//! writes each change to its disks. A *drain* takes it back: RabbitMQ sends what it has, and then
-//! confirms that nothing more is in flight.
+//! RabbitMQ sends one message for each unit of *credit*, which we grant in a *flow* frame. We grant
+//! only as much as the waiting receives ask for, so the host gets only messages that it can start
+//! (C-18). Received messages wait in the *inbox* until a receive takes them.
 //!
-//! Credit doesn't limit the messages' size. The session's *window* does: while the inbox is full,
-//! we don't renew it, and RabbitMQ keeps the further messages that it has assigned to us.
+//! If a receive leaves credit unused, we keep that credit for the next receive, because a quorum
+//! queue writes each change of credit to its disks. A *drain* takes unused credit back: RabbitMQ
+//! sends the messages that it has, and then confirms that no more are in flight.
+//!
+//! Credit limits the number of messages, but not their size. The session's *window* limits the
+//! bytes, because it counts frames. While the inbox is full, we don't renew the window, so RabbitMQ
+//! holds back the other messages that it has assigned to us.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -21,7 +25,8 @@ use super::frame::{
 };
 
 pub(super) const HANDLE: u32 = 1;
-/// RabbitMQ passes more credit to a queue in steps, and delays its answer meanwhile.
+/// The most credit that we grant at a time. RabbitMQ passes a larger amount to the queue in several
+/// steps, and meanwhile delays its answer to our flow frame.
 const MAX_CREDIT: usize = 256;
 
 /// A received message.
@@ -30,7 +35,8 @@ pub(crate) struct Transfer {
     /// Identifies the delivery within its session.
     pub(crate) id: u32,
     pub(crate) payload: Bytes,
-    /// Whether it comes from [`Session::redeliver`](super::Session::redeliver), and not from the queue.
+    /// Whether the message comes from our own memory, and not from the queue. See
+    /// [`Session::redeliver`](super::Session::redeliver).
     pub(crate) is_local: bool,
 }
 
@@ -41,9 +47,11 @@ pub(crate) enum DeliveryState {
     Accepted,
     /// Remove it, and send it to the queue's dead-letter exchange if there is one.
     Rejected,
-    /// Requeue it without raising its count.
+    /// Requeue it without raising its count of failed deliveries. The return still counts towards
+    /// the queue's delivery limit.
     Released,
-    /// Requeue it and raise its count. A quorum queue also adds these annotations to it.
+    /// Requeue it and raise its count of failed deliveries. A quorum queue also adds these
+    /// annotations to the message.
     Failed(Vec<(&'static str, String)>),
 }
 
@@ -59,11 +67,13 @@ pub(super) struct Receiver {
     pub(super) credit: usize,
     /// How many messages the waiting receives can take.
     pub(super) demand: usize,
-    /// How many more the next drain may bring. `None` if nobody waits for one.
+    /// How many messages the next drain may bring in addition to `demand`. `None` if no caller has
+    /// asked for another drain.
     drain_demand: Option<usize>,
     drains_sent: u64,
     pub(super) drains_done: u64,
-    /// Only one flow is in flight, so that answers can't be confused.
+    /// Whether RabbitMQ has yet to answer our last flow frame for this link. We send one at a time,
+    /// because an answer doesn't say which flow frame it belongs to.
     pub(super) is_flow_in_flight: bool,
     dispositions_sent: u64,
     pub(super) dispositions_done: u64,
@@ -76,7 +86,8 @@ impl Receiver {
         self.drains_sent + 1
     }
 
-    /// Whether RabbitMQ must wait until some of the inbox is taken.
+    /// Whether the inbox holds so many bytes that we don't renew the window. RabbitMQ must then
+    /// wait until a receive takes some messages.
     pub(super) fn is_full(&self) -> bool {
         let from_queue = || self.inbox.iter().filter(|transfer| !transfer.is_local);
         self.used_window >= INCOMING_WINDOW / 2
@@ -108,7 +119,8 @@ impl Receiver {
 
         let session = self.session_fields(output);
         let link = [Uint(HANDLE), Uint(self.delivery_count), Uint(credit as u32), Null];
-        // RabbitMQ always answers a drain. Other flows must ask for an echo.
+        // We need an answer to each flow frame. RabbitMQ always answers a drain, but answers other
+        // flow frames only if they set the `echo` flag.
         let flags = [Bool(is_drain), Bool(!is_drain)];
         output.write(FLOW, &[&session[..], &link, &flags].concat());
 
@@ -126,7 +138,8 @@ impl Receiver {
         self.is_flow_in_flight = false;
     }
 
-    /// Only a message's first frame must have its id.
+    /// Adds one frame of a message. AMQP requires the delivery's id only in the first frame, so
+    /// `id` is ignored for the later frames.
     pub(super) fn on_transfer(&mut self, id: u32, has_more: bool, part: &[u8]) {
         self.used_window += 1;
         let (id, payload) = self.partial.get_or_insert((id, Vec::new()));
@@ -140,13 +153,16 @@ impl Receiver {
         }
     }
 
-    /// Returns the value that `dispositions_done` has when RabbitMQ has confirmed all outcomes.
+    /// Writes the outcomes as *disposition* frames. They must be sorted by id to share frames.
+    /// Returns the value that `dispositions_done` has when RabbitMQ has confirmed all of them.
     pub(super) fn settle(&mut self, outcomes: &[(u32, DeliveryState)], output: &mut Output) -> u64 {
-        // Neighbours with the same outcome share a frame, and one write of a quorum queue.
+        // Deliveries with consecutive ids and the same outcome share one frame. A quorum queue then
+        // stores them with one write.
         for run in outcomes.chunk_by(|a, b| a.0.wrapping_add(1) == b.0 && a.1 == b.1) {
             let Some(((first, outcome), (last, _))) = run.first().zip(run.last()) else { continue };
             let mut write = |descriptor, fields: &[Field<'_>]| {
-                // We leave it to RabbitMQ to settle the delivery, which makes it answer.
+                // We send the outcome as unsettled. RabbitMQ then settles the delivery and tells us
+                // so, which confirms that it has got the outcome.
                 let (is_receiver, is_settled) = (Bool(true), Bool(false));
                 let state = Described(descriptor, &List(fields));
                 output.write(

@@ -10,7 +10,8 @@ use super::Field::{Binary, Bool, Uint};
 use super::frame::{self, ACCEPTED, Output, RELEASED, TRANSFER, is_before};
 use super::{Error, Value};
 
-/// RabbitMQ uses our handles in its own frames too.
+/// The number that identifies the sending link in frames. RabbitMQ uses the number that we chose in
+/// its own frames too, so we need no table to translate handles.
 pub(super) const HANDLE: u32 = 0;
 /// Room for a frame's header and its performative.
 const TRANSFER_OVERHEAD: usize = 64;
@@ -22,7 +23,7 @@ struct Unsent {
     /// What is left to send.
     payload: Bytes,
     is_started: bool,
-    /// `None` if RabbitMQ shall not answer.
+    /// `None` for a message that RabbitMQ shouldn't confirm, such as a management request.
     confirmation: Option<Confirmation>,
 }
 
@@ -33,7 +34,8 @@ pub(super) struct Sender {
     pub(super) max_message_bytes: Option<usize>,
     /// The number of messages sent, which is also the id of the next one.
     delivery_count: u32,
-    /// The count at which our credit ends.
+    /// The `delivery_count` at which our credit for sending is used up. This has nothing to do with
+    /// a queue's delivery limit.
     pub(super) delivery_limit: u32,
     unsent: VecDeque<Unsent>,
     pub(super) unconfirmed: HashMap<u32, Confirmation>,
@@ -46,7 +48,8 @@ impl Sender {
 
     /// Sends as much as the link's credit and the session's window allow.
     pub(super) fn send(&mut self, output: &mut Output) {
-        // Without this, the messages of callers that gave up would pile up during an alarm.
+        // Drop the messages whose callers have given up. Otherwise, they would pile up during an
+        // alarm, when we can send nothing.
         self.unsent.retain(|unsent| !unsent.is_abandoned());
 
         loop {
@@ -74,7 +77,8 @@ impl Sender {
         }
     }
 
-    /// Passes RabbitMQ's answer to the senders of the messages from `first` to `last`.
+    /// Passes RabbitMQ's answer to the callers that published the messages with the ids from
+    /// `first` to `last`.
     pub(super) fn confirm(&mut self, first: u32, last: u32, outcome: Value<'_>) {
         let result = match outcome.descriptor {
             Some(ACCEPTED) => Ok(()),
@@ -93,7 +97,8 @@ impl Sender {
 }
 
 impl Unsent {
-    /// A message that is partly sent must be completed.
+    /// Whether the caller has given up, and we can drop the message. A message that is partly sent
+    /// never counts as abandoned, because RabbitMQ waits for the rest of it.
     fn is_abandoned(&self) -> bool {
         !self.is_started && self.confirmation.as_ref().is_some_and(Confirmation::is_closed)
     }

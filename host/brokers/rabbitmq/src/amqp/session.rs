@@ -1,7 +1,8 @@
 //! A session and its task.
 //!
-//! Callers change the shared [`State`], which appends frames to its output. The task writes them,
-//! applies the frames that it reads, and wakes the callers. All methods are cancel-safe.
+//! Callers change the shared [`State`], which appends frames to its output buffer. The session's
+//! background task writes those frames to the socket. It also reads RabbitMQ's frames, applies them
+//! to the state, and wakes the callers. All methods are cancel-safe.
 
 use std::convert::Infallible;
 use std::mem;
@@ -39,7 +40,8 @@ const TARGET: u64 = 0x29;
 pub(crate) enum Links<'a> {
     Sender(&'a str),
     Receiver(&'a str),
-    /// One link for requests, and one for responses. Neither confirms its messages.
+    /// One link for management requests, and one for their responses. Neither side confirms the
+    /// messages on these links.
     Pair(&'a str),
 }
 
@@ -78,7 +80,8 @@ struct State {
     output: Output,
     unattached_links: usize,
     is_pair: bool,
-    /// Since when RabbitMQ owes us an answer, and has sent only heartbeats.
+    /// When we began to wait for an answer from RabbitMQ. Any frame except a heartbeat restarts
+    /// this time. `None` if we expect no answer.
     waiting_since: Option<Instant>,
     sender: Sender,
     receiver: Receiver,
@@ -112,7 +115,7 @@ impl Session {
         Ok(session)
     }
 
-    /// Is cancelled when the session ends. Cancelling it closes the session.
+    /// A token that is cancelled when the session ends. Cancelling the token closes the session.
     pub(crate) fn ended(&self) -> &CancellationToken {
         &self.shared.ended
     }
@@ -127,7 +130,7 @@ impl Session {
         self.shared.state.lock().sender.max_message_bytes
     }
 
-    /// Whether RabbitMQ accepts no messages on this connection.
+    /// Whether RabbitMQ accepts no messages on this connection, as during a memory or disk alarm.
     pub(crate) fn is_blocked(&self) -> bool {
         !self.shared.state.lock().output.may_transfer()
     }
@@ -143,14 +146,16 @@ impl Session {
         self.shared.update(|state| state.sender.push(payload, Some(confirmation)))?;
         match answer.await {
             Ok(result) => result,
-            // Only the end of the session drops a confirmation.
+            // `confirmation` was dropped without an answer, which happens only when the session
+            // ends.
             Err(_) => Err(self.wait_for_end().await),
         }
     }
 
     /// Sends a request on a pair of links, and waits for the response.
     pub(crate) async fn request(&self, payload: Bytes) -> Result<Transfer, Error> {
-        // RabbitMQ must have the credit for the response before it gets the request.
+        // RabbitMQ must have the credit for the response before it gets the request. We can grant
+        // credit only when RabbitMQ has answered our previous flow frame, so wait for that.
         self.wait(|state| (!state.receiver.is_flow_in_flight).then_some(())).await?;
         let mut demand = Demand::new(&self.shared, 1)?;
         self.shared.update(|state| state.sender.push(payload, None))?;
@@ -181,8 +186,9 @@ impl Session {
         .await
     }
 
-    /// Takes back the unused credit. Returns the messages that no receive is waiting for, and whether
-    /// those are all. If they aren't, the others didn't fit into the inbox: call it again.
+    /// Takes back the unused credit, and returns the buffered messages that no receive is waiting
+    /// for. The flag is false if RabbitMQ may have more messages for us that didn't fit into the
+    /// inbox. The caller must then call this method again.
     pub(crate) async fn take_surplus(&self) -> Result<(Vec<Transfer>, bool), Error> {
         let drain = self.shared.update(|state| state.receiver.request_drain(0))?;
         self.wait(|State { receiver, .. }| {
@@ -196,7 +202,8 @@ impl Session {
         .await
     }
 
-    /// Gives an unsettled delivery to the next receive, with this payload.
+    /// Puts an unsettled delivery back into the inbox with this payload, so that a receive gets it
+    /// again. RabbitMQ isn't involved.
     pub(crate) fn redeliver(&self, id: u32, payload: Bytes) {
         let transfer = Transfer { id, payload, is_local: true };
         self.shared.state.lock().receiver.inbox.push_back(transfer);
@@ -208,7 +215,7 @@ impl Session {
         self.shared.state.lock().receiver.inbox.len()
     }
 
-    /// Settles deliveries, and waits until RabbitMQ has passed that on to the queue.
+    /// Settles deliveries, and waits until RabbitMQ has passed the outcomes on to the queue.
     pub(crate) async fn settle(
         &self,
         mut outcomes: Vec<(u32, DeliveryState)>,
@@ -231,7 +238,8 @@ impl Session {
     }
 }
 
-/// Counts a waiting receive towards the link's credit, until it gets messages or is dropped.
+/// Adds a waiting receive's `max` to the receiver's `demand`, which decides how much credit we
+/// grant. Subtracts it again when the receive gets messages or is dropped.
 struct Demand<'a> {
     shared: &'a Shared,
     max: usize,
@@ -244,7 +252,8 @@ impl<'a> Demand<'a> {
         Ok(Self { shared, max, is_counted: true })
     }
 
-    /// Ends the demand in the same step. Otherwise, the messages would be requested again.
+    /// Takes up to `max` messages from the inbox, and withdraws the demand under the same lock.
+    /// Otherwise, the receiver would see a demand without messages for it, and grant credit again.
     fn take(&mut self, state: &mut State) -> Option<Vec<Transfer>> {
         let count = state.receiver.inbox.len().min(self.max);
         (count > 0).then(|| {
@@ -306,7 +315,8 @@ fn write_attaches(output: &mut Output, links: Links<'_>) -> usize {
 }
 
 impl Shared {
-    /// Changes the state, and sends whatever that has made possible or necessary.
+    /// Changes the state, and then queues the frames that the new state calls for: a renewed
+    /// window, more credit, or messages that can now be sent.
     fn update<T>(&self, change: impl FnOnce(&mut State) -> T) -> Result<T, Error> {
         let state = &mut *self.state.lock();
         if let Some(error) = &state.error {
@@ -336,11 +346,13 @@ impl Shared {
             () = self.ended.cancelled() => Error::unavailable("the host closed the connection"),
         };
 
-        // The new state has no waiting senders and no messages.
+        // Replacing the state drops the inbox and all pending confirmations, which wakes the
+        // callers of `publish`.
         let ended = State { error: Some(error), ..State::default() };
         let State { mut output, waiting_since, .. } = mem::replace(&mut *self.state.lock(), ended);
-        // A node that is cut off from its cluster may still accept logins, so avoid it. The
-        // threshold is low, because callers time out and drop the session before `max_silence`.
+        // If the node has left us waiting for an answer, it may be cut off from its cluster. Such a
+        // node may still accept logins, so make new connections try another node first. The
+        // threshold is below `max_silence`, because callers time out and drop the session sooner.
         if waiting_since.is_some_and(|since| since.elapsed() > max_silence / 4) {
             node.avoid();
         }
@@ -349,7 +361,8 @@ impl Shared {
 
         output.write(CLOSE, &[]);
         let close = async {
-            // A frame may be half written. Other bytes would end up in its message.
+            // A frame may be half written. Finish it first, or RabbitMQ would read our next bytes
+            // as the rest of that frame, and they could end up in a message.
             write_all(&mut writer, &mut unwritten).await?;
             write_all(&mut writer, &mut output.bytes.into()).await?;
             while performative(&read_frame(&mut reader, &mut input).await?)?.descriptor
@@ -374,7 +387,8 @@ impl Shared {
                 while let Some(frame) = frame::take(input)? {
                     state.apply(&frame)?;
                 }
-                // A node that is cut off from its cluster still sends heartbeats.
+                // A node that is cut off from its cluster still sends heartbeats, so the read above
+                // doesn't time out. Limit the wait for an answer separately.
                 if state.waiting_since.is_some_and(|since| since.elapsed() > max_silence) {
                     let text = "the queue doesn't answer; check that most of its nodes are running";
                     return Err(Error::unavailable(text));
@@ -411,10 +425,12 @@ async fn write_all(writer: &mut (impl AsyncWrite + Unpin), bytes: &mut Bytes) ->
 impl State {
     /// Whether RabbitMQ owes us an answer.
     fn is_waiting(&self) -> bool {
-        // During an alarm, the node is healthy but takes no messages.
+        // During an alarm, the node is healthy but takes no messages, so a missing confirmation
+        // doesn't count then.
         let awaits_confirmation = !self.sender.unconfirmed.is_empty() && self.output.may_transfer();
         let awaits_response = self.is_pair && self.receiver.credit > 0;
-        // The answer to a flow comes after the messages that wait for room in the inbox.
+        // RabbitMQ answers a flow frame only after the messages that it has assigned to us. While
+        // our inbox is full, it can't send those messages, so the delay isn't its fault.
         let awaits_flow = self.receiver.is_flow_in_flight && !self.receiver.is_full();
         self.unattached_links > 0 || awaits_flow || awaits_confirmation || awaits_response
     }
@@ -425,7 +441,8 @@ impl State {
             return Ok(());
         }
         let performative = Value::take(&mut frame).ok_or_else(frame::invalid)?;
-        // An answer may come after many messages, which take time on a slow link.
+        // Any frame restarts the wait. The answer that we expect may come after many messages,
+        // which take time on a slow network.
         self.waiting_since = None;
 
         match performative.descriptor {
@@ -457,7 +474,8 @@ impl State {
     fn on_attach(&mut self, attach: Value<'_>) {
         let [_, handle, _, _, _, source, target, _, _, _, max_message_bytes] = attach.fields();
         let is_sender = number(handle) == sender::HANDLE;
-        // RabbitMQ refuses a link by omitting its own end. A detach with the error follows.
+        // RabbitMQ refuses a link by leaving its own end (the target or the source) out of its
+        // answer. Such a link stays unattached here, until a detach frame brings the error.
         let their_end = if is_sender { target } else { source };
         self.unattached_links = self.unattached_links.saturating_sub((!their_end.is_null()).into());
         if is_sender {
@@ -486,7 +504,8 @@ impl State {
         } else if is_settled.is_true() {
             self.receiver.dispositions_done += 1;
         } else {
-            // From version 4.3 on. The host must stop working on that message.
+            // Since version 4.3, RabbitMQ sends this frame when it takes back a message after the
+            // consumer timeout. The host must stop working on that message, so end the session.
             let text = "the server took back a message after its consumer timeout; raise that timeout above the handler's deadline plus the longest delay";
             return Err(Error::unavailable(text));
         }

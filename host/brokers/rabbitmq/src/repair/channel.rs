@@ -74,8 +74,9 @@ impl Channel {
         channel.call(OPEN_CHANNEL, &[0]).await?;
         channel.call(SELECT_CONFIRMS, &[0]).await?;
 
-        // Reading counts as a delivery, so find a missing permission or an alarm before that. This
-        // empty message reaches no queue.
+        // Reading a message counts as a delivery, and is wasted if we then can't publish its copy.
+        // So test publishing first, to find a missing permission or an alarm. The test message has
+        // an empty routing key, and reaches no queue.
         channel.publish("", &[0, 0], b"").await?;
         Ok(channel)
     }
@@ -119,7 +120,8 @@ impl Channel {
     }
 
     pub(super) async fn close(mut self) -> Result<(), Error> {
-        // Closing would return the messages too, but as failures, which count for `max_deliveries`.
+        // Requeue the remaining messages explicitly. Closing the channel would requeue them too,
+        // but as failed deliveries, which count towards `max_deliveries`.
         let (no_tag, requeue_all) = ([0; 8], [0b11]);
         self.send(NACK, &[&no_tag[..], &requeue_all].concat());
 
@@ -203,13 +205,13 @@ pub(super) fn invalid() -> Error {
     Error::unavailable("the server sent an invalid message")
 }
 
-/// A string with a length of one byte. Cuts off a longer one.
+/// Encodes a string with a one-byte length in front. Cuts the string off after 255 bytes.
 pub(super) fn short(bytes: &[u8]) -> Vec<u8> {
     let bytes = bytes.get(..u8::MAX.into()).unwrap_or(bytes);
     [&[bytes.len() as u8], bytes].concat()
 }
 
-/// A string, a table or an array, with a length of four bytes.
+/// Encodes a string, a table or an array with a four-byte length in front.
 pub(super) fn long(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
 }

@@ -1,9 +1,10 @@
 //! Repairs the messages that RabbitMQ can't deliver over AMQP 1.0.
 //!
-//! RabbitMQ accepts some messages over AMQP 0-9-1 that it can't convert, such as one with a decimal
-//! header. Delivering one crashes the session, and puts the message back at the head of its queue.
-//! So before the next session, a *pass* reads the requeued messages over AMQP 0-9-1, and replaces
-//! the faulty ones.
+//! RabbitMQ accepts some messages over AMQP 0-9-1 that it can't convert to AMQP 1.0, such as a
+//! message with a decimal header. Delivering such a *faulty* message crashes the session. RabbitMQ
+//! then puts the message back at the head of its queue, where it would crash the next session too.
+//! So before the next session starts, a *pass* reads the requeued messages over AMQP 0-9-1, and
+//! replaces each faulty message with a copy that RabbitMQ can convert.
 
 pub(crate) mod channel;
 pub(crate) mod properties;
@@ -18,9 +19,11 @@ use crate::amqp::{Error, INTERNAL_ERROR};
 use crate::client::Client;
 use crate::limit::Limit;
 
-/// The most messages that a pass reads. A crashed session has requeued fewer.
+/// The most messages that a pass reads. This is more than a session holds unsettled, so a pass
+/// reaches all messages that a crash has requeued.
 const MAX_READS: usize = 3 * MAX_MESSAGES;
-/// Each pass counts as a delivery. More failed passes could reach the delivery limit.
+/// Each pass counts as a delivery for every message that it reads. After this many failed passes,
+/// we give up on a queue whose delivery limit drops messages, so that the passes don't reach it.
 const MAX_FAILED_PASSES: usize = 2;
 const ADVICE: &str = "remove the message with a client of AMQP 0-9-1";
 
@@ -35,7 +38,8 @@ pub(crate) struct Repair {
     is_unexplained: bool,
 }
 
-/// Repairs the queue if the last session has crashed. No session may start after an error.
+/// Repairs the queue if the last session has crashed. If this returns an error, the caller must not
+/// start a session.
 pub(crate) async fn run_if_due(
     mut repair: OwnedMutexGuard<Repair>,
     client: Arc<Client>,
@@ -44,7 +48,8 @@ pub(crate) async fn run_if_due(
 ) -> Result<OwnedMutexGuard<Repair>, Error> {
     let Some(crash) = repair.crash.clone() else { return Ok(repair) };
 
-    // In a task, because a long pass would never finish within the timeout of a receive.
+    // Run the pass in a separate task. Our caller is a receive, which is dropped when it times out,
+    // so a long pass would otherwise never finish.
     let task = tokio::spawn(async move {
         repair.run(&client, &queue, limit).await.map(|()| repair).map_err(|problem| {
             let cause = "the server probably can't convert one of the first messages to AMQP 1.0";
@@ -56,7 +61,8 @@ pub(crate) async fn run_if_due(
 
 impl Repair {
     pub(crate) fn on_session_end(&mut self, error: Error, has_delivered: bool) {
-        // The queue has moved on, so a new crash has another cause.
+        // If the session has delivered a message, the queue has got past whatever caused the
+        // unexplained crash. A new crash then has another cause.
         self.is_unexplained &= !has_delivered;
         self.crash = if error.status == Some(INTERNAL_ERROR) { Some(error) } else { None };
         self.failed_passes.clear();
@@ -64,7 +70,8 @@ impl Repair {
 
     async fn run(&mut self, client: &Client, queue: &str, limit: Limit) -> Result<(), String> {
         if !matches!(limit, Limit::Drops(_)) {
-            // Another crash loses nothing here, so a failed repair needn't stop the next session.
+            // This queue's limit drops no messages, so another crash loses nothing. The next
+            // session may therefore start even if this pass fails.
             self.crash = None;
         } else if let Some(Error { text, .. }) = self.failed_passes.get(MAX_FAILED_PASSES - 1) {
             return Err(format!(
@@ -81,7 +88,8 @@ impl Repair {
             .inspect_err(|error| self.failed_passes.push(error.clone()))
             .map_err(|error| failed(&error))?;
 
-        // The pass has republished the messages near the limit, so another crash drops none.
+        // The pass has republished the messages that were near the delivery limit. So the next
+        // session may start: even if it crashes too, RabbitMQ drops no message.
         self.crash = None;
         self.is_unexplained = messages == 0;
         if self.is_unexplained {
@@ -105,19 +113,22 @@ async fn replace_messages(
     limit: Limit,
     distrusts_bodies: bool,
 ) -> Result<usize, Error> {
-    // The crash shouldn't move good messages to the dead-letter exchange either.
+    // Treat a limit that moves messages like one that drops them. Good messages near the limit are
+    // then republished, so the crashes don't push them into the dead-letter queue.
     let limit = if let Limit::Moves(max) = limit { Limit::Drops(max) } else { limit };
 
     let mut faulty = 0;
     for _ in 0..MAX_READS {
         let Some(message) = channel.get(queue).await? else { break };
         let copy = properties::rewrite(&message, distrusts_bodies).ok_or_else(channel::invalid)?;
-        // Requeued messages come first, so the crashed session never got the remaining ones.
+        // RabbitMQ delivers requeued messages first. This message wasn't requeued, so the crashed
+        // session never got it or the messages behind it, and the pass can stop.
         if !copy.was_faulty && !message.is_redelivered {
             break;
         }
 
-        // The crash and this read count as deliveries for the good messages too.
+        // The crash and this read count as deliveries for good messages too. So replace a good
+        // message as well if it is near the limit, because a copy starts with a new count.
         if copy.was_faulty || limit.is_near(copy.returns.saturating_add(1)) {
             channel.replace(&message, queue, &copy.properties).await?;
             faulty += usize::from(copy.was_faulty);

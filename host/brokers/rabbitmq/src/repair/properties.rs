@@ -1,13 +1,14 @@
-//! Rewrites the properties of AMQP 0-9-1, so that RabbitMQ can convert them.
+//! Rewrites the properties of an AMQP 0-9-1 message, so that RabbitMQ can convert it to AMQP 1.0.
 //!
-//! The faults are the inputs on which its `mc_amqpl:convert_to` fails.
+//! A *fault* is an input on which RabbitMQ's Erlang function `mc_amqpl:convert_to` fails.
 
 use std::collections::BTreeMap;
 
 use super::channel::{Message, long, short, take_long, take_short};
 use crate::wire::{self, ENCODED_BODY_TYPE, ORIGIN, RETURNS_ANNOTATION};
 
-// Each property has a bit that says whether it's present. The highest one comes first.
+// Each property has a flag bit that says whether it's present. The properties follow the flags,
+// starting with the property of the highest bit.
 const HEADERS: u16 = 1 << 13;
 const DELIVERY_MODE: u16 = 1 << 12;
 const PRIORITY: u16 = 1 << 11;
@@ -18,7 +19,8 @@ const TIMESTAMP: u16 = 1 << 6;
 const TYPE: u16 = 1 << 5;
 const USER_ID: u16 = 1 << 4;
 
-/// A deeper table becomes bytes, so that a sender can't exhaust the stack.
+/// A header that is nested deeper than this is copied as plain bytes, so that a sender can't make
+/// our recursion exhaust the stack.
 const MAX_DEPTH: usize = 16;
 
 /// The properties for the copy of a message.
@@ -33,8 +35,9 @@ pub(crate) struct Rewritten {
 
 /// `None` if the properties are invalid.
 ///
-/// RabbitMQ fully decodes a body of type `amqp-1.0`, but we check only its top-level sections. So
-/// we can miss a fault. With `distrusts_bodies`, every such body counts as faulty.
+/// If a message's `type` is `amqp-1.0`, RabbitMQ decodes its whole body as AMQP 1.0. We check only
+/// the body's top-level sections, so we can miss a fault. With `distrusts_bodies`, every such body
+/// counts as faulty. The caller sets that flag after a pass that found no fault.
 pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewritten> {
     let (flags, mut input) = message.properties.split_first_chunk()?;
     let flags = u16::from_be_bytes(*flags);
@@ -53,7 +56,8 @@ pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewri
             HEADERS => headers = copy.rewrite_headers(take_long(&mut input)?)?,
             DELIVERY_MODE | PRIORITY => _ = properties.insert(bit, input.split_off(..1)?.to_vec()),
             TIMESTAMP => _ = properties.insert(bit, input.split_off(..8)?.to_vec()),
-            // RabbitMQ refuses a message with another user's id.
+            // RabbitMQ refuses a message whose user id isn't the publisher's. So the copy keeps the
+            // original's user id in a header.
             USER_ID => own_headers.extend(text_header(user_id, take_short(&mut input)?)),
             _ => {
                 let text = take_short(&mut input)?;
@@ -89,12 +93,14 @@ impl Rewritten {
                     self.returns = u32::from_be_bytes([*a, *b, *c, *d]);
                     continue;
                 }
-                // RabbitMQ decodes such a header as a section of AMQP 1.0.
+                // RabbitMQ decodes a header named `x-amqp-1.0-*` as a section of AMQP 1.0, which
+                // can fail. Without the `x-`, it is an ordinary header.
                 (Some(rest), _) if rest.starts_with(b"amqp-1.0-") => {
                     self.was_faulty = true;
                     rest
                 }
-                // These would send the copy to other queues too.
+                // RabbitMQ routes by `CC` and `BCC`, and would send the copy to other queues too.
+                // So rename these headers.
                 _ if name == b"CC" => b"x-cc",
                 _ if name == b"BCC" => b"x-bcc",
                 _ => name,

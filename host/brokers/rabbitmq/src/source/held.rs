@@ -1,4 +1,4 @@
-//! A delivery that the host holds, and its way back to the queue.
+//! A delivery that the host hasn't settled yet, and how to return it to its queue.
 
 use std::time::Duration;
 
@@ -9,10 +9,11 @@ use pumphouse_contract::Timestamp;
 use crate::limit::Limit;
 
 pub(super) struct Held {
-    /// Its id in the session.
+    /// The delivery's id in the AMQP session. This isn't the message's id.
     pub(super) id: u32,
     pub(super) method: ReleaseMethod,
-    /// Replaces `method` if a new policy brings the queue's limit close to `deliveries`.
+    /// A way to republish the message, with its payload. It replaces `method` if a new policy
+    /// lowers the queue's delivery limit so far that a requeue could soon drop the message.
     pub(super) fallback: Option<ReleaseMethod>,
     /// The deliveries that the queue has counted, including this one.
     pub(super) deliveries: u32,
@@ -29,15 +30,17 @@ impl Held {
         }
     }
 
-    /// Whether RabbitMQ would drop it on its return, because the host hasn't kept a copy to republish.
+    /// Whether RabbitMQ would drop the message if we returned it now: it has reached the limit, and
+    /// the host hasn't kept its payload to republish it.
     pub(super) fn would_be_dropped(&self, limit: Limit) -> bool {
         let can_republish =
             self.fallback.is_some() || matches!(self.method, ReleaseMethod::Republish { .. });
         limit.is_reached(self.deliveries) && !can_republish
     }
 
-    /// Adds it to a delay queue. Fallbacks may use only half of the memory there, so that they never
-    /// fill it.
+    /// Adds the message to a delay queue. Drops its `fallback` unless half of `MAX_BYTES` would
+    /// stay free there. A full delay queue stops receiving, and payloads that we keep only as a
+    /// precaution must not cause that.
     pub(super) fn wait_in(mut self, queue: &DelayQueue<Self>, delay: Duration) {
         if !queue.has_room_for(self.bytes() + MAX_BYTES / 2) {
             self.fallback = None;
@@ -46,7 +49,7 @@ impl Held {
         queue.insert(self, bytes, delay);
     }
 
-    /// The memory that it occupies.
+    /// The size of the payload that the host keeps for republishing, or 0 if it keeps none.
     pub(super) fn bytes(&self) -> usize {
         match self.fallback.as_ref().unwrap_or(&self.method) {
             ReleaseMethod::Republish { payload, .. } => payload.len(),
@@ -57,12 +60,15 @@ impl Held {
 
 /// How a message goes back to its queue.
 pub(super) enum ReleaseMethod {
-    /// Requeues a message that no handler has seen, with its count and annotations unchanged.
+    /// Requeues a message that no handler has seen, with its annotations unchanged. The return
+    /// counts towards RabbitMQ's delivery limit, but not towards `max_deliveries`.
     Uncounted,
     /// Reports a failed delivery. A quorum queue stores `new_id` with a message that had no id.
     Requeue {
         new_id: Option<String>,
-        /// Whether it has a due time, which may be forged, and must be replaced.
+        /// Whether the message arrived with a due time in an annotation. Its sender may have forged
+        /// that time, and we would trust it after a failed delivery. So the requeue must overwrite
+        /// the annotation.
         has_due: bool,
     },
     Republish {

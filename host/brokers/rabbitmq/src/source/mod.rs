@@ -33,7 +33,7 @@ use crate::sink::SYSTEM;
 const MAX_BATCH: usize = 256;
 const LOST: &str = "the connection that delivered it has ended";
 
-/// `queue` is what the server has reported, which overrules the configuration.
+/// `queue` has the settings that the server has reported, if any. They take priority over `spec`.
 pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabilities {
     let Constraints { kind, max_delay, .. } = Constraints::new(queue, spec);
     Capabilities {
@@ -45,7 +45,8 @@ pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabili
         delay_counts_from_receive: false,
         max_lease: Duration::MAX,
         extends_lease: true,
-        // A lost connection counts for all its messages, even those that never reached the host.
+        // A lost connection counts as a delivery for all messages that RabbitMQ had assigned to it,
+        // even for those that never reached the host.
         counter: Counter::Approximate,
         count_advances: kind == Kind::Quorum || spec.republish,
         ordering: Ordering::None,
@@ -74,7 +75,8 @@ impl QueueSource {
             consumer: Reconnecting::default(),
             _close_on_drop: closing.clone().drop_guard(),
             shared: Arc::new(Shared {
-                // Straight to the queue. Its exchange would send copies to other queues.
+                // Republish straight to the queue, because the source's exchange could send copies
+                // to other queues too.
                 publisher: Publisher::new(client.clone(), queue_address(&spec.queue)),
                 monitor: Monitor::new(queue, &spec, provision),
                 client,
@@ -93,9 +95,11 @@ impl QueueSource {
             let consumer =
                 self.consumer.get_or_connect(|| Consumer::start(self.shared.clone())).await?;
             match self.receive_from(&consumer, request, deadline).await {
-                // The next consumer repairs the queue first, or says why it can't.
+                // RabbitMQ's session has crashed, probably on a message that it can't convert. Try
+                // again: the next consumer first repairs the queue, or reports why it can't.
                 Err(error) if error.status == Some(INTERNAL_ERROR) => {}
-                // All messages have skipped the handler, but more may be waiting.
+                // The consumer has held back every message that it received (see `admit`), but the
+                // queue may have more. Receive again.
                 Ok(deliveries)
                     if deliveries.is_empty()
                         && Instant::now() < deadline
@@ -171,7 +175,9 @@ impl Source for QueueSource {
 
             let result = |(settlement, is_known): (Settlement, bool)| match &removed {
                 _ if !is_known => Err(gone(settlement)),
-                // A retry can't help: either the frame still arrives, or the connection ends.
+                // Report the delivery as gone, so that the host doesn't retry the removal. Either
+                // our frame still reaches RabbitMQ, or the connection ends and RabbitMQ requeues
+                // the message.
                 Err(error) if settlement.action == Action::Remove => {
                     Err(SettleError { text: error.text.clone(), ..gone(settlement) })
                 }
@@ -181,7 +187,7 @@ impl Source for QueueSource {
         })
     }
 
-    /// A policy can set a dead-letter exchange that the host doesn't see.
+    /// Always true, because a policy can set a dead-letter exchange that the host doesn't see.
     fn routes_rejections(&self) -> bool {
         true
     }
@@ -192,7 +198,8 @@ impl Source for QueueSource {
         }
     }
 
-    /// Needs no request. Heartbeats keep the connection open, and end it if RabbitMQ is silent.
+    /// A lease lasts as long as its connection, so this only checks that the connection is still
+    /// open. The session sends heartbeats, and ends the connection if RabbitMQ is silent.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let result = match self.consumer_of(&receipt) {
             Some(_) => Ok(()),

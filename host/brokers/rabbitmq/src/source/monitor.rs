@@ -17,30 +17,37 @@ use crate::policy::{self, Policy};
 use crate::provision;
 use crate::settings::{Kind, Purpose, SourceSpec};
 
-/// Half of RabbitMQ's default consumer timeout, which includes the time of the call.
+/// The longest delay of a deferred message. RabbitMQ takes back a message that stays unsettled for
+/// longer than its consumer timeout, 30 minutes by default. The delay gets half of that time,
+/// because the handler's call counts towards the timeout too.
 pub(super) const MAX_DELAY: Duration = Duration::from_mins(15);
-/// Protects the management API from a subscription with many retries.
+/// The shortest time between two reads of the policy. A consumer may read the policy each time it
+/// returns messages, so many retries could otherwise overload the management API.
 const MIN_READ_INTERVAL: Duration = Duration::from_millis(200);
-/// How long returning messages wait for a slow management API.
+/// How long a consumer waits for the policy before it returns messages anyway.
 const MAX_REFRESH_TIME: Duration = Duration::from_secs(5);
-/// Leaves a consumer that stops enough time to return its messages.
+/// How much longer a consumer waits for the policy once it is stopping. The wait is short, so that
+/// the consumer still has time to return its messages.
 const MAX_REFRESH_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
 /// What a queue's settings mean for its consumer.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Constraints {
-    /// False until the host has read the queue. The other fields then assume RabbitMQ's defaults.
+    /// False until the host has read the queue's settings, as after a start during an alarm. Until
+    /// then, the other fields assume RabbitMQ's defaults.
     pub(super) are_known: bool,
     pub(super) kind: Kind,
     pub(super) limit: Limit,
-    /// Whether any delivery limit would drop messages, because no dead-letter queue is known.
+    /// Whether a delivery limit, even one that a policy sets later, would drop messages. True for a
+    /// quorum queue without a known dead-letter queue.
     pub(super) drops_at_limit: bool,
     /// How long the host may keep a deferred message.
     pub(super) max_delay: Duration,
     pub(super) republishes: bool,
-    /// Whether a paused consumer must disconnect, so that another one gets messages.
+    /// Whether a paused consumer must disconnect. With `x-single-active-consumer`, RabbitMQ
+    /// delivers to no other consumer while the active one is connected.
     pub(super) leaves_on_pause: bool,
-    /// Why receiving could lose messages.
+    /// Why the source must not receive from the queue, for example because it could lose messages.
     pub(super) refusal: Option<Error>,
 }
 
@@ -69,7 +76,9 @@ impl Constraints {
         }
     }
 
-    /// A queue's arguments never change.
+    /// Whether the monitor may still learn other constraints. A queue's arguments never change. So
+    /// once they are known, only the policy can change, and we see it only through
+    /// `management_port`.
     pub(super) fn can_change(&self, client: &Client) -> bool {
         !self.are_known || client.settings.management_port.is_some()
     }
@@ -110,13 +119,16 @@ impl Monitor {
         self.problem.lock().clone()
     }
 
-    /// Reads the queue, because somebody may have replaced it.
+    /// Reads the queue's settings again, because somebody may have deleted the queue and created it
+    /// with other arguments.
     ///
-    /// Uses the known policy if that lets a consumer start, so an outage of the management plugin
-    /// doesn't delay it.
+    /// Reuses the last policy that we read, unless the constraints are unknown or forbid receiving.
+    /// So an outage of the management plugin doesn't keep a consumer from reconnecting.
     pub(super) async fn refresh(&self, client: &Client, spec: &SourceSpec) -> Result<(), Error> {
         let old = self.constraints();
-        // An alarm blocks the request, and may last until we empty the queue.
+        // An alarm blocks the request for the settings, and may last until we have emptied the
+        // queue. So don't wait for the alarm to end. Keep the known constraints, or else check over
+        // HTTP that a subscription can safely start.
         let may_skip = old.are_known || spec.purpose != Purpose::DeadLetters;
         if may_skip && management::has_alarm(client).await? {
             if !old.are_known {
@@ -125,7 +137,8 @@ impl Monitor {
             return Ok(());
         }
 
-        // Completes a start during an alarm. The host's regular checks report other errors.
+        // A source that started during an alarm has skipped provisioning, so do that now. Only a
+        // temporary error fails the refresh. The host's regular checks report the other errors.
         if !old.are_known
             && self.provision == Provision::Create
             && let Err(error) = Box::pin(provision::source(client, spec, self.provision)).await
@@ -154,7 +167,7 @@ impl Monitor {
         Ok(())
     }
 
-    /// Reads the queue regularly, as long as it can change.
+    /// Reads the queue's policy and settings regularly, as long as the constraints can change.
     pub(super) async fn run(&self, client: &Client, spec: &SourceSpec) {
         while self.constraints().can_change(client) {
             sleep(client.settings.check_interval).await;
@@ -162,8 +175,10 @@ impl Monitor {
         }
     }
 
-    /// Reads the policy just before messages return, because a new limit would drop them then. If
-    /// the management API is down or slow, the known limit stays, so that retries go on.
+    /// Reads the policy just before the consumer returns messages to the queue. RabbitMQ applies
+    /// the delivery limit when a message returns, so a limit that we haven't seen yet could drop
+    /// it. If the management API is down or slow, we keep the last known limit, so that retries
+    /// continue.
     pub(super) async fn refresh_limit(
         &self,
         client: &Client,
@@ -177,7 +192,8 @@ impl Monitor {
 
         let mut read = Box::pin(async {
             if timeout(MAX_REFRESH_TIME, self.read_policy(client, spec)).await.is_err() {
-                // No further message waits until a regular read has succeeded.
+                // While `problem` is set, this function skips the read, so later returns don't wait
+                // too. The next successful read in `run` clears `problem`.
                 let problem = "can't read the policy through `management_port`: no answer in time";
                 *self.problem.lock() = Some(problem.to_owned());
             }
@@ -196,7 +212,7 @@ impl Monitor {
             Ok(policy) => {
                 *self.policy.lock() = policy;
                 *self.problem.lock() = None;
-                // The consumer reports an outage of the server.
+                // Ignore the error: if the server is down, the consumer's receive reports that.
                 let _ = self.refresh(client, spec).await;
             }
             Err(error) => *self.problem.lock() = Some(error.text),

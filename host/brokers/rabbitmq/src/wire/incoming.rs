@@ -15,29 +15,32 @@ use super::{
 use crate::amqp::{Data, Value, section};
 use crate::settings::Purpose;
 
-/// A header of three bytes takes about a hundred in the host.
+/// Limits the memory for one message. A header can take only three bytes on the wire, but about a
+/// hundred bytes once the host has decoded it.
 const MAX_HEADERS: usize = 10_000;
 
 pub(crate) struct Decoded {
-    /// Its id is empty if it has none.
+    /// `message.id` is empty if the message has no id.
     pub(crate) message: Message,
-    /// Why it can't be decoded. Its body is then the whole AMQP message.
+    /// Why the message can't be decoded. `message.body` is then the whole encoded AMQP message.
     pub(crate) error: Option<&'static str>,
     pub(crate) counters: Counters,
-    /// When it is due, if a host has stopped during its delay.
+    /// When the message's delay ends, if a host has returned the message before that time.
     pub(crate) due: Option<Timestamp>,
-    /// Whether it has the annotation for `due`, even a forged one.
+    /// Whether the message has the annotation for `due`, even if we ignore it as forged.
     pub(crate) has_due: bool,
 }
 
 /// What a message says about its earlier deliveries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Counters {
-    /// A sender can set this, but only for its own message.
+    /// The deliveries before the message was last republished, from our own annotation. A sender
+    /// can forge this count, but that affects only its own message.
     pub(crate) before_republish: u32,
     /// The failed deliveries since the last publish. Only a quorum queue counts them.
     pub(crate) failed_deliveries: u32,
-    /// Includes returns without a call. The queue's limit applies to this number.
+    /// How many times the message has returned to the queue, even without reaching a handler. The
+    /// queue's delivery limit applies to this number.
     pub(crate) all_returns: u32,
     pub(crate) is_redelivered: bool,
 }
@@ -78,7 +81,9 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
     Decoded { message, error, counters, due: due(&sections, counters), has_due }
 }
 
-/// Ignores the annotation on a new message from an exchange, because only its sender can have set it.
+/// Reads the due time from our annotation. A host writes that annotation only when it reports a
+/// failed delivery, or when it republishes straight to the queue. If a message came through an
+/// exchange and has never failed, its sender has forged the annotation, so we ignore it.
 fn due(sections: &Sections<'_>, counters: Counters) -> Option<Timestamp> {
     let millis = sections.annotations.get(DUE_ANNOTATION).text()?.parse().ok()?;
     let [exchange, ..] = sections.origin();
@@ -91,7 +96,8 @@ fn counters(sections: &Sections<'_>) -> Counters {
     let (is_redelivered, failed) = (!is_first.is_true(), failed.integer().unwrap_or(0));
     let annotation = |name| sections.annotations.get(name).integer().unwrap_or(0);
 
-    // On a first delivery, this annotation can only be the sender's.
+    // RabbitMQ sets this annotation on a redelivery. On a first delivery, it can only come from the
+    // sender, so ignore it.
     let returned = if is_redelivered { annotation(RETURNS_ANNOTATION) } else { 0 };
     Counters {
         before_republish: annotation(COUNT_ANNOTATION),
@@ -143,8 +149,10 @@ fn add_properties(
         }
     }
 
-    // A dead letter shows where the rejected message was published, not its own route. A
-    // subscription always gets RabbitMQ's values, because any sender can forge a dead letter.
+    // A dead letter's headers say where the rejected message was first published. For a job that
+    // reads dead letters, keep those headers, and don't overwrite them with the dead letter's own
+    // route. A subscription always gets the route that RabbitMQ reports, because any sender can
+    // make a message look like a dead letter.
     let keeps_origin = purpose == Purpose::DeadLetters && is_dead_letter(headers);
     for ((name, annotation), value) in ORIGIN.into_iter().zip(sections.origin()) {
         let current = if keeps_origin || name == ORIGINAL_USER_ID { None } else { to_text(value) };
@@ -160,7 +168,8 @@ fn add_body(message: &mut Message, sections: &Sections<'_>, payload: &Bytes) {
         part.bytes().is_some() || (is_value && part.is_null())
     };
     if !sections.body().all(is_plain) {
-        // RabbitMQ gives such a body to clients of AMQP 0-9-1 in the same way.
+        // The body isn't plain bytes or text, so pass it on in AMQP's encoding, and say so in its
+        // type. RabbitMQ does the same for clients of AMQP 0-9-1.
         message.headers.set(TYPE, ENCODED_BODY_TYPE);
         message.body = payload.slice_ref(sections.rest);
         return;
@@ -173,7 +182,8 @@ fn add_body(message: &mut Message, sections: &Sections<'_>, payload: &Bytes) {
     };
 }
 
-/// RabbitMQ turns the `reply_to` of AMQP 0-9-1 into an address.
+/// RabbitMQ turns the `reply_to` of AMQP 0-9-1 into the address `/queues/NAME`. This function
+/// restores the name that the sender wrote.
 fn to_queue_name(address: String) -> String {
     match address.strip_prefix(QUEUE_PREFIX) {
         Some(name) => percent_decode_str(name).decode_utf8_lossy().into_owned(),

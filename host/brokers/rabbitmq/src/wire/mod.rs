@@ -1,8 +1,9 @@
 //! Converts between AMQP's messages and the host's.
 //!
-//! A message's headers are its application properties and its annotations. RabbitMQ shows the
-//! headers of AMQP 0-9-1 as the former, or as the latter if their names start with `x-`. Properties
-//! such as the correlation id become headers that start with `amqp-`.
+//! The host's headers come from two sections of an AMQP 1.0 message: its application properties and
+//! its annotations. If a sender used AMQP 0-9-1, RabbitMQ turns headers whose names start with `x-`
+//! into annotations, and other headers into application properties. Standard properties, such as
+//! the correlation id, become headers whose names start with `amqp-`.
 
 mod incoming;
 mod original;
@@ -20,7 +21,8 @@ pub(crate) use self::incoming::{Decoded, decode};
 pub(crate) use self::outgoing::{encode, encode_again};
 use crate::amqp::{Value, section};
 
-/// AMQP 0-9-1 has no room for a longer property or name.
+/// The longest property or name that AMQP 0-9-1 can carry. Readers of our messages may use that
+/// protocol.
 const MAX_PROPERTY_BYTES: usize = 255;
 /// Starts the address of a queue.
 const QUEUE_PREFIX: &str = "/queues/";
@@ -29,10 +31,10 @@ const QUEUE_PREFIX: &str = "/queues/";
 const OWN_PREFIX: &str = "x-pumphouse-";
 /// The id that we made for a message that had none.
 pub(crate) const ID_ANNOTATION: &str = "x-pumphouse-id";
-/// The deliveries before the message was republished.
+/// How many deliveries the message had before it was republished.
 const COUNT_ANNOTATION: &str = "x-pumphouse-count";
-/// When a deferred message is due, in milliseconds since 1970, as text. A host sets it if it stops
-/// before that time.
+/// When a deferred message is due, in milliseconds since 1970, as text. A host sets this annotation
+/// if it returns the message before that time, for example because the host stops.
 pub(crate) const DUE_ANNOTATION: &str = "x-pumphouse-due";
 const KEY_ANNOTATION: &str = "x-pumphouse-ordering-key";
 
@@ -41,7 +43,7 @@ const EXCHANGE_ANNOTATION: &str = "x-exchange";
 const ROUTING_KEY_ANNOTATION: &str = "x-routing-key";
 const TYPE_ANNOTATION: &str = "x-basic-type";
 pub(crate) const RETURNS_ANNOTATION: &str = "x-delivery-count";
-/// Those that describe one delivery, and not the message.
+/// The annotations that describe one delivery, and not the message itself. Copies omit them.
 const DELIVERY_ANNOTATIONS: [&str; 4] =
     [EXCHANGE_ANNOTATION, ROUTING_KEY_ANNOTATION, RETURNS_ANNOTATION, "x-acquired-count"];
 
@@ -57,25 +59,27 @@ const PRIORITY: &str = "amqp-priority";
 /// The type of a message whose body is in the encoding of AMQP 1.0.
 pub(crate) const ENCODED_BODY_TYPE: &str = "amqp-1.0";
 
-/// The user that RabbitMQ has verified. Never comes from a header or an annotation.
+/// The header with the publishing user, which RabbitMQ has verified. We fill it only from the
+/// `user-id` property, never from a header or an annotation, because a sender can forge those.
 const USER_ID: &str = "amqp-user-id";
 /// On a copy, the user that published the original. Any sender can forge it.
 const ORIGINAL_USER_ID: &str = "amqp-original-user-id";
 
-/// The headers that say who published a message, and where. A republished message keeps them in
-/// these annotations.
+/// The headers that say where a message was published, and by whom. Each is paired with the
+/// annotation in which a republished copy keeps the original's value.
 pub(crate) const ORIGIN: [(&str, &str); 3] = [
     ("amqp-exchange", "x-pumphouse-exchange"),
     ("amqp-routing-key", "x-pumphouse-routing-key"),
     (ORIGINAL_USER_ID, "x-pumphouse-user-id"),
 ];
 
-/// RabbitMQ gives messages no id.
+/// Makes a random message id, because RabbitMQ doesn't assign ids.
 pub(crate) fn new_id() -> String {
     format!("{:032x}", rand::random::<u128>())
 }
 
-/// Is the same for each delivery of a message.
+/// A hash that is the same for each delivery of a message. It omits the header section and the
+/// annotations, because RabbitMQ changes them between deliveries.
 pub(crate) fn hash(payload: &[u8]) -> String {
     let Sections { properties, application_properties, rest, .. } = Sections::split(payload);
     let hash =

@@ -1,7 +1,9 @@
-//! Keeps what a handler's view of a message loses, so that its copies are like the original (C-11).
+//! Keeps the AMQP types that are lost when a message is converted for a handler, so that a dead
+//! letter or a redriven message is like the original (C-11).
 //!
-//! The host's headers have no null, boolean, time or table. So one more header has such values in
-//! AMQP's encoding. It travels with a dead letter, also through the index and other brokers.
+//! The host's headers can't hold a null, a boolean, a time or a table. So an extra header,
+//! `pumphouse-amqp`, holds such values in AMQP's encoding. Because it is an ordinary header, it
+//! stays with a dead letter, even in the host's index of dead letters or on another broker.
 
 use std::collections::HashMap;
 
@@ -19,7 +21,8 @@ use crate::amqp::{Data, Value};
 const RESERVED_PREFIXES: [&str; 6] =
     [OWN_PREFIX, "x-basic-", "x-amqp-1.0-", "x-opt-deaths", "x-opt-rabbitmq-", "x-opt-delivery-"];
 
-/// Returns the value for [`AMQP_ORIGINAL`]. `None` if a copy needs none.
+/// Returns the value for the header [`AMQP_ORIGINAL`]. `None` if the conversion loses nothing that
+/// this header could restore.
 pub(super) fn describe(sections: &Sections<'_>) -> Option<String> {
     let headers = sections.application_properties.pairs().filter(|(_, it)| !it.is_plain());
     let annotations = sections.annotations.pairs();
@@ -47,7 +50,8 @@ pub(super) fn describe(sections: &Sections<'_>) -> Option<String> {
     Some(BASE64_STANDARD.encode(encoded))
 }
 
-/// Whether a copy may have this annotation. `x-cc` would send it to other queues.
+/// Whether a copy may have this annotation. For example, `x-cc` would send the copy to other
+/// queues.
 fn is_copyable_annotation(name: &str) -> bool {
     name.starts_with("x-")
         && name != "x-cc"
@@ -55,8 +59,9 @@ fn is_copyable_annotation(name: &str) -> bool {
         && !RESERVED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// What [`describe`] has written. A sender on another broker can forge it, so it only gives a type
-/// to a value that the message has anyway.
+/// The decoded header that [`describe`] has written. A sender on another broker can forge that
+/// header. So we use it only to restore the type of a value that the message has anyway, and never
+/// to add or change a value.
 #[derive(Default)]
 pub(super) struct Original {
     headers: HashMap<String, Typed>,
@@ -70,7 +75,7 @@ pub(super) struct Original {
 pub(super) struct Typed {
     pub(super) encoded: Vec<u8>,
     pub(super) is_annotation: bool,
-    /// What a handler sees.
+    /// The value as a handler sees it.
     view: HeaderValue,
 }
 
@@ -91,12 +96,13 @@ impl Original {
         }
     }
 
-    /// `None` if the header needs no type, or if its value has changed.
+    /// The header with its original type. `None` if no type was recorded for the header, or if its
+    /// value has changed since then.
     pub(super) fn header(&self, name: &str, value: &HeaderValue) -> Option<&Typed> {
         self.headers.get(name).filter(|typed| typed.view.as_bytes() == value.as_bytes())
     }
 
-    /// The encoded correlation id that a handler sees as this text.
+    /// The original correlation id in AMQP's encoding, if a handler sees that id as `text`.
     pub(super) fn correlation_id(&self, text: &str) -> Option<&[u8]> {
         let encoded = self.correlation_id.as_deref()?;
         (to_id(Value::take(&mut &*encoded)?)? == text).then_some(encoded)
@@ -116,7 +122,8 @@ impl Typed {
     }
 }
 
-/// Encodes a value again, because invalid bytes would end the session. An array becomes a list.
+/// Encodes a value again instead of copying its bytes. The bytes may be forged, and RabbitMQ would
+/// end the session if we published invalid ones. An array becomes a list.
 fn rewrite(value: Value<'_>, max_depth: usize) -> Option<Vec<u8>> {
     let mut output = Vec::new();
     match value.data() {

@@ -14,11 +14,14 @@ use super::{
 use crate::amqp::Field::{self, Binary, Bool, Encoded, List, Map, Null, Symbol, Text, Ubyte, Uint};
 use crate::amqp::{queue_address, section};
 
-/// Keeps a dead letter's headers small enough for clients of AMQP 0-9-1.
+/// The longest value of a header that describes a rejection. The limit keeps a dead letter's
+/// headers small enough for clients of AMQP 0-9-1.
 const MAX_METADATA_BYTES: usize = 4_096;
 
-/// A header becomes an annotation only on a copy, if it was one. RabbitMQ obeys some annotations:
-/// `x-cc` would let a handler publish to any queue.
+/// Encodes a message to publish. Its headers become application properties. A header becomes an
+/// annotation only if the message is a copy of a received one, in which that header was an
+/// annotation. Handlers must not create annotations, because RabbitMQ obeys some of them: `x-cc`
+/// would let a handler publish to any queue.
 pub(crate) fn encode(message: &Outgoing, id: &str, now: Timestamp) -> Bytes {
     let original = Original::read(&message.headers);
     let (mut headers, mut annotations) = (Vec::new(), Vec::new());
@@ -34,7 +37,8 @@ pub(crate) fn encode(message: &Outgoing, id: &str, now: Timestamp) -> Bytes {
     let metadata = Vec::from_iter(metadata);
     headers.extend(metadata.iter().map(|(name, value)| (*name, Text(value))));
 
-    // A value that doesn't fit into its property stays a header.
+    // Headers such as `amqp-subject` become AMQP properties again. A value that doesn't fit into
+    // its property stays a header.
     let mut take = |name, fits: fn(&str) -> bool| {
         let text = message.headers.text(name).filter(|text| fits(text))?;
         headers.retain(|(other, _)| *other != name);
@@ -98,7 +102,8 @@ fn to_priority(text: &str) -> Option<u8> {
     text.parse().ok().filter(|priority: &u8| priority.to_string() == text)
 }
 
-/// A number that would change its spelling, such as `12.50`, is sent as text.
+/// A number is sent as text if the receiver would otherwise see another spelling, such as `12.5`
+/// for `12.50`.
 fn to_field(value: &HeaderValue) -> Field<'_> {
     match value {
         HeaderValue::Text(text) => Text(text),
@@ -127,7 +132,8 @@ pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32, due: Option<Tim
         }
     }
 
-    // `x-cc` would send the copy to other queues too.
+    // The copy omits the annotations that we replace or that describe one delivery. It also omits
+    // `x-cc`, which would send the copy to other queues too.
     let is_dropped = |name: &str| {
         let is_replaced = name == DUE_ANNOTATION || own.iter().any(|(other, _)| *other == name);
         is_replaced || name == "x-cc" || DELIVERY_ANNOTATIONS.contains(&name)
@@ -137,7 +143,8 @@ pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32, due: Option<Tim
     let kept = kept.map(|(name, value)| (Encoded(name.encoded), Encoded(value.encoded)));
     let annotations = Vec::from_iter(kept.chain(own.iter().map(|(name, it)| (Symbol(name), *it))));
 
-    // RabbitMQ refuses a message with another user's id.
+    // RabbitMQ refuses a message whose user id isn't the publisher's. So clear the property. The
+    // original's user id is kept in an annotation above.
     let mut properties = sections.properties.fields::<13>().map(|it| Encoded(it.encoded));
     let [_, user_id, ..] = &mut properties;
     *user_id = Null;

@@ -1,4 +1,5 @@
-//! What only a client of AMQP 1.0 can send. The suite has the messages of AMQP 0-9-1.
+//! Tests the messages that only a client of AMQP 1.0 can send. `tests/suite` covers the messages of
+//! AMQP 0-9-1.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -123,7 +124,8 @@ fn c_11_a_copy_has_the_types_of_its_original() {
     assert_eq!(copy, sent);
 }
 
-/// Dead letters keep this header across upgrades.
+/// Dead letters keep the header `pumphouse-amqp` while the host is upgraded, so a newer host must
+/// still understand its format.
 #[test]
 fn c_11_the_format_of_the_types_is_stable() {
     let headers = [(Text("a"), Encoded(&[0x61, 0, 7]))];

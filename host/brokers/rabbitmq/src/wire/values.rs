@@ -6,13 +6,16 @@ use serde_json::Value as Json;
 
 use crate::amqp::{Data, Value};
 
-/// A larger or deeper table stays in AMQP's encoding. JSON would need too much memory or stack.
+/// Limits for converting a table or a list to JSON. A larger or deeper value stays in AMQP's
+/// encoding, because converting it would need too much memory or stack.
 pub(super) const MAX_JSON_BYTES: usize = 64 << 10;
 pub(super) const MAX_JSON_DEPTH: usize = 16;
-/// RabbitMQ doesn't check whether a longer header of AMQP 0-9-1 is text, and delivers it as bytes.
+/// RabbitMQ checks whether a header of AMQP 0-9-1 is text only up to this length. It delivers a
+/// longer header as bytes, so we check those bytes for UTF-8 ourselves.
 const MAX_CHECKED_TEXT: usize = 4_096;
 
-/// Different binary ids must not become the same text.
+/// Converts an id to text. A binary id becomes hex, because a lossy conversion to UTF-8 could turn
+/// different ids into the same text.
 pub(super) fn to_id(id: Value<'_>) -> Option<String> {
     match id.data() {
         Data::Binary(bytes) => Some(hex::encode(bytes)),
@@ -74,7 +77,8 @@ fn to_json(value: Value<'_>, depth: usize) -> Option<Json> {
     }
 }
 
-/// RabbitMQ turns an id of AMQP 0-9-1 with this form into a UUID.
+/// Formats a UUID as `urn:uuid:...`. RabbitMQ turns an AMQP 0-9-1 id of this form into a UUID, so
+/// this restores the form that the sender wrote.
 fn to_urn(id: u128) -> String {
     let mut text = format!("{id:032x}");
     for position in [20, 16, 12, 8] {

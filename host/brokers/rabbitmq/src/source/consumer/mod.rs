@@ -1,14 +1,17 @@
-//! The deliveries of one connection.
+//! Receives messages on one connection, and tracks each delivery until it is settled.
 //!
-//! A released message waits in a delay queue, and then goes back in one of two ways. Usually we
-//! tell RabbitMQ that its delivery failed. Or we *republish* it with its count and its id, and
-//! remove the original when the copy is confirmed.
+//! When the host *releases* a message for a retry, the message waits in a delay queue in memory. It
+//! then goes back to RabbitMQ's queue in one of two ways. Usually we tell RabbitMQ that the
+//! delivery failed. Or we *republish* the message: we publish a copy with its count and its id, and
+//! remove the original when RabbitMQ has confirmed the copy.
 //!
-//! If RabbitMQ doesn't take the copy, the next receive gets it from our memory. So the handler
-//! still runs and the count still rises, even if the queue is full or the copy is too large.
+//! If RabbitMQ doesn't accept the copy, the original stays unsettled, and the next receive gets the
+//! copy from our memory. So the handler still runs and the count still rises, even if the queue is
+//! full or the copy is too large.
 //!
-//! A consumer that stops returns its deferred messages early, each with the time when it is due.
-//! The next consumer waits for that time, and then returns the message without counting.
+//! A consumer that stops returns its deferred messages early, and writes into each one when it is
+//! due. The next consumer that gets such a message holds it until that time. It then returns the
+//! message to the queue without raising the count for `max_deliveries`.
 
 mod returns;
 
@@ -45,7 +48,8 @@ pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
     pub(super) monitor: Monitor,
-    /// A consumer locks it until its session ends, so that the next one knows of a crash.
+    /// A consumer holds this lock until its session has ended and it has recorded why. So the next
+    /// consumer always learns whether the session crashed, and whether the queue needs a repair.
     pub(super) repair: Arc<tokio::sync::Mutex<Repair>>,
     pub(super) publisher: Publisher,
     pub(super) is_paused: watch::Sender<bool>,
@@ -53,25 +57,29 @@ pub(super) struct Shared {
     pub(super) warned_missing_id: AtomicBool,
 }
 
-/// A job leaves all dead letters of its queue unsettled. With a copy of each, the whole queue would
-/// be in memory.
+/// How many unsettled dead letters may keep their payload in `Held::fallback`. A job that lists or
+/// redrives dead letters leaves all that it reads unsettled. Without this limit, the whole queue
+/// would end up in memory.
 const MAX_DEAD_LETTER_FALLBACKS: usize = 32;
 
 pub(super) struct Consumer {
     pub(super) session: Session,
     shared: Arc<Shared>,
-    /// The prefix of our receipts. Each connection numbers deliveries from 0, so without it an old
-    /// receipt could settle another message.
+    /// A random prefix for this consumer's receipts. Each connection numbers its deliveries from 0.
+    /// Without the prefix, a receipt from an old connection could settle another message.
     prefix: String,
     /// The deliveries that the host is working on, by their id in the session.
     unsettled: Mutex<HashMap<u32, Unsettled>>,
     deferred: DelayQueue<Held>,
-    /// The messages that arrived before their due time. A sender can forge that, so they never stop
-    /// receiving: if there are too many, further ones are handled early.
+    /// The messages that arrived before their due time. A sender can forge a due time, so these
+    /// messages don't go into `deferred`, which stops receiving when it is full. If `early` is
+    /// full, further messages go to the handler before they are due.
     early: DelayQueue<Held>,
-    /// Has a token for each receive, unsettled delivery and settlement in progress.
+    /// Has a token for each receive, unsettled delivery and settlement in progress. A consumer that
+    /// must disconnect during a pause waits until no token is left.
     activity: TaskTracker,
-    /// The ids from `make_id` that are in use. Requeuing a dead letter frees its id.
+    /// The ids that `make_id` has derived from a hash, and that are in use. Requeuing a dead letter
+    /// frees its id, so the dead letter can get that id again on its next delivery.
     derived_ids: Mutex<HashSet<String>>,
     has_delivered: AtomicBool,
     stopping: CancellationToken,
@@ -98,7 +106,8 @@ impl Consumer {
         let constraints = monitor.constraints();
         constraints.check()?;
 
-        // Report a missing permission now, and not when a message needs it.
+        // Connect the publisher now, so that a missing permission shows at the start, and not only
+        // when a message must be republished.
         if constraints.republishes {
             let explain = |error: Error| Error {
                 text: format!("connecting to republish messages: {}", error.text),
@@ -122,7 +131,8 @@ impl Consumer {
             derived_ids: Mutex::default(),
             has_delivered: false.into(),
         });
-        // Only a closed tracker reports that it is empty.
+        // `TaskTracker::wait` returns only if the tracker is both empty and closed. A closed
+        // tracker still hands out tokens.
         consumer.activity.close();
         tokio::spawn(consumer.clone().run(repair));
         tokio::spawn(consumer.clone().monitor());
@@ -144,7 +154,8 @@ impl Consumer {
         deadline: impl Future<Output = ()>,
     ) -> Result<Vec<Delivery>, Error> {
         let _activity = self.activity.token();
-        // A pause has ended while this consumer was leaving.
+        // This consumer is disconnecting because of a pause, but the host already receives again.
+        // Wait until the session has ended, so that the next receive starts a new consumer.
         if self.stopping.is_cancelled() && !self.shared.closing.is_cancelled() {
             self.session.ended().cancelled().await;
             return Ok(Vec::new());
@@ -159,7 +170,8 @@ impl Consumer {
             .collect())
     }
 
-    /// Returns `None` if the message must go back to its queue before a handler may get it.
+    /// Turns a received message into a delivery for the host. Returns `None` if the message must go
+    /// back to its queue before a handler may get it. The message then waits in a delay queue.
     fn admit(
         &self,
         transfer: Transfer,
@@ -202,7 +214,8 @@ impl Consumer {
         if let Some(delay) = self.remaining_delay(due)
             && !self.early.is_full()
         {
-            // In a classic queue, a requeue would look like a crash, and count.
+            // A classic queue marks a requeued message as redelivered. With `republish`, we would
+            // take that mark for a crash, and raise the count. So republish the message instead.
             let needs_copy = is_local || (kind == Kind::Classic && self.shared.spec.republish);
             let method = if needs_copy { republish(count) } else { ReleaseMethod::Uncounted };
             hold(method, count, due).wait_in(&self.early, delay.min(constraints.max_delay));
@@ -211,21 +224,27 @@ impl Consumer {
 
         let (method, skips_handler) = match kind {
             _ if is_local => (republish(count.saturating_add(1)), false),
-            // The crash guard needs a stable id (C-17), but a message that kills its host is never
-            // released. So a redelivered message without an id is requeued with one first.
+            // The crash guard counts by message id how often the host has died during a call
+            // (C-17). The queue stores an id that we made only when we requeue the message, and a
+            // message that kills its host never gets that far. So if a redelivered message has no
+            // id, requeue it with one before the call.
             Kind::Quorum => {
                 let needs_id = new_id.is_some() && counters.failed_deliveries > 0;
                 (ReleaseMethod::Requeue { new_id, has_due }, needs_id)
             }
-            // A classic queue has a redelivered flag, but no count. Republishing before the call
-            // adds the lost delivery to the count, and clears the flag for the next crash.
+            // A classic queue has a redelivered flag, but no count. The flag means that an earlier
+            // delivery was lost, perhaps in a crash. So republish the message before the call: the
+            // copy's count includes the lost delivery, and its flag is clear, so it can show the
+            // next crash.
             Kind::Classic if self.shared.spec.republish => {
                 (republish(count.saturating_add(1)), counters.is_redelivered)
             }
             Kind::Classic => (ReleaseMethod::Requeue { new_id, has_due }, false),
         };
         let held = hold(method, count.saturating_add(1), None);
-        // After a start during an alarm, it would wait until the alarm ends.
+        // After a start during an alarm, the constraints are unknown, and the consumer returns no
+        // messages until the alarm ends. The message would be stuck, so the handler gets it
+        // instead.
         if skips_handler && are_known {
             held.wait_in(&self.deferred, Duration::ZERO);
             return None;
@@ -254,8 +273,8 @@ impl Consumer {
         })
     }
 
-    /// How long to wait until a message is due. Ignores a time that no host can have chosen, so
-    /// that a forged one doesn't hold the message forever.
+    /// How long to wait until a message is due. Ignores a due time that is further away than any
+    /// delay that a host chooses, so that a forged time can't hold the message forever.
     fn remaining_delay(&self, due: Option<Timestamp>) -> Option<Duration> {
         let Shared { client, spec, .. } = &*self.shared;
         let delay = due?.since(client.clock.wall());
@@ -263,8 +282,10 @@ impl Consumer {
         (is_plausible && spec.purpose != Purpose::DeadLetters).then_some(delay)
     }
 
-    /// Returns a random id, except for a dead letter in a classic queue. That queue can't store an
-    /// id, but a redrive must find the message again. So it gets a hash and a serial number.
+    /// Makes an id for a message that has none. The id is random, except for a dead letter in a
+    /// classic queue. A classic queue can't store an id with a requeued message, but a redrive must
+    /// find the dead letter again by its id. So that id is a hash of the message, plus a serial
+    /// number that tells equal messages apart.
     fn make_id(&self, payload: &[u8], kind: Kind) -> String {
         if kind == Kind::Quorum || self.shared.spec.purpose != Purpose::DeadLetters {
             return wire::new_id();
@@ -294,8 +315,8 @@ impl Consumer {
         }
     }
 
-    /// Defers the releases. Returns whether each receipt was valid, and a future that sends the
-    /// removals and waits for their confirmation.
+    /// Puts the batch's released messages into the delay queue. Returns whether each receipt was
+    /// valid, and a future that sends the batch's removals and waits until RabbitMQ confirms them.
     pub(super) fn begin_settling(
         &self,
         batch: &[Settlement],
@@ -324,13 +345,15 @@ impl Consumer {
         (are_known, remove)
     }
 
-    /// Defers a message. If the delay queue has no room for its payload, drops the payload if
-    /// possible, because a full delay queue stops receiving.
+    /// Defers a message. Republishing needs the payload, but a full delay queue stops receiving. So
+    /// if the payload doesn't fit, a message from a classic queue drops it, and is requeued
+    /// instead.
     fn release(&self, mut message: Held, delay: Duration) {
         let Shared { spec, publisher, monitor, .. } = &*self.shared;
         let Constraints { kind, limit, max_delay, .. } = monitor.constraints();
         message.adapt_to(limit);
-        // After a new consumer timeout, the message returns early with its due time.
+        // A new policy may have lowered the consumer timeout, and with it `max_delay`. The message
+        // then returns to the queue early, and carries its due time so that the delay continues.
         let defer = |message: Held| message.wait_in(&self.deferred, delay.min(max_delay));
         let (bytes, needs_payload) =
             (message.bytes(), matches!(message.method, ReleaseMethod::Republish { .. }));
@@ -338,12 +361,14 @@ impl Consumer {
 
         match kind {
             _ if !needs_payload || self.deferred.has_room_for(bytes) => defer(message),
-            // It comes back as a redelivery, and is republished then.
+            // The requeued message comes back marked as redelivered, and `admit` republishes it
+            // then.
             Kind::Classic => {
                 let method = ReleaseMethod::Requeue { new_id: None, has_due: false };
                 defer(Held { method, ..message });
             }
-            // RabbitMQ would refuse a copy, and drop the original after a few more requeues.
+            // RabbitMQ would refuse a copy. Requeuing isn't safe either, because the delivery limit
+            // would soon drop the original. So leave the message unsettled.
             Kind::Quorum if is_too_large() => tracing::error!(
                 queue = spec.queue,
                 advice = REMOVE_LIMIT_ADVICE,

@@ -1,4 +1,5 @@
-//! The background tasks of a consumer, which return its deferred and unused messages to the queue.
+//! The background tasks of a consumer. They return messages to the queue: deferred messages, and
+//! messages that RabbitMQ has sent but that no receive has taken.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,11 +23,13 @@ impl Consumer {
     pub(super) async fn run(self: Arc<Self>, mut repair: OwnedMutexGuard<Repair>) {
         let work = async {
             self.return_until_stopped().await?;
-            // Closing would also return the deferred messages, but lose their ids and counts.
+            // Closing the connection would return the deferred messages too, but without the ids,
+            // counts and due times that we must write into them.
             with_timeout(self.shared.client.timeouts.publish, self.return_everything()).await
         };
 
-        // An error ends the session, which returns all its messages. The next receive reports it.
+        // If `work` fails, we end the session, and RabbitMQ requeues all unsettled messages. We
+        // ignore the error here: a receive reports it, or reconnects.
         self.session.ended().run_until_cancelled(work).await;
         self.session.ended().cancel();
         let error = self.session.wait_for_end().await;
@@ -37,13 +40,15 @@ impl Consumer {
         let mut pauses = self.shared.is_paused.subscribe();
         let mut changes = self.shared.monitor.subscribe();
         loop {
-            // An unknown limit could drop a message that returns.
+            // Return no due messages while the queue's delivery limit is unknown, because that
+            // limit could drop a message when it returns.
             let Constraints { are_known, leaves_on_pause, .. } = *changes.borrow();
             let must_leave = leaves_on_pause && *pauses.borrow();
             tokio::select! {
                 due = self.deferred.take_due(), if are_known => self.return_all(due).await?,
                 due = self.early.take_due(), if are_known => self.return_all(due).await?,
-                // The held messages may be over a new limit or timeout.
+                // The constraints have changed, so the messages that we hold may exceed a new
+                // delivery limit or consumer timeout. Return them all now.
                 Ok(()) = changes.changed() => self.return_everything().await?,
                 Ok(()) = pauses.changed() => {
                     if *pauses.borrow() {
@@ -63,7 +68,8 @@ impl Consumer {
         self.session.ended().run_until_cancelled(monitor.run(client, spec)).await;
     }
 
-    /// Revokes the credit first, so that RabbitMQ doesn't deliver the messages to us again.
+    /// Returns all buffered and deferred messages, even those that aren't due. Takes back the
+    /// unused credit first, so that RabbitMQ doesn't immediately deliver the messages to us again.
     async fn return_everything(&self) -> Result<(), Error> {
         self.return_surplus().await?;
         let mut messages = self.deferred.take_all();
@@ -92,10 +98,12 @@ impl Consumer {
         for transfer in surplus {
             let returns = wire::decode(&transfer.payload, spec.purpose).counters.all_returns;
             if transfer.is_local {
-                // A message that we retry from memory would lose its count.
+                // Only our copy in memory has this message's current count. Requeuing the original
+                // would lose that count, so keep the copy for the next receive.
                 self.session.redeliver(transfer.id, transfer.payload);
             } else if constraints.limit.is_near(returns.saturating_add(1)) {
-                // This republishes it.
+                // A requeue would bring the message too close to the delivery limit. `admit` sees
+                // that too, and schedules the message for republishing.
                 self.admit(
                     transfer,
                     Lease::from(client.clock.mono(), Duration::ZERO),
@@ -125,7 +133,8 @@ impl Consumer {
             );
         }
         for message in kept {
-            // The next change of the policy ends this wait.
+            // Keep the message unsettled. We try again when the constraints change, or after
+            // `MAX_DELAY` at the latest.
             message.wait_in(&self.deferred, MAX_DELAY);
         }
 
@@ -133,8 +142,9 @@ impl Consumer {
         self.session.settle(join_all(states).await.into_iter().flatten().collect()).await
     }
 
-    /// Republishes the message if its method says so, and returns how to settle the original. `None`
-    /// if republishing failed, and the host retries the message from memory.
+    /// Republishes the message if its `method` says so, and returns how to settle the original.
+    /// Returns `None` if republishing failed. The original then stays unsettled, and the next
+    /// receive gets the copy from memory.
     async fn prepare_return(
         &self,
         mut message: Held,
