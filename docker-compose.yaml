@@ -153,3 +153,14 @@ services:
     image: apache/kafka:4.4.0
     ports:
       - "127.0.0.1:9092:9092"
+
+  # Redis, with an append-only file, so that a restart keeps its streams.
+  #
+  #   docker compose up -d redis
+  #   REDIS_URL=redis://127.0.0.1:6379 pumphouse run -c examples/redis.toml
+  redis:
+    profiles: [redis]
+    image: redis:8.8.0
+    command: redis-server --appendonly yes
+    ports:
+      - "127.0.0.1:6379:6379"

@@ -136,7 +136,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Kafka deleted about {{ $value }} messages of {{ $labels.subscription }} before they were handled"
+          summary: "The broker deleted about {{ $value }} messages of {{ $labels.subscription }} before they were handled"
           description: "`pumphouse status` shows their offsets. Raise the topic's retention, or handle the messages faster."
 
       - alert: PumphouseLeaseLost

@@ -44,7 +44,7 @@ fn everyday(arguments: &[&str]) -> Result<()> {
             run::run(build.args([
                 "--no-default-features",
                 "--features",
-                "sqs,pubsub,pgmq,rabbitmq,kafka",
+                "sqs,pubsub,pgmq,rabbitmq,kafka,redis",
             ]))?;
             run::target().join("release/pumphouse")
         }

@@ -7,21 +7,15 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
+use crate::brokers;
 use crate::run::{cargo, run, target};
 
 /// The packages that need the client of a broker, or of OpenTelemetry.
-const ONLY_IN_FULL_BUILD: &[&str] = &[
-    "pumphouse-sqs",
-    "pumphouse-pubsub",
-    "pumphouse-rocketmq",
-    "pumphouse-rabbitmq",
-    "pumphouse-kafka",
-    "pumphouse-pgmq",
-    "pumphouse-otel",
-    "pumphouse-bench",
-    "pumphouse-bench-everyday",
-    "pumphouse-test-config",
-];
+fn only_in_full_build() -> Vec<String> {
+    let brokers = brokers::ALL.iter().map(|broker| broker.name);
+    let names = brokers.chain(["otel", "bench", "bench-everyday", "test-config"]);
+    names.map(|name| format!("pumphouse-{name}")).collect()
+}
 
 /// The packages that have default features.
 const IN_BOTH_BUILDS: &[&str] =
@@ -42,11 +36,11 @@ impl Build {
         match self {
             Self::Minimal => {
                 command.args(["--workspace", "--no-default-features"]);
-                command.args(ONLY_IN_FULL_BUILD.iter().flat_map(|name| ["--exclude", name]));
+                command.args(only_in_full_build().iter().flat_map(|name| ["--exclude", name]));
             }
             Self::Full => {
-                let packages = IN_BOTH_BUILDS.iter().chain(ONLY_IN_FULL_BUILD);
-                command.args(packages.flat_map(|name| ["-p", name]));
+                command.args(IN_BOTH_BUILDS.iter().flat_map(|name| ["-p", name]));
+                command.args(only_in_full_build().iter().flat_map(|name| ["-p", name]));
             }
         }
         command
@@ -111,7 +105,8 @@ mod tests {
 
         for package in metadata["packages"].as_array().unwrap() {
             let name = package["name"].as_str().unwrap();
-            if package["features"]["default"].is_array() && !ONLY_IN_FULL_BUILD.contains(&name) {
+            let is_only_in_full_build = only_in_full_build().iter().any(|it| it == name);
+            if package["features"]["default"].is_array() && !is_only_in_full_build {
                 assert!(IN_BOTH_BUILDS.contains(&name), "add {name} to IN_BOTH_BUILDS");
             }
         }

@@ -10,20 +10,20 @@ use crate::builds::Build;
 use crate::cache::search_path;
 use crate::groups::{self, QUICK};
 use crate::run::{cargo, remove_package_variables, root, run};
-use crate::{guests, install, programs, tools};
+use crate::{brokers, guests, install, programs, tools};
 
-const BROKER_GROUPS: &[&str] = &[QUICK, "sqs", "pubsub", "rocketmq", "rabbitmq", "kafka", "pgmq"];
 const RUNS: &str = "20";
 const SECONDS: &str = "60";
 
 /// Runs all conformance trials of these groups, or of all brokers, and writes their columns of the
 /// table.
 pub(crate) fn conformance(named: &[&str]) -> Result<()> {
-    let groups = if named.is_empty() { BROKER_GROUPS } else { named };
+    let known = Vec::from_iter([QUICK].into_iter().chain(brokers::ALL.iter().map(|it| it.name)));
+    let groups = if named.is_empty() { &known } else { named };
     ensure!(
-        groups.iter().all(|group| BROKER_GROUPS.contains(group)),
+        groups.iter().all(|group| known.contains(group)),
         "unknown group; expected one or more of {}",
-        BROKER_GROUPS.join(", ")
+        known.join(", ")
     );
 
     guests::build()?;

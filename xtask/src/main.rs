@@ -2,6 +2,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a tool that talks to a person")]
 
 mod bench;
+mod brokers;
 mod browser;
 mod builds;
 mod cache;

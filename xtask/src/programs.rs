@@ -40,8 +40,10 @@ const RUN_IN_BOTH_BUILDS: &[&str] = &[
     "e2e/embedded operate::configuration::",
 ];
 
-/// This program selects its own trials, because it compares their results with a table.
-const CONFORMANCE: &str = "conformance/conformance";
+/// A program of this name selects its own trials, because it compares their results with a table.
+const CONFORMANCE: &str = "/conformance";
+/// The one that also runs in a cloud.
+const SHARED_CONFORMANCE: &str = "conformance/conformance";
 
 /// A broker's crate has its tests with a server in a program of this name. They mostly wait, so more
 /// threads than processors help.
@@ -85,8 +87,9 @@ pub(crate) fn build_conformance() -> Result<Command> {
     let mut cargo = Build::Full.cargo(&["build", "--test", "conformance", format]);
     let lines = output(cargo.stderr(Stdio::inherit()))?;
 
-    let mut messages = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let program = messages.find_map(|it| Program::parse(&it, Build::Full));
+    let messages = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let mut programs = messages.filter_map(|it| Program::parse(&it, Build::Full));
+    let program = programs.find(|program| program.name == SHARED_CONFORMANCE);
     Ok(Command::new(program.context("cargo built no conformance suite")?.executable))
 }
 
@@ -107,7 +110,7 @@ pub(crate) fn jobs(minimal: &[Program], full: &[Program], groups: &[&str]) -> Re
 
     let mut jobs = Vec::new();
     for program in only_minimal.chain(full) {
-        let job = if program.name == CONFORMANCE {
+        let job = if program.name.ends_with(CONFORMANCE) {
             program.conformance_job(groups)?
         } else {
             program.job(|test| groups.contains(&program.group_of(test, minimal)))
@@ -184,7 +187,7 @@ impl Program {
 
     fn conformance_job(&self, groups: &[&str]) -> Result<Job> {
         let mut all_groups = self.command();
-        all_groups.env("PUMPHOUSE_TEST_GROUPS", groups::names(groups::ALL).join(","));
+        all_groups.env("PUMPHOUSE_TEST_GROUPS", groups::names(groups::ALL.iter()).join(","));
         ensure!(
             list_tests(all_groups)? == self.tests,
             "a broker of the conformance suite has no group; add it to xtask/src/groups.rs"

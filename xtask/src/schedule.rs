@@ -9,7 +9,7 @@ use std::thread;
 use crate::job::Job;
 use crate::run::{at_low_priority, join, map_concurrently};
 
-/// The empty prefix matches all remaining jobs.
+/// The empty text matches all remaining jobs.
 const REMAINING: &str = "";
 
 pub(crate) struct Schedule {
@@ -22,7 +22,7 @@ pub(crate) struct Schedule {
 
 struct Stage {
     concurrency: usize,
-    /// The beginnings of the jobs' names. The jobs start in this order.
+    /// Parts of the jobs' names. The jobs start in this order.
     jobs: &'static [&'static str],
 }
 
@@ -40,7 +40,7 @@ pub(crate) const QUICK: Schedule = Schedule {
 pub(crate) const OTHERS: Schedule = Schedule {
     stages: &[
         // Each of these runs enough tests concurrently to keep two cores busy.
-        Stage { concurrency: 1, jobs: &["conformance/", "e2e/embedded"] },
+        Stage { concurrency: 1, jobs: &["conformance", "e2e/embedded"] },
         // These mostly wait.
         Stage { concurrency: 2, jobs: &["e2e/cloud", "test-store/", "pubsub/"] },
         Stage { concurrency: 2, jobs: &["e2e/random", "sqs/", "embedded/"] },
@@ -84,11 +84,11 @@ impl Schedule {
     }
 }
 
-/// Removes the jobs whose names have these prefixes, and returns them in the order of the prefixes.
-fn take(jobs: &mut Vec<Job>, prefixes: &[&str]) -> Vec<Job> {
+/// Removes the jobs whose names contain these parts, and returns them in the order of the parts.
+fn take(jobs: &mut Vec<Job>, parts: &[&str]) -> Vec<Job> {
     let mut taken = Vec::new();
-    for prefix in prefixes {
-        taken.extend(jobs.extract_if(.., |job| job.name.starts_with(prefix)));
+    for part in parts {
+        taken.extend(jobs.extract_if(.., |job| job.name.contains(part)));
     }
     taken
 }

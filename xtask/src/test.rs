@@ -17,7 +17,7 @@ use crate::summary::{Report, Summary};
 use crate::{guests, tools};
 
 const WHAT_ALL_ADDS: &str = "
-`cargo xtask test --all` adds the other six brokers, PostgreSQL, handlers in Python, JavaScript, Go
+`cargo xtask test --all` adds the other brokers, PostgreSQL, handlers in Python, JavaScript, Go
 and C, the web UI and the lints. It installs servers, and takes about an hour on two cores.
 `cargo xtask test kafka` runs one group. tests/README.md lists the groups, and what they need.";
 

@@ -20,6 +20,8 @@ pub(crate) fn all() -> Brokers {
     brokers.add(pumphouse_rabbitmq::RabbitmqBroker::default());
     #[cfg(feature = "kafka")]
     brokers.add(pumphouse_kafka::KafkaBroker);
+    #[cfg(feature = "redis")]
+    brokers.add(pumphouse_redis::RedisBroker);
     brokers
 }
 

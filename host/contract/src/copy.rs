@@ -15,7 +15,8 @@ pub mod names {
     /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is
     /// unknown.
     pub const ORIGINAL_TOPIC: &str = "originalTopic";
-    /// The original's `type` header, or else [`AMQP_TYPE`], or an empty text.
+    /// The first that the original has of [`BRIGHTER_TYPE`], `type` and [`AMQP_TYPE`], or else an
+    /// empty text.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a dead letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
@@ -66,6 +67,8 @@ pub mod names {
     /// The identity of a message that a handler has published. A repeat has the same one.
     pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
+    /// The attribute with the type of a message from Brighter, such as `MT_EVENT`.
+    pub const BRIGHTER_TYPE: &str = "message-type";
     /// AMQP's property `type`.
     pub const AMQP_TYPE: &str = "amqp-type";
     /// What a copy needs to have the types of an original from RabbitMQ. Handlers don't see it.
@@ -361,8 +364,8 @@ pub fn to_dead_letter(
     let mut headers = message.headers.clone();
     headers.retain(|name| !names::RESERVED.contains(&name) && !names::COUNTERS.contains(&name));
 
-    let message_type =
-        [TYPE_HEADER, names::AMQP_TYPE].iter().find_map(|it| message.headers.text(it));
+    let type_headers = [names::BRIGHTER_TYPE, TYPE_HEADER, names::AMQP_TYPE];
+    let message_type = type_headers.iter().find_map(|name| message.headers.text(name));
     let text = |text: &str| shorten(&clean(text), MAX_TEXT);
     let code = match cause {
         RejectionCause::Committed(_) => Some(CauseCode::Committed),

@@ -37,6 +37,13 @@ fn a_handler_gets_the_media_type_from_a_header_in_any_spelling() {
 }
 
 #[test]
+fn c_11_the_type_of_a_message_from_brighter_is_its_message_type() {
+    let headers = [("type", "shop.order.placed"), ("message-type", "MT_EVENT")];
+    let metadata = rejected(headers.into_iter().collect()).rejection.unwrap();
+    assert_eq!(metadata.original_message_type, "MT_EVENT");
+}
+
+#[test]
 fn c_11_a_copy_carries_everything_of_the_original_and_the_metadata() {
     let raw = HeaderValue::Binary(Bytes::from_static(b"\xfe"));
     let headers: Headers =

@@ -92,6 +92,8 @@ pub struct SubscriptionInfo {
     pub name: String,
     /// The source.
     pub source: Address,
+    /// A topic that copies its messages to the source.
+    pub fed_by: Option<Address>,
     /// `reads_dead_letters`: whether the source holds dead letters.
     pub reads_dead_letters: bool,
     /// `max_deliveries`.
@@ -123,6 +125,12 @@ pub struct SubscriptionInfo {
     pub deduplicate_ttl: Option<Duration>,
     /// How long the source keeps a message, if known.
     pub retention: Option<Duration>,
+}
+
+impl SubscriptionInfo {
+    fn gets_messages_of(&self, destination: &Address) -> bool {
+        self.source == *destination || self.fed_by.as_ref() == Some(destination)
+    }
 }
 
 /// Returns all findings, sorted by subscription and rule. Loops come last.
@@ -341,8 +349,8 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<F
     let mut links = Vec::new();
     let mut is_published = false;
     for (info, next) in members.iter().zip(members.iter().cycle().skip(1)) {
-        let (verb, _) = exits(info).find(|(_, to)| **to == next.source)?;
-        is_published |= info.publishes_to.contains(&next.source);
+        let (verb, _) = exits(info).find(|(_, to)| next.gets_messages_of(to))?;
+        is_published |= info.publishes_to.iter().any(|to| next.gets_messages_of(to));
         links.push(format!("`{}` (reads {}) {verb}", info.name, info.source));
     }
 
@@ -356,18 +364,18 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<F
             links.join(" to "),
             first.source
         ),
-        loop_start: exits(first).position(|(_, to)| *to == second.source),
+        loop_start: exits(first).position(|(_, to)| second.gets_messages_of(to)),
     })
 }
 
 /// The shortest chain of destinations from a subscription back to its own source.
 fn chain_back_to(start: usize, subscriptions: &[SubscriptionInfo]) -> Option<Vec<usize>> {
-    let goal = &subscriptions.get(start)?.source;
+    let goal = subscriptions.get(start)?;
     let mut previous: HashMap<usize, usize> = HashMap::new();
     let mut queue = std::collections::VecDeque::from([start]);
     while let Some(at) = queue.pop_front() {
         for (_, to) in subscriptions.get(at).into_iter().flat_map(exits) {
-            if to == goal {
+            if goal.gets_messages_of(to) {
                 let mut chain =
                     Vec::from_iter(successors(Some(at), |at| previous.get(at).copied()));
                 chain.reverse();
@@ -389,7 +397,8 @@ fn readers_of<'a>(
     address: &'a Address,
     subscriptions: &'a [SubscriptionInfo],
 ) -> impl Iterator<Item = usize> + 'a {
-    subscriptions.iter().enumerate().filter(|(_, info)| info.source == *address).map(|(i, _)| i)
+    let readers = subscriptions.iter().enumerate();
+    readers.filter(|(_, info)| info.gets_messages_of(address)).map(|(index, _)| index)
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ fn valid(name: &str) -> SubscriptionInfo {
         lease: Duration::from_secs(40),
         dead_letter: Some(queue("dead")),
         invalid_message: None,
+        fed_by: None,
         publishes_to: Vec::new(),
         deduplicate_ttl: None,
         retention: None,

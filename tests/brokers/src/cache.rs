@@ -30,7 +30,7 @@ pub(crate) fn root() -> PathBuf {
     workspace().join(target).join("test-servers")
 }
 
-fn workspace() -> PathBuf {
+pub(crate) fn workspace() -> PathBuf {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     package.ancestors().nth(2).unwrap_or(package).to_path_buf()
 }

@@ -44,7 +44,7 @@ pub(crate) struct Recipe {
 }
 
 /// A command that runs in the server's folder.
-#[derive(Debug)]
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Step {
     pub(crate) program: &'static str,
     /// What to install if the program is missing.
@@ -79,6 +79,17 @@ pub(crate) const MICROMAMBA: Step = Step {
         "--channel=conda-forge",
         "--file=packages.txt",
     ],
+};
+
+/// The same, without leaving the downloads.
+pub(crate) const FROM_CONDA_FORGE: &[Step] =
+    &[MICROMAMBA, Step { program: "rm", package: "coreutils", arguments: &["-rf", "downloads"] }];
+
+/// Installs the Python packages in `requirements.txt` into `packages`.
+pub(crate) const PIP: Step = Step {
+    program: "python3",
+    package: "python3-pip",
+    arguments: &["-m", "pip", "install", "-q", "--target=packages", "-r", "requirements.txt"],
 };
 
 /// The Java class path of an installed server.

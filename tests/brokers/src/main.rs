@@ -5,7 +5,9 @@ use std::io::{Write, stderr, stdout};
 use std::process::ExitCode;
 use std::time::Instant;
 
-use pumphouse_test_brokers::{SERVERS, ServerKind};
+use pumphouse_test_brokers::{
+    SERVERS, ServerKind, Service, install_from_broker_folder, servers_in_broker_folders,
+};
 use tokio::signal::unix::{SignalKind, signal};
 
 const USAGE: &str = "usage: pumphouse-test-brokers install [SERVER] | start SERVER";
@@ -31,17 +33,24 @@ async fn main() -> ExitCode {
 }
 
 fn usage() -> String {
-    let names: Vec<&str> = SERVERS.iter().map(|server| server.name).collect();
-    format!("{USAGE}\nservers: {}", names.join(", "))
+    format!("{USAGE}\nservers: {}", all_names().join(", "))
 }
 
-fn find(name: &str) -> Result<&'static ServerKind, Box<dyn Error>> {
-    Ok(SERVERS.iter().find(|server| server.name == name).ok_or_else(usage)?)
+fn all_names() -> Vec<String> {
+    SERVERS.iter().map(|server| server.name.to_owned()).chain(servers_in_broker_folders()).collect()
+}
+
+/// `None` if the server is in a broker's folder.
+fn find(name: &str) -> Result<Option<&'static ServerKind>, Box<dyn Error>> {
+    if !all_names().iter().any(|known| known == name) {
+        return Err(usage().into());
+    }
+    Ok(SERVERS.iter().find(|server| server.name == name))
 }
 
 async fn install_all() -> Outcome {
-    for server in SERVERS {
-        install_one(server.name).await?;
+    for name in all_names() {
+        install_one(&name).await?;
     }
     Ok(())
 }
@@ -50,12 +59,19 @@ async fn install_one(name: &str) -> Outcome {
     let server = find(name)?;
     writeln!(stderr(), "installing {name}, which may take a minute")?;
     let start = Instant::now();
-    let folder = (server.install)().await?;
+    let folder = match server {
+        Some(server) => (server.install)().await?,
+        None => install_from_broker_folder(name).await?,
+    };
     Ok(writeln!(stderr(), "{name} is in {} ({:.0?})", folder.display(), start.elapsed())?)
 }
 
 async fn start(name: &str) -> Outcome {
-    let server = (find(name)?.start)().await?;
+    let Some(server) = find(name)? else {
+        let service = Service::start_from_broker_folder(name, &[]).await?;
+        return serve(&format!("127.0.0.1:{}", service.port())).await;
+    };
+    let server = (server.start)().await?;
     serve(&server.address).await
 }
 

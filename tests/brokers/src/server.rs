@@ -67,6 +67,10 @@ impl Server {
         std::fs::read_to_string(&path).map_err(Error::path("reading", &path))
     }
 
+    pub(crate) fn process_id(&self) -> Option<u32> {
+        self.process.as_ref()?.id().as_raw_pid().try_into().ok()
+    }
+
     pub(crate) fn kill(&mut self) {
         self.process = None;
     }

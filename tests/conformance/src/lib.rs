@@ -17,7 +17,8 @@
 //! }
 //! ```
 //!
-//! `tests/own_broker` is a complete example.
+//! `tests/own_broker` is a complete example. A broker in this repository calls [`run_with_table`]
+//! instead of [`Suite::run`], as `host/brokers/redis/tests/adapters/conformance.rs` does.
 //!
 //! Each case runs in both dispatch modes. It starts a real host from a configuration text, with
 //! your broker and a WebAssembly handler. On Linux, the handler must run in a confined worker. A
@@ -44,6 +45,7 @@ mod retry;
 mod shared;
 mod stalls;
 mod suite;
+mod table;
 mod workers;
 mod wrappers;
 
@@ -56,4 +58,5 @@ pub use cloud::{CloudRun, Resources};
 pub use configuration::{Configuration, DeliveryLimit, Dispatch};
 pub use results::{Mark, Results, Row};
 pub use suite::Suite;
+pub use table::{is_selected, run_with_table};
 pub use workers::run_if_worker;

@@ -35,7 +35,7 @@ pub struct Row {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Cell {
     title: String,
-    configuration: &'static str,
+    configuration: String,
     dispatch: Dispatch,
 }
 
@@ -44,7 +44,7 @@ struct Cell {
 pub struct Results {
     marks: Mutex<BTreeMap<Cell, Mark>>,
     /// By operation and configuration.
-    calls: Mutex<BTreeMap<(&'static str, &'static str), String>>,
+    calls: Mutex<BTreeMap<(&'static str, String), String>>,
     pub(crate) is_filtered: bool,
     pub(crate) has_failed: AtomicBool,
 }
@@ -75,20 +75,16 @@ impl Results {
         cases::all().iter().map(to_row).collect()
     }
 
-    /// The worst result of all servers. `None` if no trial ran.
-    pub fn mark(
-        &self,
-        row: &Row,
-        configuration: Configuration,
-        dispatch: Dispatch,
-    ) -> Option<Mark> {
-        let cell = Cell { title: row.title.clone(), configuration: configuration.name, dispatch };
+    /// The worst result of all servers, for the configuration with this name. `None` if no trial ran.
+    pub fn mark(&self, row: &Row, configuration: &str, dispatch: Dispatch) -> Option<Mark> {
+        let cell =
+            Cell { title: row.title.clone(), configuration: configuration.to_owned(), dispatch };
         self.marks.lock().get(&cell).copied()
     }
 
     /// The calls to the broker that an operation made, such as `1 Acknowledge`.
-    pub fn calls(&self, operation: &'static str, configuration: Configuration) -> Option<String> {
-        self.calls.lock().get(&(operation, configuration.name)).cloned()
+    pub fn calls(&self, operation: &'static str, configuration: &str) -> Option<String> {
+        self.calls.lock().get(&(operation, configuration.to_owned())).cloned()
     }
 
     pub(crate) fn record(
@@ -99,7 +95,7 @@ impl Results {
         mark: Mark,
     ) {
         let mut marks = self.marks.lock();
-        let cell = Cell { title, configuration: configuration.name, dispatch };
+        let cell = Cell { title, configuration: configuration.name.to_owned(), dispatch };
         let worst = marks.entry(cell).or_insert(mark);
         *worst = mark.max(*worst);
     }
@@ -112,8 +108,9 @@ impl Results {
         calls: &str,
     ) -> Result<()> {
         let mut all = self.calls.lock();
-        let expected =
-            all.entry((operation, configuration.name)).or_insert_with(|| calls.to_owned());
+        let expected = all
+            .entry((operation, configuration.name.to_owned()))
+            .or_insert_with(|| calls.to_owned());
         ensure!(
             expected == calls,
             "{operation} made {expected} in one trial and {calls} in another"

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use pumphouse_contract::ports::Capabilities;
 use pumphouse_contract::tcp_rule::TcpRule;
+use pumphouse_reader::Secret;
 
 use crate::{Provision, ProvisionError, Settings};
 
@@ -98,6 +99,19 @@ pub struct Section {
     pub identity: Vec<Option<String>>,
     /// Whether the messages are lost when this process ends.
     pub is_volatile: bool,
+}
+
+impl Section {
+    /// For a broker whose address is in a secret URL. Reading the configuration doesn't read
+    /// secrets, so two connections reach the same broker if they name the same variable or file.
+    #[must_use]
+    pub fn with_secret_url(url: &Secret, settings: Settings) -> Self {
+        let server = match url {
+            Secret::Env(name) => name.clone(),
+            Secret::File(path) => path.display().to_string(),
+        };
+        Self { servers: vec![server], settings, ..Self::default() }
+    }
 }
 
 /// A connection: `[KEY]`, or `[KEY.connections.NAME]`.
@@ -286,6 +300,9 @@ pub struct SourceConfig {
     pub endpoint: Endpoint,
     /// Where messages for it are published: the same queue, or its topic. `None` if it's unknown.
     pub publisher: Option<Endpoint>,
+    /// A topic that copies its messages to the source, although `publisher` is the queue itself. The
+    /// check for loops follows it (F-5).
+    pub fed_by: Option<Endpoint>,
     /// Why it couldn't decode a message that the host publishes. `None` if it can.
     pub cannot_publish_because: Option<&'static str>,
     /// What it can do, as far as the configuration shows.
@@ -305,6 +322,7 @@ impl SourceConfig {
         Self {
             publisher: Some(Endpoint { provision: Provision::Assume, ..endpoint.clone() }),
             endpoint,
+            fed_by: None,
             cannot_publish_because: None,
             capabilities,
             group: None,

@@ -68,7 +68,8 @@
 //!   for those that don't fit.
 //! - [`batch`] lets concurrent publishes share requests.
 //! - [`delay_queue`] keeps deferred messages in the host, for brokers that can't delay them.
-//! - [`keys`] reads the keys that several brokers have, such as `tls`.
+//! - [`keys`] reads the keys that several brokers have, such as `tls`. [`tls`] then encrypts
+//!   their connections.
 //! - [`environment`] reads standard variables, and notices rotated credentials.
 //!
 //! Imports point one way: from `broker` to `connection`, to `config`, to `settings` and `error`.
@@ -84,6 +85,7 @@ mod error;
 pub mod keys;
 pub mod packed;
 mod settings;
+pub mod tls;
 
 use std::fmt;
 use std::time::Duration;

@@ -35,13 +35,7 @@ impl Broker for PgmqBroker {
         let Some(url) = table.required("url", Secret::parser(table.directory())) else {
             return Section::default();
         };
-
-        // Only the reference to the URL shows whether two connections reach the same database.
-        let server = match &url {
-            Secret::Env(name) => name.clone(),
-            Secret::File(path) => path.display().to_string(),
-        };
-        Section { servers: vec![server], settings: Settings::new(url), ..Section::default() }
+        Section::with_secret_url(&url, Settings::new(url.clone()))
     }
 
     fn read_source(

@@ -1,26 +1,26 @@
 //! Connects to the nodes of one cluster.
 //!
-//! Each source and each destination has its own connection. RabbitMQ ends a whole session over one
-//! missing permission, which must not hit another tenant.
+//! Each source and each destination has its own connection. If one permission is missing, RabbitMQ
+//! ends the whole session. On a shared session, that would interrupt other tenants too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use pumphouse_broker_common::tls::{self, Connector};
 use pumphouse_broker_common::{ErrorKind, Timeouts, with_timeout};
 use pumphouse_contract::message_memory::MessageMemory;
 use pumphouse_contract::{Clock, TextError, with_causes};
 use pumphouse_reader::SecretError;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use tokio_rustls::TlsConnector;
 
 use crate::amqp::{Error, Links, Login, Node, Session, Stream, Tasks, Transport, io_error};
 use crate::settings::ClientSettings;
-use crate::tls;
 
-/// The time for signing in at one node. RabbitMQ delays the refusal of a password by three seconds.
+/// How long connecting and signing in at one node may take. RabbitMQ waits three seconds before it
+/// refuses a password, so a shorter timeout than that would hide the refusal.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(6);
 
 pub(crate) struct Client {
@@ -37,7 +37,7 @@ pub(crate) struct Client {
 
 pub(crate) struct Credentials {
     login: Login,
-    tls: Option<TlsConnector>,
+    tls: Option<Connector>,
 }
 
 impl Client {
@@ -57,7 +57,8 @@ impl Client {
         }
     }
 
-    /// Reads the password and the certificates. Each connection does that, so they can be rotated.
+    /// Reads the password and the certificates. Each new connection reads them again, so an
+    /// operator can rotate them without a restart.
     pub(crate) async fn read_credentials(&self) -> Result<Credentials, TextError> {
         let ClientSettings { user, tls, .. } = self.settings.clone();
         let read = move || {
@@ -150,7 +151,10 @@ impl Client {
         };
         let stream = with_timeout(self.timeouts.connect, connect).await?;
         match &credentials.tls {
-            Some(connector) => tls::encrypt(connector, address, stream).await,
+            Some(connector) => {
+                let (host, _) = address.rsplit_once(':').unwrap_or_default();
+                Ok(Box::new(connector.encrypt(host, stream).await?))
+            }
             None => Ok(Box::new(stream)),
         }
     }
@@ -160,8 +164,9 @@ impl Client {
     }
 }
 
-/// Sets the preferred address when an attempt to connect ends. A caller may give up on a silent node
-/// before we do, and its next call must try another.
+/// Sets the preferred address when an attempt to connect ends, even if the attempt is cancelled. A
+/// caller may time out on a silent node before `OPEN_TIMEOUT` does, and drop our future. The
+/// caller's next call must then start at another node.
 struct Attempt<'a> {
     preferred: &'a AtomicUsize,
     next: usize,
@@ -177,7 +182,8 @@ fn denied(error: TextError) -> Error {
     Error::new(ErrorKind::Denied, error.to_string())
 }
 
-/// Holds a session or its owner, and reconnects on the first use after the session has ended.
+/// Holds a `Session`, or a value that owns one. Reconnects on the first use after the session has
+/// ended.
 pub(crate) struct Reconnecting<T> {
     current: Mutex<Option<Arc<T>>>,
     /// Locked while connecting.
@@ -191,7 +197,7 @@ impl<T> Default for Reconnecting<T> {
 }
 
 impl<T: AsRef<Session>> Reconnecting<T> {
-    /// `None` unless it's connected.
+    /// `None` if there is no session yet, or if the session has ended.
     pub(crate) fn current(&self) -> Option<Arc<T>> {
         self.current.lock().clone().filter(|it| !T::as_ref(it).ended().is_cancelled())
     }
@@ -213,7 +219,8 @@ impl<T: AsRef<Session>> Reconnecting<T> {
             return Err(error.clone());
         }
 
-        // Boxed, so that the rare large future doesn't enlarge every call's.
+        // Connecting is rare and has a large future. Box it, so it doesn't enlarge every caller's
+        // future.
         let result = Box::pin(connect()).await;
         *last_failure = result.as_ref().err().map(|error| (Instant::now(), error.clone()));
         *self.current.lock() = result.as_ref().ok().cloned();

@@ -10,10 +10,17 @@
 //! assert_eq!(brokers.keys(), ["rabbitmq"]);
 //! ```
 //!
-//! - A lease lasts as long as the connection that delivered the message.
-//! - A deferred message stays unsettled in the host, and is returned when it is due.
-//! - A quorum queue counts deliveries. On a classic queue, the host can *republish* a deferred
-//!   message with its count.
+//! The *host* is the Pumphouse process. It receives messages from a *source*, passes them to
+//! handlers in *calls*, and publishes to *sinks* (also called destinations). To *settle* a delivery
+//! is to tell RabbitMQ to remove the message or to return it to the queue.
+//!
+//! - A *lease* is the time for which a delivered message belongs to this host. On RabbitMQ, it
+//!   lasts as long as the connection that delivered the message.
+//! - A *deferred* message is one that waits for a retry. RabbitMQ can't delay it, so the host keeps
+//!   it unsettled, and returns it to the queue when its delay is over.
+//! - A quorum queue counts deliveries, but a classic queue doesn't. There, the host can *republish*
+//!   a deferred message: it publishes a copy that carries the count, and removes the original.
+//! - During a memory or disk *alarm*, RabbitMQ still delivers messages, but accepts none.
 //!
 //! Each layer uses only the layers after it:
 //!
@@ -43,7 +50,6 @@ mod rules;
 mod settings;
 mod sink;
 mod source;
-mod tls;
 mod wire;
 
 pub use crate::broker::RabbitmqBroker;

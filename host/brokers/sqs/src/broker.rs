@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use pumphouse_broker_common::{
-    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, NativeKeys, NativePolicy,
-    OpenError, Provision, Section, Settings, SinkConfig, SourceConfig, SubscriptionView, Timeouts,
+    Broker, BrokerInfo, ConnectContext, Connection, ConnectionConfig, Endpoint, NativeKeys,
+    NativePolicy, OpenError, Provision, Section, Settings, SinkConfig, SourceConfig,
+    SubscriptionView, Timeouts,
 };
 use pumphouse_contract::ports::BoxFuture;
 use pumphouse_reader::parser::{integer, one_of, string, url};
 use pumphouse_reader::{Code, Problem, Report, Table};
 
-use crate::config::{parse_topic, queue, to_sink, to_source};
+use crate::config::{queue, to_endpoint, to_sink, to_source, to_topic, topic};
 use crate::name::is_fifo;
 use crate::settings::short_name;
 use crate::{Credentials, Envelope, NativeRedrive, SinkSpec, SourceSpec, Sqs, SqsSettings};
@@ -64,7 +65,7 @@ impl Broker for SqsBroker {
         let queue = table.required("queue", queue());
         let envelopes = one_of([("raw", Envelope::Raw), ("enveloped", Envelope::Enveloped)]);
         let spec = SourceSpec {
-            topic: table.optional("topic", string("topic name or ARN", parse_topic)),
+            topic: table.optional("topic", topic()),
             envelope: table.optional("envelope", envelopes).unwrap_or_default(),
             ..SourceSpec::new(queue?, connection.provision)
         };
@@ -87,7 +88,34 @@ impl Broker for SqsBroker {
         connection: &Arc<ConnectionConfig>,
         _source: Option<&SourceConfig>,
     ) -> Option<SinkConfig> {
-        Some(to_sink(connection, &table.required("queue", queue())?, Envelope::Raw))
+        let queue = match table.has("topic") {
+            true => table.optional("queue", queue()),
+            false => table.required("queue", queue()),
+        };
+        if table.optional("topic", topic()).is_some() {
+            let message = "dead letters need a queue, because the host must read them again to list and redrive them; use `queue` instead of `topic`";
+            table.error("topic", Problem::new(Code::Unsupported, message));
+        }
+        Some(to_sink(connection, &queue?, Envelope::Raw))
+    }
+
+    fn read_publish_grant(
+        &self,
+        table: &Table<'_>,
+        connection: &Arc<ConnectionConfig>,
+    ) -> Option<Endpoint> {
+        let (queue, topic) = (table.optional("queue", queue()), table.optional("topic", topic()));
+        if table.has("queue") && table.has("topic") {
+            let message = "a destination is either a `queue` or a `topic`; remove one";
+            table.error("topic", Problem::new(Code::Contradiction, message));
+        } else if table.exists() && !table.has("queue") && !table.has("topic") {
+            table.error("queue", Problem::new(Code::Missing, "`queue` or `topic` is missing"));
+        }
+
+        match queue {
+            Some(queue) => Some(to_endpoint(connection, &queue, connection.provision)),
+            None => Some(to_topic(connection, &topic?)),
+        }
     }
 
     fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {

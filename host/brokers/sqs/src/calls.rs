@@ -42,11 +42,16 @@ where
     CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
 }
 
-/// The error of one entry of a batch.
+/// The error of one entry of a batch for SQS.
 pub(crate) fn from_entry(entry: &BatchResultErrorEntry) -> CallError {
-    let (code, message) = (entry.code(), entry.message().unwrap_or_default());
+    entry_error(entry.code(), entry.message(), entry.sender_fault())
+}
+
+/// The error of one entry of a batch, from the fields that SQS and SNS both report.
+pub(crate) fn entry_error(code: &str, message: Option<&str>, is_sender_fault: bool) -> CallError {
+    let message = message.unwrap_or_default();
     let kind = match classify(code, message) {
-        ErrorKind::Refused if !entry.sender_fault() => ErrorKind::Unavailable,
+        ErrorKind::Refused if !is_sender_fault => ErrorKind::Unavailable,
         kind => kind,
     };
     CallError { kind, status: Some(code.to_owned()), text: format_error(code, message) }
@@ -109,8 +114,11 @@ fn classify(code: &str, message: &str) -> ErrorKind {
 
 /// Whether an error code of a send is about the message, and not about the queue or the account.
 pub(crate) fn blames_message(code: &str) -> bool {
-    const PREFIXES: [&str; 5] = [
+    const PREFIXES: [&str; 7] = [
+        // The batcher has sent the message alone before it reports this.
+        "BatchRequestTooLong",
         "InvalidParameter",
+        "ParameterValueInvalid",
         "InvalidAttribute",
         "InvalidMessageContents",
         "MessageTooLong",

@@ -45,14 +45,16 @@ pub struct Sqs {
     pub(crate) receive_client: aws_sdk_sqs::Client,
     pub(crate) client: aws_sdk_sqs::Client,
     pub(crate) sns: aws_sdk_sns::Client,
+    /// Finds the account of a topic that is configured by its name.
+    pub(crate) sts: aws_sdk_sts::Client,
     pub(crate) timeouts: Timeouts,
     pub(crate) region: Region,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) size_limits: Arc<SizeLimits>,
 }
 
-/// The `MaximumMessageSize` of each destination, by URL. A host opens its destinations again to
-/// check them, and the sinks that it uses must see the result.
+/// The `MaximumMessageSize` of each destination, by URL or ARN. A host opens its destinations again
+/// to check them, and the sinks that it uses must see the result.
 #[derive(Default)]
 pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
 
@@ -92,6 +94,7 @@ impl Sqs {
             receive_client: sqs_client(&shared, endpoint, &trust),
             client: sqs_client(&shared, endpoint, &trust),
             sns: sns_client(&shared, endpoint, &trust),
+            sts: sts_client(&shared, endpoint, &trust),
             timeouts: settings.timeouts,
             region,
             clock,
@@ -211,4 +214,17 @@ fn sns_client(
         builder = builder.endpoint_url(endpoint);
     }
     aws_sdk_sns::Client::from_conf(builder.build())
+}
+
+fn sts_client(
+    shared: &SdkConfig,
+    endpoint: Option<&str>,
+    trust: &TrustStore,
+) -> aws_sdk_sts::Client {
+    let mut builder =
+        aws_sdk_sts::config::Builder::from(shared).http_client(http::new_client(trust.clone()));
+    if let Some(endpoint) = endpoint {
+        builder = builder.endpoint_url(endpoint);
+    }
+    aws_sdk_sts::Client::from_conf(builder.build())
 }

@@ -1,4 +1,4 @@
-//! Parses the names of queues, and describes queues as the plain data that the host works with.
+//! Parses the names of queues and topics, and describes them as the plain data that the host works with.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use pumphouse_reader::Parser;
 use pumphouse_reader::parser::{is_name, string};
 
 use crate::name::is_fifo;
-use crate::settings::{region_of, short_name};
+use crate::settings::{IsTopic, region_of, short_name};
 use crate::{CAPABILITIES, Envelope, SinkSpec, SourceSpec, SqsSettings};
 
 const FIFO_SUFFIX: &str = ".fifo";
@@ -22,11 +22,13 @@ pub(crate) fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) ->
     let ordering = if is_fifo(&spec.queue) { Ordering::Key } else { Ordering::None };
     let is_enveloped = spec.envelope == Envelope::Enveloped;
     let publisher = to_endpoint(connection, &spec.queue, Provision::Assume);
+    let fed_by = spec.topic.as_ref().map(|topic| to_topic(connection, topic));
     let endpoint =
         Endpoint { provision: spec.provision, settings: Settings::new(spec), ..publisher.clone() };
 
     SourceConfig {
         publisher: Some(publisher),
+        fed_by,
         cannot_publish_because: is_enveloped.then_some("its messages need an SNS envelope"),
         ..SourceConfig::new(endpoint, Capabilities { ordering, ..CAPABILITIES })
     }
@@ -52,31 +54,51 @@ pub(crate) fn to_endpoint(
     queue: &str,
     provision: Provision,
 ) -> Endpoint {
-    let Name { region, account, name } = parse_queue(queue).unwrap_or_default();
-    let settings = connection.section.settings.get::<SqsSettings>();
-    let region = region.or_else(|| settings?.region.as_deref());
-    let scope = vec![region.map(str::to_owned), account.map(str::to_owned)];
-
     Endpoint {
         short_name: short_name(queue).to_owned(),
-        resource: Resource { scope, ..Resource::new(name) },
+        resource: to_resource(connection, parse_queue(queue).unwrap_or_default()),
         provision,
         settings: Settings::new(SinkSpec::new(queue, provision)),
         ..Endpoint::new(connection, queue)
     }
 }
 
+/// A topic to publish to.
+pub(crate) fn to_topic(connection: &Arc<ConnectionConfig>, topic: &str) -> Endpoint {
+    let resource = to_resource(connection, parse_topic(topic).unwrap_or_default());
+    Endpoint {
+        short_name: format!("topic {}", short_name(topic)),
+        resource: Resource { prefix: "topics/", ..resource },
+        settings: Settings::new(IsTopic),
+        ..Endpoint::new(connection, topic)
+    }
+}
+
+fn to_resource(
+    connection: &ConnectionConfig,
+    Name { region, account, name }: Name<'_>,
+) -> Resource {
+    let settings = connection.section.settings.get::<SqsSettings>();
+    let region = region.or_else(|| settings?.region.as_deref());
+    let scope = vec![region.map(str::to_owned), account.map(str::to_owned)];
+    Resource { scope, ..Resource::new(name) }
+}
+
 pub(crate) fn queue() -> Parser<String> {
     string("queue name, URL or ARN", |text| {
+        if parse_arn(text, "sns").is_ok() {
+            return Err("this is a topic's ARN; use the key `topic` instead of `queue`".into());
+        }
         check_name(parse_queue(text)?.name, MAX_QUEUE_LEN)?;
         Ok(text.to_owned())
     })
 }
 
-pub(crate) fn parse_topic(text: &str) -> Result<String, TextError> {
-    let name = if text.starts_with("arn:") { parse_arn(text, "sns")?.name } else { text };
-    check_name(name, MAX_TOPIC_LEN)?;
-    Ok(text.to_owned())
+pub(crate) fn topic() -> Parser<String> {
+    string("topic name or ARN", |text| {
+        check_name(parse_topic(text)?.name, MAX_TOPIC_LEN)?;
+        Ok(text.to_owned())
+    })
 }
 
 /// The parts of a name, URL or ARN.
@@ -94,6 +116,14 @@ fn parse_queue(text: &str) -> Result<Name<'_>, TextError> {
         parse_url(text).ok_or_else(|| {
             text_error!("invalid queue URL {text:?}; expected `https://HOST/ACCOUNT/NAME`")
         })
+    } else {
+        Ok(Name { region: None, account: None, name: text })
+    }
+}
+
+fn parse_topic(text: &str) -> Result<Name<'_>, TextError> {
+    if text.starts_with("arn:") {
+        parse_arn(text, "sns")
     } else {
         Ok(Name { region: None, account: None, name: text })
     }

@@ -4,15 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pumphouse_broker_common::{
-    Connection, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo, SourceConfig,
-    SourceInfo,
+    Connection, Difference, Endpoint, OpenError, OpenSource, Provision, ProvisionError, SinkInfo,
+    SourceConfig, SourceInfo, Warning,
 };
 use pumphouse_contract::ports::{BoxFuture, Sink, Source};
 
 use crate::name::{is_fifo, short_name};
 use crate::provision::{Admin, CheckedQueue, warnings};
+use crate::settings::IsTopic;
 use crate::sink::SqsSink;
 use crate::source::SqsSource;
+use crate::topic::TopicSink;
 use crate::{QueueProperties, SinkSpec, SourceSpec, Sqs, config, provision};
 
 const DEFAULT_VISIBILITY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -56,6 +58,47 @@ impl Sqs {
         Ok(Arc::new(SqsSink::new(&sqs, spec.queue, url, max_message_bytes)))
     }
 
+    /// Creates or checks a topic as `provision` says, and opens it for publishing. `topic` is its
+    /// name or ARN. Under `Assume` it may be missing.
+    ///
+    /// # Errors
+    /// The topic is missing, or its account can't be found, or it has no subscriber under `Create`.
+    /// [`ProvisionError::is_retryable`] is true
+    /// if SNS or STS is unavailable.
+    pub async fn topic_sink(
+        &self,
+        topic: &str,
+        provision: Provision,
+    ) -> Result<Arc<dyn Sink>, ProvisionError> {
+        let sqs = self.for_resource(topic);
+        let admin = Admin::new(&sqs, topic, provision);
+        let arn = admin.find_topic_arn().await?;
+        let max_message_bytes = match provision {
+            Provision::Assume => None,
+            _ => Some(admin.ensure_destination_topic(&arn).await?),
+        };
+        // The host may just have created the topic, and not yet subscribed its own queues. Or the name
+        // is misspelt. SNS would confirm the messages and drop them.
+        if provision == Provision::Create
+            && let Some(Warning::Setting(problem)) = admin.check_subscribers(&arn).await?
+        {
+            ProvisionError::check_differences(topic, vec![Difference::Other(problem)])?;
+        }
+        Ok(Arc::new(TopicSink::new(&sqs, topic, arn, max_message_bytes)))
+    }
+
+    async fn validate_topic(&self, topic: &str) -> Result<SinkInfo, ProvisionError> {
+        let sqs = self.for_resource(topic);
+        let admin = Admin::new(&sqs, topic, Provision::Validate);
+        let arn = admin.find_topic_arn().await?;
+        let max_bytes = admin.ensure_destination_topic(&arn).await?;
+        // The sinks that are open share this limit.
+        sqs.size_limits.update(&arn, max_bytes);
+
+        let warnings = Vec::from_iter(admin.check_subscribers(&arn).await?);
+        Ok(SinkInfo { max_message_bytes: Some(max_bytes), warnings })
+    }
+
     /// Reads the queue's redrive policy and retention.
     ///
     /// # Errors
@@ -83,7 +126,12 @@ impl Connection for Sqs {
         &'a self,
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<Arc<dyn Sink>, OpenError>> {
-        Box::pin(async { Ok(self.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
+        Box::pin(async {
+            if is_topic(sink) {
+                return Ok(self.topic_sink(&sink.name, sink.provision).await?);
+            }
+            Ok(self.sink(sink.settings::<SinkSpec>()?.clone()).await?)
+        })
     }
 
     fn validate_source<'a>(
@@ -103,6 +151,9 @@ impl Connection for Sqs {
         sink: &'a Endpoint,
     ) -> BoxFuture<'a, Result<SinkInfo, ProvisionError>> {
         Box::pin(async {
+            if is_topic(sink) {
+                return self.validate_topic(&sink.name).await;
+            }
             let sqs = self.for_resource(&sink.name);
             let admin = Admin::new(&sqs, &sink.name, Provision::Validate);
             let queue = admin.find_queue(&sink.name).await?.ok_or_else(|| admin.missing_error())?;
@@ -132,6 +183,10 @@ impl Connection for Sqs {
             target.is_some_and(|arn| short_name(&arn) == short_name(&destination.name))
         })
     }
+}
+
+fn is_topic(destination: &Endpoint) -> bool {
+    destination.settings.get::<IsTopic>().is_some()
 }
 
 fn to_info(source: &SourceConfig, spec: &SourceSpec, queue: CheckedQueue) -> SourceInfo {

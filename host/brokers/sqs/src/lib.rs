@@ -1,4 +1,4 @@
-//! Amazon SQS queues, standard and FIFO, filled directly or through an SNS topic.
+//! Amazon SQS queues and SNS topics, standard and FIFO. A host reads queues, and publishes to both.
 //!
 //! Start at [`Sqs`], the connection. It creates or checks a queue as [`Provision`] says, and then
 //! opens it as a `Source` or a `Sink`. Nothing here retries: the caller, the message loop in
@@ -26,7 +26,7 @@
 //! Each layer uses only the layers after it:
 //!
 //! 1. `broker` reads the configuration, and `connection` opens sources and destinations.
-//! 2. `source`, `settle`, `sink`, `send` and `provision` make the requests.
+//! 2. `source`, `settle`, `sink`, `send`, `topic` and `provision` make the requests.
 //! 3. `client` connects, `calls` classifies errors, and `wire` converts messages.
 //! 4. `settings` has the plain data.
 
@@ -47,6 +47,7 @@ mod settle;
 mod sink;
 mod source;
 mod sts;
+mod topic;
 mod wire;
 
 pub use aws_sdk_sqs::config::Credentials;

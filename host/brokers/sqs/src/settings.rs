@@ -83,6 +83,10 @@ impl SinkSpec {
     }
 }
 
+/// Marks a destination as an SNS topic. The destination's name is the topic's name or ARN.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct IsTopic;
+
 /// Settings that are read from SQS, for warnings about the configuration (F-2, F-7) and for
 /// monitoring (S-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

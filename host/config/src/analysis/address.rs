@@ -101,6 +101,9 @@ impl<'a> Addresses<'a> {
 
     fn add_source(&mut self, source: &'a SourceConfig) {
         self.add(&source.endpoint);
+        if let Some(topic) = &source.fed_by {
+            self.add(topic);
+        }
         if let Some(topic) = topic_of(source) {
             self.add(topic);
             self.subscribed.push(source);

@@ -40,6 +40,7 @@ fn to_facts(
     SubscriptionInfo {
         name: subscription.name.clone(),
         source: addresses.resolve_source(&subscription.source),
+        fed_by: subscription.source.fed_by.as_ref().map(|topic| addresses.resolve(topic)),
         reads_dead_letters: subscription.reads_dead_letters,
         budget: subscription.policy.budget,
         handlers: u32::try_from(subscription.bindings.len()).unwrap_or(u32::MAX),

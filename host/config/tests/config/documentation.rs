@@ -1,75 +1,16 @@
 //! `docs/reference/configuration.md` lists every key with its allowed values and its default.
 
 use crate::common::parse_valid;
-use crate::keys::{ANY_NAME, KEYS, assignment};
-
-const REFERENCE: &str = include_str!("../../../../docs/reference/configuration.md");
-/// The reference explains this once.
-const SECRET: &str = r#"`{ env = "NAME" }` or `{ file = "PATH" }`"#;
-
-pub(crate) struct Row {
-    pub(crate) path: String,
-    allowed: &'static str,
-    default: &'static str,
-}
-
-pub(crate) fn read_rows() -> Vec<Row> {
-    let mut section = "";
-    let mut rows = Vec::new();
-    for line in REFERENCE.lines() {
-        // Only a subheading that names a TOML table starts a new section.
-        if let Some(heading) = line.strip_prefix("## ").or_else(|| line.strip_prefix("### `")) {
-            section = heading.trim_matches(['`', '[', ']']);
-        } else if let Some(row) = line.strip_prefix("| `") {
-            let cells: Vec<&str> = row.split(" | ").collect();
-            let names = section.split('.').chain(cells[0].trim_matches('`').split('.'));
-            let names = names.map(|name| if name.starts_with('<') { ANY_NAME } else { name });
-            let path = names.collect::<Vec<_>>().join(".").replace("[]", "[0]");
-            rows.push(Row { path, allowed: cells[1], default: cells[2] });
-        }
-    }
-    rows
-}
-
-/// The row that describes a key. Named connections have the keys of their broker's section, all
-/// destinations share one table, and `connection`, `provision` and `tls` are the same for all
-/// brokers.
-pub(crate) fn row_path(key: &str) -> String {
-    match *key.split('.').collect::<Vec<_>>() {
-        ["subscriptions", name, "source", _, "connection"] => {
-            format!("subscriptions.{name}.source.{ANY_NAME}.connection")
-        }
-        ["subscriptions", _, "dead_letter" | "invalid_message", broker, last]
-        | ["tenants", .., "publish", _, broker, last] => match last {
-            "connection" => format!("Destinations.{ANY_NAME}.connection"),
-            // Only grants have this key.
-            "kind" => key.to_owned(),
-            _ => format!("Destinations.{broker}.{last}"),
-        },
-        [_, "provision"] | [_, "connections", _, "provision"] => format!("{ANY_NAME}.provision"),
-        [_, "tls", last] | [_, "connections", _, "tls", last] => format!("{ANY_NAME}.tls.{last}"),
-        _ => key.replace(&format!(".connections.{ANY_NAME}"), ""),
-    }
-}
+use crate::keys::{ANY_NAME, KEYS, assert_one_row_for_each_key, assignment, read_rows};
 
 #[test]
 fn the_reference_has_one_row_for_each_key() {
-    let rows = read_rows();
-    for key in KEYS.iter() {
-        let path = row_path(&key.path);
-        let allowed: Vec<_> =
-            rows.iter().filter(|row| row.path == path).map(|row| row.allowed).collect();
-        assert_eq!(
-            allowed,
-            [key.allowed.replace(SECRET, "secret")],
-            "docs/reference/configuration.md needs one row for `{path}`, with the right column \"value\""
-        );
-    }
+    assert_one_row_for_each_key(&[]);
 }
 
 #[test]
 fn setting_a_key_to_its_documented_default_changes_nothing() {
-    let rows = read_rows();
+    let rows = read_rows(&[]);
     for path in KEYS.iter().map(|key| key.path.clone()) {
         let for_any_broker = format!("{ANY_NAME}.{}", path.split_once('.').unwrap_or_default().1);
         let Some(row) = rows.iter().find(|row| row.path == path || row.path == for_any_broker)

@@ -1,5 +1,5 @@
 //! Finds all keys by asking the parser: its errors list the keys of a table and the allowed values
-//! of a key.
+//! of a key. Compares them with the tables in the reference.
 
 use std::fmt::Display;
 use std::sync::LazyLock;
@@ -49,5 +49,69 @@ pub(crate) fn assignment(path: &str, value: impl Display) -> String {
         Some((list, "")) => format!("{list} = [{value}]\n"),
         Some((list, key)) => format!("{list} = [{{ {} = {value} }}]\n", &key[1..]),
         None => format!("{path} = {value}\n"),
+    }
+}
+
+const REFERENCE: &str = include_str!("../../../../docs/reference/configuration.md");
+/// The reference explains this once.
+const SECRET: &str = r#"`{ env = "NAME" }` or `{ file = "PATH" }`"#;
+
+pub(crate) struct Row {
+    pub(crate) path: String,
+    allowed: &'static str,
+    pub(crate) default: &'static str,
+}
+
+/// Reads the tables of keys in the reference, and in the pages of brokers that list their own keys.
+pub(crate) fn read_rows(broker_pages: &[&'static str]) -> Vec<Row> {
+    let mut section = "";
+    let mut rows = Vec::new();
+    for line in [REFERENCE].iter().chain(broker_pages).flat_map(|page| page.lines()) {
+        // Only a subheading that names a TOML table starts a new section.
+        if let Some(heading) = line.strip_prefix("## ").or_else(|| line.strip_prefix("### `")) {
+            section = heading.trim_matches(['`', '[', ']']);
+        } else if let Some(row) = line.strip_prefix("| `") {
+            let cells: Vec<&str> = row.split(" | ").collect();
+            let names = section.split('.').chain(cells[0].trim_matches('`').split('.'));
+            let names = names.map(|name| if name.starts_with('<') { ANY_NAME } else { name });
+            let path = names.collect::<Vec<_>>().join(".").replace("[]", "[0]");
+            rows.push(Row { path, allowed: cells[1], default: cells[2] });
+        }
+    }
+    rows
+}
+
+/// The row that describes a key. Named connections have the keys of their broker's section, all
+/// destinations share one table, and `connection`, `provision` and `tls` are the same for all
+/// brokers.
+pub(crate) fn row_path(key: &str) -> String {
+    match *key.split('.').collect::<Vec<_>>() {
+        ["subscriptions", name, "source", _, "connection"] => {
+            format!("subscriptions.{name}.source.{ANY_NAME}.connection")
+        }
+        ["subscriptions", _, "dead_letter" | "invalid_message", broker, last]
+        | ["tenants", .., "publish", _, broker, last] => match last {
+            "connection" => format!("Destinations.{ANY_NAME}.connection"),
+            // Only grants have this key.
+            "kind" => key.to_owned(),
+            _ => format!("Destinations.{broker}.{last}"),
+        },
+        [_, "provision"] | [_, "connections", _, "provision"] => format!("{ANY_NAME}.provision"),
+        [_, "tls", last] | [_, "connections", _, "tls", last] => format!("{ANY_NAME}.tls.{last}"),
+        _ => key.replace(&format!(".connections.{ANY_NAME}"), ""),
+    }
+}
+
+pub(crate) fn assert_one_row_for_each_key(broker_pages: &[&'static str]) {
+    let rows = read_rows(broker_pages);
+    for key in KEYS.iter() {
+        let path = row_path(&key.path);
+        let allowed: Vec<_> =
+            rows.iter().filter(|row| row.path == path).map(|row| row.allowed).collect();
+        assert_eq!(
+            allowed,
+            [key.allowed.replace(SECRET, "secret")],
+            "the reference needs one row for `{path}`, with the right column \"value\""
+        );
     }
 }

@@ -45,8 +45,8 @@ pub trait Sink: Send + Sync {
     }
 
     /// Publishes a message, waits for the broker's confirmation and returns the broker's message
-    /// id. Never retries and never creates the destination. If the call is dropped, the message may
-    /// have been published.
+    /// id. Never retries, and creates no destination that the host couldn't have created at its
+    /// start. If the call is dropped, the message may have been published.
     ///
     /// # Errors
     /// The message wasn't published, or the host can't know whether it was.

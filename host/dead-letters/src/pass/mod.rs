@@ -52,7 +52,7 @@ use std::time::Duration;
 
 use pumphouse_contract::DeadLetterResult;
 use pumphouse_store::dead_letters::{DeadLetter, DeadLetterReport, Entry, EntryState, Stored};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use self::checklist::{Checklist, Received};
 use self::gap::{Gap, InitialDepth};
@@ -239,7 +239,12 @@ impl<'a> Pass<'a> {
 
             let letters = reader.receive(RECEIVE_WAIT.min(max_silence), &self.memory).await?;
             if letters.is_empty() && max_silence.is_zero() {
-                break; // this broker is never silent while it has messages
+                // This broker is never silent while it has messages, but old leases can hide some.
+                if self.checklist.overdue().is_empty() || timer.are_old_leases_over(Instant::now())
+                {
+                    break;
+                }
+                sleep(RECEIVE_WAIT).await;
             }
 
             let received = self.add_to_index(letters).await?;

@@ -15,6 +15,7 @@ use pumphouse_contract::DeadLetterResult::{
 };
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::ports::ReceiveRequest;
+use pumphouse_contract::store::{Key, KeyKind, KeyStore, LockResult};
 use pumphouse_pump::{Deduplicate, DeduplicationKey};
 use pumphouse_store::dead_letters::{DeadLetters, Filter, JobRequest, Operation, Redrive, Via};
 
@@ -171,6 +172,20 @@ async fn a_job_fails_while_another_reader_holds_a_dead_letter_and_the_index_keep
 
     let filter = Filter { missing: true, ..Filter::default() };
     assert_eq!(host.results(JobRequest { filter, ..job(redrive(), &[]) }).await, [Handled]);
+}
+
+#[tokio::test]
+async fn a_job_waits_for_a_dead_letter_that_a_crashed_job_has_leased() {
+    let host = Host::start().await;
+    host.reject(None, "a").await;
+    let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
+    let Ok(LockResult::Granted(lock)) = host.state.lock(&key).await else { panic!("no lock") };
+    host.index.set_leased(&lock, "dead".into(), true).await.unwrap();
+    let request = ReceiveRequest { max: 1, wait: Duration::ZERO, lease: Duration::from_secs(2) };
+    host.catalog.broker.source("dead").unwrap().receive(request).await.unwrap();
+    drop(lock);
+
+    assert_eq!(host.results(job(redrive(), &[])).await, [Handled]);
 }
 
 #[tokio::test]

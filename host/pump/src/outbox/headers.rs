@@ -2,7 +2,12 @@
 
 use pumphouse_contract::copy::names;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
-use pumphouse_contract::{Headers, TraceContext};
+use pumphouse_contract::{Headers, Outgoing, TraceContext, is_content_type};
+
+/// The header in which most brokers store a message's media type.
+const CONTENT_TYPE: &str = "content-type";
+/// The media type that the SDKs set for a JSON body.
+const JSON: &str = "application/json";
 
 /// The specification asks programs to forward at least this many characters.
 const MAX_TRACESTATE_LEN: usize = 512;
@@ -35,6 +40,36 @@ pub fn is_host_metadata(name: &str) -> bool {
 
     lists.into_iter().flatten().any(|reserved| name.eq_ignore_ascii_case(reserved))
         || PREFIXES.into_iter().any(has_prefix)
+}
+
+/// Leaves one media type, if the handler has set both the header and the message's own.
+///
+/// A forwarded header describes the incoming body, so the message's own type wins. But a header can
+/// be more exact than the SDKs' default, as `application/cloudevents+json` is.
+///
+/// Sinks write the media type as `content-type`, so that header is removed. A header with another
+/// spelling stays, because its readers may need that spelling, but it gets the same value.
+pub(super) fn merge_content_type(message: &mut Outgoing) {
+    let Some(own) = &mut message.content_type else { return };
+    let headers = message.headers.iter().filter(|(name, _)| is_content_type(name));
+    let headers = Vec::from_iter(headers.map(|(name, value)| (name.to_owned(), value.clone())));
+
+    let mut texts = headers.iter().filter_map(|(_, value)| value.as_str());
+    if own == JSON
+        && let Some(exact) = texts.find(|text| is_json(text))
+    {
+        exact.clone_into(own);
+    }
+
+    message.headers.retain(|name| !is_content_type(name));
+    if let Some((name, _)) = headers.iter().find(|(name, _)| name != CONTENT_TYPE) {
+        message.headers.set(name, own.as_str());
+    }
+}
+
+fn is_json(media_type: &str) -> bool {
+    let without_parameters = media_type.split(';').next().unwrap_or_default().trim();
+    without_parameters == JSON || without_parameters.ends_with("+json")
 }
 
 /// Continues the trace, unless the handler has set a valid context (P-4). The parent is the
@@ -72,4 +107,40 @@ pub(super) fn continue_trace(
 fn can_forward(value: &str) -> bool {
     (1..=MAX_TRACESTATE_LEN).contains(&value.len())
         && value.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_with_a_forwarded_content_type_has_only_one() {
+        for (own, header, expected) in [
+            (JSON, "application/json", JSON),
+            (JSON, "text/plain; charset=utf-8", JSON),
+            (JSON, "application/json; charset=utf-8", "application/json; charset=utf-8"),
+            (JSON, "application/cloudevents+json", "application/cloudevents+json"),
+            ("text/csv", "application/json", "text/csv"),
+        ] {
+            let mut message = Outgoing {
+                headers: [(CONTENT_TYPE, header), ("topic", "orders")].into_iter().collect(),
+                content_type: Some(own.to_owned()),
+                ..Outgoing::default()
+            };
+            merge_content_type(&mut message);
+            assert_eq!(message.content_type.as_deref(), Some(expected));
+            assert_eq!(message.headers, [("topic", "orders")].into_iter().collect());
+        }
+    }
+
+    #[test]
+    fn another_spelling_of_the_header_describes_the_new_body() {
+        let mut message = Outgoing {
+            headers: [("contentType", "text/xml")].into_iter().collect(),
+            content_type: Some(JSON.to_owned()),
+            ..Outgoing::default()
+        };
+        merge_content_type(&mut message);
+        assert_eq!(message.headers, [("contentType", JSON)].into_iter().collect());
+    }
 }

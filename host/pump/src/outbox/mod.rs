@@ -157,6 +157,7 @@ impl CallOutbox {
         let position = contents.counts.get(destination).copied().unwrap_or_default();
         message.rejection = None;
         message.headers = headers::without_host_metadata(&message.headers);
+        headers::merge_content_type(&mut message);
         set_identity(&mut message, self.identity(destination, position));
 
         let bytes = contents.bytes + destination.len() + size_of_message(&message);

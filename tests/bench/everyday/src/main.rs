@@ -50,8 +50,8 @@ fn main() -> ExitCode {
         .partition(|argument| argument == "--quick" || argument == "--write");
     let has = |flag: &str| flags.iter().any(|given| given == flag);
     let Some(rows) = rows::select(&names) else {
-        eprintln!("{USAGE}\n  row               groups");
-        ROWS.iter().for_each(|row| eprintln!("  {:<17} {}", row.name, row.groups().join(", ")));
+        eprintln!("{USAGE}\n  row                   groups");
+        ROWS.iter().for_each(|row| eprintln!("  {:<21} {}", row.name, row.groups().join(", ")));
         return ExitCode::from(64);
     };
 

@@ -81,24 +81,31 @@ pub(crate) enum Broker {
     Pgmq,
     Rabbitmq,
     Kafka,
+    Redis,
 }
 
 impl Broker {
-    /// Its key in the configuration, and the name of its script.
+    /// Its key in the configuration.
     pub(crate) fn key(self) -> &'static str {
         match self {
             Self::Sqs => "sqs",
             Self::Pgmq => "pgmq",
             Self::Rabbitmq => "rabbitmq",
             Self::Kafka => "kafka",
+            Self::Redis => "redis",
         }
+    }
+
+    /// The name of its script. `redis.mjs` is the service that handlers call.
+    pub(crate) fn script(self) -> &'static str {
+        if self == Self::Redis { "redis-streams" } else { self.key() }
     }
 
     /// Its section's keys. The variable `BROKER_URL` has its endpoint too.
     pub(crate) fn section(self, endpoint: &str) -> String {
         match self {
             Self::Sqs => format!("endpoint = {endpoint:?}"),
-            Self::Pgmq => r#"url.env = "BROKER_URL""#.to_owned(),
+            Self::Pgmq | Self::Redis => r#"url.env = "BROKER_URL""#.to_owned(),
             Self::Rabbitmq => format!("addresses = [{endpoint:?}]"),
             Self::Kafka => {
                 format!("bootstrap_servers = [{endpoint:?}]\n{}", Kafka::SESSION_TIMEOUT)
@@ -111,6 +118,9 @@ impl Broker {
         match self {
             Self::Kafka => format!(
                 "{{ kafka = {{ topic = {queue:?}, group = {queue:?}, start = \"earliest\" }} }}"
+            ),
+            Self::Redis => format!(
+                "{{ redis = {{ stream = {queue:?}, group = {queue:?}, start = \"earliest\" }} }}"
             ),
             other => format!("{{ {}.queue = {queue:?} }}", other.key()),
         }
@@ -176,6 +186,7 @@ const REDIS: Load = Load { service: Service::Redis, delay_millis: 0, ..FAST };
 const PGMQ: Load = Load { broker: Broker::Pgmq, ..FAST };
 const RABBITMQ: Load = Load { broker: Broker::Rabbitmq, ..FAST };
 const KAFKA: Load = Load { broker: Broker::Kafka, ..FAST };
+const REDIS_STREAMS: Load = Load { broker: Broker::Redis, ..FAST };
 
 impl Load {
     /// The messages per second if nothing but the service took time.
@@ -433,6 +444,11 @@ pub(crate) static ROWS: &[Row] = &[
         test: versus(JS_FETCH, JS_UNDICI, KAFKA, Target::None),
     },
     Row {
+        name: "js-redis-streams",
+        label: "JavaScript, Redis Streams",
+        test: versus(JS_FETCH, JS_FETCH, REDIS_STREAMS, Target::Ratio(0.8)),
+    },
+    Row {
         name: "js-varying",
         label: "JavaScript, varying delay",
         test: versus(JS_FETCH, JS_FETCH, VARYING, Target::None),
@@ -463,6 +479,11 @@ pub(crate) static ROWS: &[Row] = &[
         test: versus(JS_BATCHES, JS_FETCH, KAFKA, Target::Ratio(1.15)),
     },
     Row {
+        name: "batches-redis-streams",
+        label: "JavaScript, Redis Streams, batches of 10",
+        test: versus(JS_BATCHES, JS_FETCH, REDIS_STREAMS, Target::Ratio(1.0)),
+    },
+    Row {
         name: "rust-kafka",
         label: "Rust, Kafka, no timeout, against Node",
         test: versus(RUST_FETCH, JS_PLAIN, KAFKA, Target::None),
@@ -476,6 +497,7 @@ pub(crate) static ROWS: &[Row] = &[
     Row { name: "delay-pgmq", label: "delay on PostgreSQL", test: Test::Delay(Broker::Pgmq) },
     Row { name: "delay-rabbitmq", label: "delay on RabbitMQ", test: Test::Delay(Broker::Rabbitmq) },
     Row { name: "delay-kafka", label: "delay on Kafka", test: Test::Delay(Broker::Kafka) },
+    Row { name: "delay-redis", label: "delay on Redis", test: Test::Delay(Broker::Redis) },
     Row { name: "new-host", label: "ten Python handlers", test: Test::NewHost },
     Row { name: "tenants", label: "memory for 50 tenants with JavaScript", test: Test::Tenants },
     Row {
@@ -509,6 +531,11 @@ pub(crate) static ROWS: &[Row] = &[
         name: "backlog-kafka",
         label: "Kafka, 100 partitions, hot key and 1,000 others",
         test: Test::Backlog(Kind::Kafka),
+    },
+    Row {
+        name: "backlog-redis",
+        label: "Redis, a tenth of the messages deferred",
+        test: Test::Backlog(Kind::Redis),
     },
 ];
 

@@ -181,12 +181,13 @@ fn start_broker(setup: &Setup, kind: Broker) -> Result<Server> {
         Broker::Pgmq => Runtime::new()?.block_on(start_postgres())?,
         Broker::Rabbitmq => Runtime::new()?.block_on(start_rabbitmq())?,
         Broker::Kafka => Runtime::new()?.block_on(start_kafka())?,
+        Broker::Redis => Runtime::new()?.block_on(start_redis())?,
     };
 
     // The script uses the worker's client.
     let worker = setup.node_worker(kind)?;
     let arguments = [worker.as_os_str()].into_iter().chain(addresses.iter().map(OsStr::new));
-    let script = Server::start(setup, kind.key(), &Vec::from_iter(arguments))?;
+    let script = Server::start(setup, kind.script(), &Vec::from_iter(arguments))?;
     Ok(Server { backend: Some(backend), ..script })
 }
 
@@ -217,6 +218,14 @@ async fn start_kafka() -> Result<(Vec<String>, Backend)> {
         vec![server.address(), server.control_address()],
         Backend { process, _server: Box::new(server) },
     ))
+}
+
+/// Returns the URL of a server with an append-only file, and the server.
+async fn start_redis() -> Result<(Vec<String>, Backend)> {
+    let server = pumphouse_test_brokers::Service::start_from_broker_folder("redis", &[]).await?;
+    let process = server.process_id().context("Redis has ended")?;
+    let url = format!("redis://127.0.0.1:{}", server.port());
+    Ok((vec![url], Backend { process, _server: Box::new(server) }))
 }
 
 /// A broker's server. It stops when dropped.

@@ -1,5 +1,7 @@
-//! The servers. Each has a module here that installs and starts it.
+//! The servers. Each has a module here that installs and starts it, or a folder in its broker's
+//! crate.
 
+mod broker_folders;
 mod elasticmq;
 mod fauxqs;
 mod firestore;
@@ -14,6 +16,7 @@ mod rocketmq;
 mod runtimes;
 mod services;
 
+pub use broker_folders::{install_from_broker_folder, servers_in_broker_folders};
 pub use elasticmq::ElasticMq;
 pub use fauxqs::Fauxqs;
 pub use firestore::FirestoreEmulator;
@@ -31,7 +34,8 @@ pub use services::{Redis, Service};
 
 use crate::backend::ServerKind;
 
-/// The servers that this crate's program can install and start.
+/// The servers that this crate's program can install and start, in addition to those in brokers'
+/// folders.
 pub const SERVERS: &[ServerKind] = &[
     fauxqs::KIND,
     elasticmq::KIND,
@@ -44,7 +48,6 @@ pub const SERVERS: &[ServerKind] = &[
     pgmq_client::KIND,
     moto::KIND,
     google::KIND,
-    services::REDIS_KIND,
     services::MYSQL_KIND,
     services::MONGODB_KIND,
     services::SMTP_KIND,

@@ -2,9 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::services::FROM_CONDA_FORGE;
 use crate::Error;
-use crate::install::{Recipe, install_once};
+use crate::install::{FROM_CONDA_FORGE, Recipe, install_once};
 
 const NODE: Recipe = Recipe {
     server: "node",

@@ -1,27 +1,17 @@
-//! The servers that handlers reach through sockets.
+//! Servers that a script `run.sh` starts: those that handlers reach through sockets, and those in
+//! brokers' folders.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::broker_folders::find_recipe;
 use crate::Error;
 use crate::backend::{RunningServer, ServerKind};
 use crate::certificate::write_with_authority;
-use crate::install::{MICROMAMBA, Recipe, Step, install_once};
+use crate::install::{FROM_CONDA_FORGE, PIP, Recipe, install_once};
 use crate::port::Port;
 use crate::process::ServerCommand;
 use crate::server::{Probe, Server};
-
-pub(super) const FROM_CONDA_FORGE: &[Step] =
-    &[MICROMAMBA, Step { program: "rm", package: "coreutils", arguments: &["-rf", "downloads"] }];
-
-const REDIS: Recipe = Recipe {
-    server: "redis",
-    files: &[
-        ("packages.txt", include_str!("../../redis/packages.txt")),
-        ("run.sh", include_str!("../../redis/run.sh")),
-    ],
-    steps: FROM_CONDA_FORGE,
-};
 
 const MYSQL: Recipe = Recipe {
     server: "mysql",
@@ -47,22 +37,7 @@ const SMTP: Recipe = Recipe {
         ("requirements.txt", include_str!("../../smtp/requirements.txt")),
         ("run.sh", include_str!("../../smtp/run.sh")),
     ],
-    steps: &[Step {
-        program: "python3",
-        package: "python3-pip",
-        arguments: &["-m", "pip", "install", "-q", "--target=packages", "-r", "requirements.txt"],
-    }],
-};
-
-pub(super) const REDIS_KIND: ServerKind = ServerKind {
-    name: REDIS.server,
-    install: || Box::pin(install_once(&REDIS)),
-    start: || {
-        Box::pin(async {
-            let redis = Redis::start().await?;
-            Ok(RunningServer { address: redis.service.server.host(), handle: Box::new(redis) })
-        })
-    },
+    steps: &[PIP],
 };
 
 pub(super) const MYSQL_KIND: ServerKind = ServerKind {
@@ -84,7 +59,7 @@ pub(super) const SMTP_KIND: ServerKind = ServerKind {
 };
 
 async fn start_for_command_line(recipe: &Recipe) -> Result<RunningServer, Error> {
-    let service = Service::start(recipe, None).await?;
+    let service = Service::start(recipe, &[]).await?;
     Ok(RunningServer { address: service.server.host(), handle: Box::new(service) })
 }
 
@@ -101,7 +76,7 @@ impl Service {
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start_mysql() -> Result<Self, Error> {
-        Self::start(&MYSQL, None).await
+        Self::start(&MYSQL, &[]).await
     }
 
     /// Starts MongoDB, without a login or TLS.
@@ -109,7 +84,7 @@ impl Service {
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start_mongodb() -> Result<Self, Error> {
-        Self::start(&MONGODB, None).await
+        Self::start(&MONGODB, &[]).await
     }
 
     /// Starts aiosmtpd, with optional STARTTLS. [`Self::output`] has the mails.
@@ -117,16 +92,25 @@ impl Service {
     /// # Errors
     /// The server can't be installed, or doesn't start.
     pub async fn start_smtp() -> Result<Self, Error> {
-        Self::start(&SMTP, None).await
+        Self::start(&SMTP, &[]).await
     }
 
-    async fn start(recipe: &Recipe, tls_port: Option<u16>) -> Result<Self, Error> {
+    /// Starts the server in a folder `host/brokers/*/tests/servers/NAME`. Its `run.sh` gets the folder
+    /// of its installation, a free port, and then these arguments.
+    ///
+    /// # Errors
+    /// No broker has such a folder, or the server can't be installed, or doesn't start.
+    pub async fn start_from_broker_folder(name: &str, arguments: &[&str]) -> Result<Self, Error> {
+        Self::start(&find_recipe(name)?, arguments).await
+    }
+
+    async fn start(recipe: &Recipe, extra_arguments: &[&str]) -> Result<Self, Error> {
         let installed = install_once(recipe).await?;
         let mut server = Server::prepare(recipe.server, Probe::Connect, |folder, port| {
             write_with_authority(&folder, &["localhost"])?;
             let mut arguments = vec![installed.join("run.sh").into(), installed.clone().into()];
             arguments.push(port.to_string().into());
-            arguments.extend(tls_port.map(|port| port.to_string().into()));
+            arguments.extend(extra_arguments.iter().map(Into::into));
 
             let log = folder.join("output.log");
             Ok(ServerCommand {
@@ -147,6 +131,24 @@ impl Service {
     /// The server doesn't start.
     pub async fn restart(&mut self) -> Result<(), Error> {
         self.server.start().await
+    }
+
+    /// Kills the server. Its files stay, for [`Self::restart`].
+    pub fn kill(&mut self) {
+        self.server.kill();
+    }
+
+    /// The id of its process. `None` after [`Self::kill`].
+    #[must_use]
+    pub fn process_id(&self) -> Option<u32> {
+        self.server.process_id()
+    }
+
+    /// The folder of its installation. conda-forge's packages are in `server`, and Python's in
+    /// `packages`.
+    #[must_use]
+    pub fn installation(&self) -> &Path {
+        &self.installed
     }
 
     /// Its port on `127.0.0.1`.
@@ -172,7 +174,7 @@ impl Service {
     }
 }
 
-/// A running Redis server, in memory and without a password.
+/// A running Redis server for handlers, in memory and without a password.
 #[derive(Debug)]
 pub struct Redis {
     /// Its port has no TLS.
@@ -187,7 +189,11 @@ impl Redis {
     /// The server can't be installed, or doesn't start.
     pub async fn start() -> Result<Self, Error> {
         let tls_port = Port::reserve()?;
-        Ok(Self { service: Service::start(&REDIS, Some(tls_port.number)).await?, tls_port })
+        let arguments = ["--appendonly", "no", "--tls-port", &tls_port.number.to_string()];
+        Ok(Self {
+            service: Service::start_from_broker_folder("redis", &arguments).await?,
+            tls_port,
+        })
     }
 
     /// The port that requires TLS.

@@ -1,5 +1,8 @@
 //! Checks that `docker-compose.yaml` starts the servers that the tests use, as our guides say.
 
+use std::fs;
+use std::path::Path;
+
 const COMPOSE: &str = include_str!("../../../../docker-compose.yaml");
 
 /// The text between the first `marker` and the next `end`, after `anchor`.
@@ -21,20 +24,31 @@ fn the_images_have_the_versions_that_the_tests_use() {
     let images: Vec<&str> =
         COMPOSE.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect();
 
-    assert_eq!(
-        images,
-        [
-            // The tests pin no version. This is the one of Debian 12.
-            "postgres:15".to_owned(),
-            format!("softwaremill/elasticmq-native:{elasticmq}"),
-            format!("kibertoad/fauxqs:{fauxqs}"),
-            format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
-            format!("apache/rocketmq:{rocketmq}"),
-            format!("apache/rocketmq:{rocketmq}"),
-            format!("rabbitmq:{rabbitmq}"),
-            format!("apache/kafka:{kafka}"),
-        ]
-    );
+    let mut expected = vec![
+        // The tests pin no version. This is the one of Debian 12.
+        "postgres:15".to_owned(),
+        format!("softwaremill/elasticmq-native:{elasticmq}"),
+        format!("kibertoad/fauxqs:{fauxqs}"),
+        format!("gcr.io/google.com/cloudsdktool/google-cloud-cli:{gcloud}-emulators"),
+        format!("apache/rocketmq:{rocketmq}"),
+        format!("apache/rocketmq:{rocketmq}"),
+        format!("rabbitmq:{rabbitmq}"),
+        format!("apache/kafka:{kafka}"),
+    ];
+    expected.extend(images_of_broker_folders(&images));
+    assert_eq!(images, expected);
+}
+
+/// What the images of these servers should be. A server's first package has its version.
+fn images_of_broker_folders(images: &[&str]) -> Vec<String> {
+    let brokers = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host/brokers");
+    let with_tested_version = |image: &&str| {
+        let (name, _) = image.split_once(':')?;
+        let server = name.rsplit('/').next()?;
+        let file = brokers.join(server).join("tests/servers").join(server).join("packages.txt");
+        Some(format!("{name}:{}", value(&fs::read_to_string(file).ok()?, "", "=", '\n')))
+    };
+    images.iter().filter_map(with_tested_version).collect()
 }
 
 #[test]

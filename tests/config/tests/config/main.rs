@@ -41,8 +41,8 @@ fn brokers() -> Brokers {
 
 #[test]
 fn the_reference_has_no_row_for_a_key_that_does_not_exist() {
-    for row in documentation::read_rows() {
-        let exists = keys::KEYS.iter().any(|key| documentation::row_path(&key.path) == row.path);
+    for row in keys::read_rows(&[]) {
+        let exists = keys::KEYS.iter().any(|key| keys::row_path(&key.path) == row.path);
         assert!(exists, "`{}` doesn't exist", row.path);
     }
 }
@@ -50,7 +50,7 @@ fn the_reference_has_no_row_for_a_key_that_does_not_exist() {
 #[test]
 fn every_key_of_release_0_1_still_exists() {
     for path in include_str!("../../../frozen/release-0.1/configuration-keys.txt").lines() {
-        let exists = keys::KEYS.iter().any(|key| documentation::row_path(&key.path) == path);
+        let exists = keys::KEYS.iter().any(|key| keys::row_path(&key.path) == path);
         assert!(exists, "`{path}` no longer exists");
     }
 }

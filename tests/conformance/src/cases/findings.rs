@@ -57,6 +57,7 @@ pub(crate) async fn facts(queues: &Queues) -> Result<SubscriptionInfo> {
         lease: Duration::from_secs(40),
         dead_letter: Some(address(Role::DeadLetter)),
         invalid_message: Some(address(Role::Invalid)),
+        fed_by: None,
         publishes_to: Vec::new(),
         deduplicate_ttl: None,
         retention: found.retention,

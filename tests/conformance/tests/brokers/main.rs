@@ -1,14 +1,5 @@
-//! Runs the conformance suite on Pumphouse's brokers. A run without a filter fails if its results
-//! differ from `docs/results/conformance.md`.
-//!
-//! | variable | effect |
-//! |---|---|
-//! | `PUMPHOUSE_TEST_GROUPS=quick,sqs` | runs only these groups of [`BROKERS`]; ignores other words |
-//! | `PUMPHOUSE_SAMPLE=1` | runs each case on each broker, but in one dispatch mode, and not on all configurations; the embedded broker runs all its trials |
-//! | `PUMPHOUSE_WRITE_CONFORMANCE=1` | writes `docs/results/conformance.md`; trials that didn't run keep their results |
-//!
-//! The number in `tests/conformance/sample-seed` selects the sample. Add one to it with each issue,
-//! so that all trials get their turn.
+//! Runs the conformance suite on the brokers that don't run it in their own crates. See
+//! [`run_with_table`] for the variables that select trials and write the table.
 //!
 //! With `--cloud sqs` or `--cloud pubsub` as its first arguments, it tests the account that the
 //! environment names instead. It then ignores these variables and the table.
@@ -28,7 +19,6 @@ mod pgmq;
 mod pubsub;
 #[cfg(feature = "rabbitmq")]
 mod rabbitmq;
-mod report;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
 #[cfg(feature = "sqs")]
@@ -40,12 +30,8 @@ use std::process::ExitCode;
 #[cfg(any(feature = "pubsub", feature = "sqs"))]
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::{Context, Result, bail, ensure};
-use pumphouse_conformance::{Configuration, Suite, run_if_worker};
-
-use crate::report::{Committed, Coverage};
-
-const SEED_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/sample-seed");
+use anyhow::{Result, bail};
+use pumphouse_conformance::{Configuration, Suite, is_selected, run_if_worker, run_with_table};
 
 struct Broker {
     /// Its name in `PUMPHOUSE_TEST_GROUPS`.
@@ -54,7 +40,6 @@ struct Broker {
     add: fn(&mut Suite, Configuration),
 }
 
-/// In the order of the table's columns.
 const BROKERS: &[Broker] = &[
     #[cfg(feature = "sqs")]
     Broker { group: "sqs", configurations: sqs::CONFIGURATIONS, add: sqs::add },
@@ -84,23 +69,11 @@ fn main() -> Result<ExitCode> {
     }
 
     set_aws_variables();
-    let has_all_features = cfg!(all(
-        feature = "sqs",
-        feature = "pubsub",
-        feature = "rocketmq",
-        feature = "pgmq",
-        feature = "rabbitmq",
-        feature = "kafka"
-    ));
 
     let mut suite = Suite::new();
-    let mut columns = Vec::new();
-    for broker in BROKERS {
+    for broker in BROKERS.iter().filter(|broker| is_selected(broker.group)) {
         for &configuration in broker.configurations {
-            columns.push(configuration);
-            if is_selected(broker.group) {
-                (broker.add)(&mut suite, configuration);
-            }
+            (broker.add)(&mut suite, configuration);
         }
     }
 
@@ -117,33 +90,10 @@ fn main() -> Result<ExitCode> {
         });
     }
 
-    let is_sample = is_set("PUMPHOUSE_SAMPLE");
-    if is_sample {
-        let committed = Committed::read()?;
-        suite.sample(read_seed()?, move |case, configuration| {
-            sample_group(&committed, case, configuration)
-        });
-    }
-
-    let is_writing = is_set("PUMPHOUSE_WRITE_CONFORMANCE");
-    ensure!(
-        !is_writing || (has_all_features && !is_sample),
-        "PUMPHOUSE_WRITE_CONFORMANCE needs the features of all brokers, and no PUMPHOUSE_SAMPLE"
-    );
-    // The commit may change during a long run.
-    let commit = is_writing.then(report::current_commit).transpose()?;
-
-    let results = suite.run()?;
+    let code = run_with_table(suite, &Vec::from_iter(BROKERS.iter().map(|it| it.configurations)));
     #[cfg(feature = "pgmq")]
     pgmq::stop_server();
-    if is_writing || !results.is_filtered() {
-        report::write_and_compare(
-            &results,
-            &Coverage { columns, has_all_features },
-            commit.as_deref(),
-        )?;
-    }
-    Ok(results.exit_code())
+    code
 }
 
 fn run_in_cloud(arguments: &[String]) -> Result<ExitCode> {
@@ -155,31 +105,6 @@ fn run_in_cloud(arguments: &[String]) -> Result<ExitCode> {
         [service, ..] => bail!("this build has no cloud {service:?}"),
         [] => bail!("--cloud needs sqs or pubsub"),
     }
-}
-
-fn is_set(variable: &str) -> bool {
-    std::env::var_os(variable).is_some_and(|value| value == "1")
-}
-
-fn is_selected(group: &str) -> bool {
-    let groups = std::env::var("PUMPHOUSE_TEST_GROUPS").ok();
-    groups.is_none_or(|groups| groups.split(',').any(|name| name.trim() == group))
-}
-
-fn read_seed() -> Result<usize> {
-    let text =
-        std::fs::read_to_string(SEED_FILE).with_context(|| format!("reading {SEED_FILE}"))?;
-    text.trim().parse().with_context(|| format!("{SEED_FILE} must contain a number"))
-}
-
-/// Two configurations can stand for each other if they have the same broker and the same marks in
-/// the table. Without the marks, a rule about order might be tested only on an unordered queue.
-fn sample_group(committed: &Committed, case: &str, configuration: Configuration) -> Option<String> {
-    if embedded::CONFIGURATIONS.contains(&configuration) {
-        return None;
-    }
-    let broker = BROKERS.iter().find(|broker| broker.configurations.contains(&configuration))?;
-    Some(format!("{} {}", broker.group, committed.cell(case, configuration)))
 }
 
 /// Hosts find their AWS credentials in the environment. The test servers accept any.

@@ -61,7 +61,8 @@ const FIFO_QUEUE: Configuration = Configuration {
     delays_messages: false,
     ..STANDARD_QUEUE
 };
-const SNS_RAW: Configuration = Configuration { name: "SNS→SQS standard raw", ..STANDARD_QUEUE };
+const SNS_RAW: Configuration =
+    Configuration { name: "SNS→SQS standard raw", delays_messages: false, ..STANDARD_QUEUE };
 const SNS_ENVELOPED: Configuration =
     Configuration { name: "SNS→SQS standard enveloped", needs_envelope: true, ..STANDARD_QUEUE };
 const SNS_FIFO: Configuration = Configuration { name: "SNS→SQS FIFO", ..FIFO_QUEUE };
@@ -89,6 +90,12 @@ pub(crate) fn add(suite: &mut Suite, configuration: Configuration) {
 
 fn has_topic(configuration: Configuration) -> bool {
     [SNS_RAW, SNS_ENVELOPED, SNS_FIFO].contains(&configuration)
+}
+
+/// With raw delivery, each destination's queue has a topic with the same name, and handlers publish
+/// there.
+fn publishes_to_topics(configuration: Configuration) -> bool {
+    [SNS_RAW, SNS_FIFO].contains(&configuration)
 }
 
 struct Sqs {
@@ -177,6 +184,14 @@ impl Backend for Sqs {
         format!("{{ sqs.queue = '{queue}' }}")
     }
 
+    fn publish_value(&self, queue: &str) -> String {
+        if !publishes_to_topics(self.configuration) {
+            return self.sink_value(queue);
+        }
+        // The source's topic has another name.
+        format!("{{ sqs.topic = '{}' }}", queue.replace("-source", "-topic"))
+    }
+
     async fn sink(&self, queue: &str) -> Result<Arc<dyn Sink>> {
         Ok(self.client.sink(SinkSpec::new(queue, Provision::Validate)).await?)
     }
@@ -193,13 +208,23 @@ impl Backend for Sqs {
             .source(source_spec(self.configuration, names, options, Provision::Create))
             .await?;
         for role in [Role::DeadLetter, Role::Invalid] {
-            self.client.sink(SinkSpec::new(names.of(role), Provision::Create)).await?;
+            self.create_queue(&names.of(role)).await?;
         }
         Ok(())
     }
 
     async fn create_queue(&self, queue: &str) -> Result<()> {
         self.client.sink(SinkSpec::new(queue, Provision::Create)).await?;
+        if publishes_to_topics(self.configuration) {
+            // A host may already publish, and a topic drops messages until it has a subscription.
+            let is_ready = Arc::new(AtomicBool::new(false));
+            let flag = is_ready.clone();
+            self.proxy.on("PublishBatch").when(move |_| !flag.load(SeqCst)).drop_before();
+
+            let spec = SourceSpec::new(queue, Provision::Create);
+            self.client.source(SourceSpec { topic: Some(queue.to_owned()), ..spec }).await?;
+            is_ready.store(true, SeqCst);
+        }
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! Runs the binary with SQS, Pub/Sub and RocketMQ. A proxy between the host and the broker
+//! Runs the binary with each broker that has a server. A proxy between the host and the broker
 //! simulates faults.
 //!
 //! The tests in `lifecycle` run on every broker. The conformance suite tests the delivery rules.
@@ -21,6 +21,8 @@ mod pgmq;
 mod postgres_sign_in;
 mod pubsub;
 mod rabbitmq;
+#[path = "../../../../host/brokers/redis/tests/adapters/lifecycle.rs"]
+mod redis;
 mod rehearsal;
 mod rocketmq;
 mod sqs;
@@ -31,13 +33,14 @@ use lifecycle::tests_on;
 
 fn main() -> std::process::ExitCode {
     if lifecycle::idle_time().is_some() {
-        let tests: [&[_]; 6] = [
+        let tests: [&[_]; _] = [
             tests_on!(rocketmq::Rocketmq, idle_minutes_log_nothing_and_delay_nothing),
             tests_on!(pubsub::Pubsub, idle_minutes_log_nothing_and_delay_nothing),
             tests_on!(sqs::Sqs, idle_minutes_log_nothing_and_delay_nothing),
             tests_on!(pgmq::Pgmq, idle_minutes_log_nothing_and_delay_nothing),
             tests_on!(rabbitmq::Rabbitmq, idle_minutes_log_nothing_and_delay_nothing),
             tests_on!(kafka::Kafka, idle_minutes_log_nothing_and_delay_nothing),
+            tests_on!(redis::Redis, idle_minutes_log_nothing_and_delay_nothing),
         ];
         return pumphouse_e2e::run_all(tests.len(), &tests);
     }
@@ -50,6 +53,7 @@ fn main() -> std::process::ExitCode {
             tests_on!(rocketmq::Rocketmq),
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
+            tests_on!(redis::Redis),
             // The others are about long polls and heartbeats, or take long and show nothing new.
             tests_on!(
                 pgmq::Pgmq,
@@ -95,6 +99,7 @@ fn main() -> std::process::ExitCode {
             pgmq::TESTS,
             rabbitmq::TESTS,
             kafka::TESTS,
+            redis::TESTS,
             lambda::TESTS,
             tls::TESTS,
             postgres_sign_in::TESTS,

@@ -38,6 +38,8 @@ pub(crate) struct Features {
     /// Whether those begin and end their own transactions.
     pub(crate) has_manual_transactions: bool,
     pub(crate) publishes: bool,
+    /// Whether the events go through an SNS topic. Only on SQS.
+    pub(crate) publishes_to_topic: bool,
     /// Whether the orders have `batch`. Only with one handler.
     pub(crate) has_batches: bool,
     /// Whether the first handler deletes its message, like a function for Lambda.
@@ -81,8 +83,14 @@ pub(crate) enum RetryLimit {
 }
 
 impl Features {
-    pub(crate) fn choose(seed: u64, random: &mut StdRng) -> Self {
-        let broker = one_of(random, &brokers::ALL);
+    /// A given `broker` replaces the random one. So a new broker doesn't change the others' seeds.
+    pub(crate) fn choose(
+        seed: u64,
+        broker: Option<&'static BrokerKind>,
+        random: &mut StdRng,
+    ) -> Self {
+        let random_broker = one_of(random, brokers::ALL);
+        let broker = broker.unwrap_or(random_broker);
         let (is_sqs, is_rabbitmq) = (broker.name == "sqs", broker.name == "rabbitmq");
         let is_kafka = broker.name == "kafka";
 
@@ -100,7 +108,7 @@ impl Features {
             _ => RetryLimit::Deliveries(random.random_range(1..=4)),
         };
 
-        let is_ordered = random.random_bool(0.35) && !is_rabbitmq;
+        let is_ordered = random.random_bool(0.35) && broker.keeps_order;
         let is_classic = (is_rabbitmq || is_kafka) && random.random_bool(0.4);
         let has_three_servers = match broker.name {
             "kafka" => random.random_bool(0.2),
@@ -126,6 +134,7 @@ impl Features {
                 && random.random_bool(0.5),
             publishes: random.random_bool(0.6),
             deletes: is_sqs && random.random_bool(0.3),
+            publishes_to_topic: false,
             has_batches: false,
             has_socket: false,
             has_short_memory: false,
@@ -205,6 +214,7 @@ impl Features {
             (self.has_database(), "database"),
             (self.has_manual_transactions, "manual-transactions"),
             (self.publishes, "publishes"),
+            (self.publishes_to_topic, "sns-topic"),
             (self.has_batches, "batches"),
             (self.deletes, "deletes"),
             (self.has_socket, "socket"),

@@ -37,8 +37,8 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// `cargo xtask test --all` runs each of these combinations. A broker that isn't listed gets one run with any
-/// features.
+/// `cargo xtask test --all` runs each of these combinations. A broker that isn't listed gets
+/// one run with [`DEFAULT_TAGS`].
 ///
 /// The search for a seed starts at the number. If a new choice has changed what that seed means, the
 /// search can take a minute, so enter the seed that the run prints.
@@ -51,7 +51,7 @@ const FIXED_RUNS: [(u64, &str); 14] = [
         3_471,
         "sqs,isolation,hosts=2,shared-store,key=header,no-short-ttl,no-database,handlers=3,replace-machine,crash-database",
     ),
-    (5, "sqs,isolation,hosts=2,shared-store,reset-tenant"),
+    (5, "sqs,isolation,hosts=2,shared-store,reset-tenant,sns-topic"),
     (
         197_743,
         "pubsub,isolation,hosts=2,no-stream,uploads,canary,rollback,kill-during-deploy,erase-tenant",
@@ -92,6 +92,8 @@ const FIXED_RUNS: [(u64, &str); 14] = [
     (474, "embedded,isolation,batches,database,key=header,publishes,kill,lose-commit-answers"),
 ];
 
+const DEFAULT_TAGS: &str = "isolation,hosts=2,publishes,kill,redrive";
+
 const MESSAGES: u64 = 180;
 /// Runs are mostly idle, so several can run concurrently.
 const CONCURRENT_RUNS: usize = 4;
@@ -121,7 +123,7 @@ fn fixed_trials() -> Vec<Trial> {
     let mut runs = FIXED_RUNS.to_vec();
     for broker in brokers::ALL {
         if !runs.iter().any(|(_, tags)| tags.starts_with(broker.name)) {
-            runs.push((0, broker.name));
+            runs.push((0, format!("{},{DEFAULT_TAGS}", broker.name).leak()));
         }
     }
 
@@ -159,7 +161,8 @@ fn requested_trials(runs: usize) -> Vec<Trial> {
 }
 
 fn find_plans(first_seed: u64, messages: usize, tags: &str, count: usize) -> Vec<Plan> {
-    let plans = (first_seed..).take(MAX_TRIED_SEEDS).map(|seed| Plan::new(seed, messages));
+    let broker = brokers::ALL.iter().copied().find(|it| tags.split(',').any(|tag| tag == it.name));
+    let plans = (first_seed..).take(MAX_TRIED_SEEDS).map(|seed| Plan::new(seed, broker, messages));
     let plans: Vec<Plan> = plans.filter(|plan| plan.has_all(tags)).take(count).collect();
     assert!(!plans.is_empty(), "no run has all of these tags: {tags}");
     plans
@@ -189,8 +192,8 @@ fn run_and_check(plan: &Plan) -> Result<(), Failed> {
     };
     let Some(report) = report else { return Ok(()) };
 
-    let Plan { seed, messages, .. } = plan;
-    let repeat = format!("cargo xtask random --seed {seed} --messages {messages}");
+    let (Plan { seed, messages, .. }, broker) = (plan, plan.features.broker.name);
+    let repeat = format!("cargo xtask random --seed {seed} --with {broker} --messages {messages}");
     let report = format!("{plan}\n{report}\nrepeat it with `{repeat}`");
     let folder = run.save_logs(&report);
     Err(format!("{report}\nthe hosts' logs are in {}", folder.display()).into())

@@ -8,6 +8,7 @@ use rand::seq::{IndexedMutRandom, IndexedRandom};
 use rand::{RngExt, SeedableRng};
 use sha2::{Digest, Sha256};
 
+use crate::brokers::BrokerKind;
 use crate::features::Features;
 use crate::steps::{CHECK_HEALTH, COMMANDS, FAULTS, REHEARSE, RESTART_HOSTS, Step};
 
@@ -25,9 +26,9 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn new(seed: u64, messages: usize) -> Self {
+    pub(crate) fn new(seed: u64, broker: Option<&'static BrokerKind>, messages: usize) -> Self {
         let random = &mut StdRng::seed_from_u64(seed);
-        let features = Features::choose(seed, random);
+        let features = Features::choose(seed, broker, random);
         // A fault can explain a repeat or a delay, so runs with few faults are judged more strictly.
         let fault_probability = *[0.0, 0.3, 0.7, 1.0].choose(random).unwrap();
 
@@ -70,7 +71,14 @@ impl Plan {
             && features.handlers.len() == 1
             && !has_sns_trigger
             && !reads_cloud_event;
+        // The proxy can refuse single events only in the protocol of SQS.
+        let refuses_events = rounds.iter().flatten().any(|step| step.name.starts_with("refuse"));
+        let publishes_to_topic = random.random_bool(0.6)
+            && features.is_on("sqs")
+            && features.publishes
+            && !refuses_events;
         let features = Features {
+            publishes_to_topic,
             has_batches,
             has_socket,
             has_short_memory,

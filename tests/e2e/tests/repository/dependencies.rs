@@ -40,7 +40,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("pumphouse-sqlite", &["pumphouse-contract", "pumphouse-disk", "pumphouse-store"]),
     ("pumphouse-postgres", &["pumphouse-contract", "pumphouse-roots", "pumphouse-store"]),
     ("pumphouse-reader", &["pumphouse-contract"]),
-    ("pumphouse-broker-common", &["pumphouse-contract", "pumphouse-reader"]),
+    ("pumphouse-broker-common", &["pumphouse-contract", "pumphouse-reader", "pumphouse-roots"]),
     ("pumphouse-config", &["pumphouse-contract", "pumphouse-reader", "pumphouse-broker-common"]),
     ("pumphouse-telemetry", &["pumphouse-contract"]),
     ("pumphouse-otel", &["pumphouse-contract", "pumphouse-roots", "pumphouse-telemetry"]),
@@ -260,11 +260,15 @@ pub(crate) fn files_in(directory: &Path) -> Vec<PathBuf> {
 fn shared_code_names_no_cloud_broker() {
     let host = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../host");
     let crates = ["config", "dead-letters", "pump", "config/reader", "runtime", "brokers/common"];
+    let folders = std::fs::read_dir(host.join("brokers")).unwrap();
+    let mut names =
+        Vec::from_iter(folders.map(|it| it.unwrap().file_name().into_string().unwrap()));
+    names.retain(|name| name != "common" && name != "embedded");
+    names.push("pub/sub".to_owned());
 
     for path in crates.iter().flat_map(|name| files_in(&host.join(name).join("src"))) {
         let text = std::fs::read_to_string(&path).unwrap().to_lowercase();
         for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
-            let names = ["sqs", "pubsub", "pub/sub", "rocketmq", "rabbitmq", "pgmq", "kafka"];
             assert!(!names.iter().any(|name| line.contains(name)), "{}: {line}", path.display());
         }
     }

@@ -21,9 +21,9 @@ const MAX_RETENTION_SECONDS: u64 = 14 * 24 * 60 * 60;
 /// Makes the calls that provision one source or destination.
 pub(crate) struct Admin<'a> {
     pub(super) sqs: &'a Sqs,
-    /// The configured queue. Every error names it, even if the call is about its topic or
-    /// dead-letter queue.
-    resource: &'a str,
+    /// The configured queue or topic. Every error names it, even if the call is about a queue's topic
+    /// or dead-letter queue.
+    pub(super) resource: &'a str,
     /// Whether the `ensure_` methods create what is missing.
     pub(super) may_create: bool,
 }

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use aws_sdk_sqs::types::QueueAttributeName;
-use pumphouse_broker_common::{Difference, Warning, none_if_missing};
+use pumphouse_broker_common::{Difference, ErrorKind, Warning, none_if_missing};
 
 use super::policy::{allows, denies, policy_for};
 use super::queue::{Admin, Queue, missing};
@@ -14,6 +14,8 @@ use crate::{Envelope, ProvisionError};
 const RAW_DELIVERY: &str = "RawMessageDelivery";
 /// The maximum number of pages to search for a subscription. A page has 100.
 const MAX_PAGES: usize = 1_000;
+/// The limit of a topic that reports no `MaximumMessageSize`.
+const DEFAULT_MAX_MESSAGE_BYTES: usize = 256 << 10;
 
 impl Admin<'_> {
     /// Returns the problems that keep the topic from sending to the queue, and adds to `warnings`.
@@ -29,14 +31,89 @@ impl Admin<'_> {
             None if self.may_create => self.create_topic(topic).await?,
             None => topic_arn(queue.arn(), topic),
         };
-        let response =
-            self.call(self.sns(&arn).get_topic_attributes().topic_arn(&arn).send()).await;
-        if none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?.is_none() {
+        if self.topic_attributes(&arn).await?.is_none() {
             return Ok(vec![missing("topic", topic)]);
         }
         let access = self.ensure_access_policy(&arn, queue).await?;
         let subscription = self.ensure_subscription(&arn, queue, envelope, warnings).await?;
         Ok(access.into_iter().chain(subscription).collect())
+    }
+
+    /// The ARN of the configured topic. SNS can't look up a name, so a name means the connection's
+    /// region and the host's own account. Asking STS for that account needs no permission.
+    pub(crate) async fn find_topic_arn(&self) -> Result<String, ProvisionError> {
+        let topic = self.resource;
+        if Arn::parse(topic).is_some() {
+            return Ok(topic.to_owned());
+        }
+
+        let identity = self.call(self.sqs.sts.get_caller_identity().send()).await;
+        let identity = identity.map_err(self.error_of("GetCallerIdentity"))?;
+        let Arn { partition, account, .. } =
+            identity.arn().and_then(Arn::parse).ok_or_else(|| {
+                ProvisionError::invalid(
+                    topic,
+                    "STS reports no account: use the topic's ARN".to_owned(),
+                )
+            })?;
+        Ok(format!("arn:{partition}:sns:{}:{account}:{topic}", self.sqs.region))
+    }
+
+    /// Finds or creates the configured topic. Returns the size of its largest message, in bytes.
+    pub(crate) async fn ensure_destination_topic(
+        &self,
+        arn: &str,
+    ) -> Result<usize, ProvisionError> {
+        let topic = self.resource;
+        let attributes = match self.topic_attributes(arn).await? {
+            Some(attributes) => attributes,
+            None if self.may_create && topic != arn => {
+                self.create_topic(topic).await?;
+                tracing::info!(topic, "topic created");
+                HashMap::new()
+            }
+            None => {
+                let differences = vec![missing("topic", topic)];
+                return Err(ProvisionError::Differs { resource: topic.to_owned(), differences });
+            }
+        };
+        let max_bytes = attributes.get("MaximumMessageSize").and_then(|text| text.parse().ok());
+        Ok(max_bytes.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES))
+    }
+
+    /// Warns if nothing is subscribed to a topic, because SNS still confirms its messages.
+    pub(crate) async fn check_subscribers(
+        &self,
+        arn: &str,
+    ) -> Result<Option<Warning>, ProvisionError> {
+        let topic = self.resource;
+        let request = self.sns(arn).list_subscriptions_by_topic().topic_arn(arn);
+        let page = match self.call(request.send()).await {
+            Ok(page) => page,
+            Err(error) if error.kind == ErrorKind::Denied => {
+                return Ok(Some(Warning::Unverified(format!(
+                    "whether topic {topic} has a subscription: allow sns:ListSubscriptionsByTopic"
+                ))));
+            }
+            Err(error) => return Err(self.error_of("ListSubscriptionsByTopic")(error)),
+        };
+
+        let mut arns = page.subscriptions().iter().filter_map(|it| it.subscription_arn());
+        let has_subscriber = arns.any(|arn| arn.starts_with("arn:")) || page.next_token().is_some();
+        let text = format!(
+            "topic {topic} has no subscriber, so SNS would drop its messages: subscribe a queue to it"
+        );
+        Ok((!has_subscriber).then_some(Warning::Setting(text)))
+    }
+
+    /// `None` if the topic doesn't exist.
+    async fn topic_attributes(
+        &self,
+        arn: &str,
+    ) -> Result<Option<HashMap<String, String>>, ProvisionError> {
+        let response = self.call(self.sns(arn).get_topic_attributes().topic_arn(arn).send()).await;
+        let response = none_if_missing(response).map_err(self.error_of("GetTopicAttributes"))?;
+        Ok(response.map(|response| response.attributes.unwrap_or_default()))
     }
 
     /// A topic can be in another region than its queue.

@@ -228,7 +228,7 @@ fn check_size(wire: WireMessage, limits: QueueLimits) -> Result<WireMessage, Tex
     let is_encoded = wire.attributes.iter().any(|header| header.name == ENCODING);
     let base64 = if is_encoded { " and a base64 body" } else { "" };
     let advice =
-        if max < MAX_MESSAGE_BYTES { "; raise the queue's MaximumMessageSize" } else { "" };
+        if max < MAX_MESSAGE_BYTES { "; raise the destination's MaximumMessageSize" } else { "" };
     Err(text_error!("message too large: {size} bytes with attributes{base64}, limit {max}{advice}"))
 }
 

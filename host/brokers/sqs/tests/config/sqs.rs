@@ -4,7 +4,7 @@ use pumphouse_config::Code;
 use pumphouse_contract::Rule;
 use pumphouse_sqs::SqsSettings;
 
-use crate::common::{at_key, errors, parse_valid, section_of, with_sqs};
+use crate::common::{at_key, errors, parse_valid, section_of, single_error, with_sqs};
 
 #[test]
 fn every_key_of_the_section_is_read() {
@@ -51,4 +51,26 @@ fn c_15_a_native_policy_must_fit_the_source() {
     let mixed = "native = { max_receive_count = 9, dead_letter.queue = \"n.fifo\" }\n";
     assert_eq!(errors(&native(mixed)), at_key("native.dead_letter", Code::Contradiction));
     assert_eq!(errors(&native("native = {}\n")), at_key("native.max_receive_count", Code::Missing));
+}
+
+#[test]
+fn a_handler_may_publish_to_a_topic_but_dead_letters_need_a_queue() {
+    let grant = |keys: &str| {
+        with_sqs("queue = 'q'", "")
+            + &format!("[tenants.acme.handlers.orders.grants]\npublish.events.sqs = {{ {keys} }}")
+    };
+    // A queue and a topic with the same name are different things.
+    for keys in ["topic = 'q'", "topic = 'arn:aws:sns:eu-west-1:123456789012:events.fifo'"] {
+        assert_eq!(errors(&grant(keys)), [], "{keys}");
+    }
+    for (keys, advice) in [
+        ("", "`queue` or `topic` is missing"),
+        ("queue = 'a', topic = 'b'", "remove one"),
+        ("queue = 'arn:aws:sns:eu-west-1:123456789012:events'", "use the key `topic`"),
+    ] {
+        assert!(single_error(&grant(keys)).message.contains(advice), "{keys}");
+    }
+
+    let error = single_error(&with_sqs("queue = 'q'", "dead_letter.sqs.topic = 'dead'"));
+    assert!(error.message.starts_with("dead letters need a queue"), "{}", error.message);
 }

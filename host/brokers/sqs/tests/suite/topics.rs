@@ -1,14 +1,20 @@
-//! Queues that are subscribed to SNS topics, against fauxqs.
+//! Queues that are subscribed to SNS topics, and publishing to topics, against fauxqs.
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use pumphouse_contract::HeaderValue;
-use pumphouse_contract::ports::Source;
+use pumphouse_contract::Outgoing;
+use pumphouse_contract::ports::{PublishError, Source};
 use pumphouse_sqs::{Envelope, Provision, ProvisionError, SourceSpec, Sqs};
 use pumphouse_test_brokers::raw;
+use pumphouse_test_brokers::sqs::SqsProxy;
+use pumphouse_test_support::from_handler;
 use serde_json::json;
 
-use crate::common::{self, LEASE, ack, connect, is_empty, receive_one, send, unique};
+use crate::common::{
+    self, LEASE, ack, call_raw, connect, is_empty, outgoing, receive_one, send, unique, url,
+};
 
 /// Specifies a new queue and a new topic.
 fn topic_spec(stem: &str, envelope: Envelope) -> SourceSpec {
@@ -159,4 +165,90 @@ async fn a_policy_that_denies_the_topic_is_reported() {
 
     let found = differences(&sqs, spec).await;
     assert!(matches!(found.as_slice(), [one] if one.contains("Deny")), "{found:?}");
+}
+
+#[tokio::test]
+async fn a_filter_policy_reads_the_headers_of_a_published_message() {
+    let endpoint = common::fauxqs().await;
+    let sqs = connect(&endpoint).await;
+    let (topic, queue) = (unique("events"), unique("filtered"));
+    let error = sqs.topic_sink(&topic, Provision::Create).await.err().expect("no subscriber yet");
+    assert!(error.to_string().contains("has no subscriber"), "{error}");
+    call_raw(&endpoint, "CreateQueue", json!({ "QueueName": queue })).await;
+    let subscription = [
+        ("TopicArn", &*format!("arn:aws:sns:us-east-1:000000000000:{topic}")),
+        ("Protocol", "sqs"),
+        ("Endpoint", &*format!("arn:aws:sqs:us-east-1:000000000000:{queue}")),
+        ("Attributes.entry.1.key", "FilterPolicy"),
+        ("Attributes.entry.1.value", r#"{"type": ["placed"]}"#),
+    ];
+    assert_eq!(
+        raw::sns(&endpoint, "Subscribe", &subscription).await.expect("an answer").status,
+        200
+    );
+
+    let sink = sqs.topic_sink(&topic, Provision::Create).await.expect("a sink");
+    for kind in ["cancelled", "placed"] {
+        let headers = [("type", kind)].into_iter().collect();
+        sink.publish(Outgoing { headers, ..outgoing(kind) }).await.expect("published");
+    }
+    let receive = json!({ "QueueUrl": url(&endpoint, &queue).await, "MaxNumberOfMessages": 10, "WaitTimeSeconds": 5 });
+    let received = call_raw(&endpoint, "ReceiveMessage", receive).await;
+    let [message] = &received["Messages"].as_array().expect("messages")[..] else {
+        panic!("{received}")
+    };
+    let envelope: serde_json::Value =
+        serde_json::from_str(message["Body"].as_str().unwrap()).unwrap();
+    assert_eq!(envelope["Message"], "placed");
+    assert_eq!(
+        envelope["MessageAttributes"],
+        json!({ "type": { "Type": "String", "Value": "placed" } })
+    );
+}
+
+#[tokio::test]
+async fn concurrent_messages_share_requests_and_a_fifo_topic_drops_repeats() {
+    let endpoint = common::fauxqs().await;
+    let spec = topic_spec("fed.fifo", Envelope::Raw);
+    let source = open(&connect(&endpoint).await, &spec).await;
+    let proxy = SqsProxy::start(&endpoint).await.expect("a proxy");
+    let sqs = connect(&proxy.endpoint()).await;
+    let sink = sqs.topic_sink(&arn(&spec), Provision::Validate).await.expect("a sink");
+
+    let messages = (0..20).map(|number| sink.publish(from_handler(number, None)));
+    try_join_all(messages).await.expect("published");
+    assert_eq!(proxy.count("PublishBatch"), 2);
+
+    sink.publish(from_handler(7, None)).await.expect("published again");
+    assert_eq!(raw::sqs_depth(&endpoint, &spec.queue).await.expect("a depth"), 20);
+    assert_eq!(receive_one(source.as_ref(), LEASE).await.message.ordering_key, None);
+}
+
+#[tokio::test]
+async fn p_5_a_message_that_a_topic_or_its_queues_would_refuse_fails_at_the_call() {
+    let sqs = connect(&common::fauxqs().await).await;
+    let spec = topic_spec("limits", Envelope::Raw);
+    open(&sqs, &spec).await;
+    let sink = sqs.topic_sink(&arn(&spec), Provision::Validate).await.expect("a sink");
+    let headers = pumphouse_test_support::numbered_headers(11);
+
+    for (message, problem) in [
+        (outgoing(&"x".repeat((256 << 10) + 1)), "limit 262144"),
+        (Outgoing { headers, ..outgoing("text") }, "11 attributes, limit 10"),
+    ] {
+        let error = sink.check(&message).expect_err(problem).to_string();
+        assert!(error.contains(problem), "{error}");
+    }
+}
+
+/// Any other error would make the host wait for the topic, and send the message again forever.
+#[tokio::test]
+async fn without_a_known_limit_the_topic_refuses_a_large_message() {
+    let sqs = connect(&common::fauxqs().await).await;
+    let spec = topic_spec("large", Envelope::Raw);
+    open(&sqs, &spec).await;
+    let sink = sqs.topic_sink(&arn(&spec), Provision::Assume).await.expect("a sink");
+
+    let error = sink.publish(outgoing(&"x".repeat(300 << 10))).await.expect_err("too large");
+    assert!(matches!(error, PublishError::Refused(..)), "{error}");
 }

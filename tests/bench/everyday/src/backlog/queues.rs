@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use pumphouse_e2e::{TestEnv, cpu_seconds};
-use pumphouse_test_brokers::{Kafka, KafkaRecord, Postgres, RabbitMq};
+use pumphouse_test_brokers::{Kafka, KafkaRecord, Postgres, RabbitMq, Service};
+use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
 use super::TIMEOUT;
@@ -25,6 +26,7 @@ pub(crate) enum Kind {
     Pgmq,
     Rabbitmq,
     Kafka,
+    Redis,
 }
 
 #[derive(Clone, Copy)]
@@ -47,6 +49,7 @@ enum Backend {
     Pgmq { _server: Box<Postgres> },
     Rabbitmq(Box<RabbitMq>),
     Kafka(Kafka),
+    Redis(Box<Service>),
 }
 
 impl Server {
@@ -70,6 +73,11 @@ impl Server {
                 let server = Kafka::start().await?;
                 (server.address(), server.process_id(), Backend::Kafka(server))
             }
+            Kind::Redis => {
+                let server = Box::new(Service::start_from_broker_folder("redis", &[]).await?);
+                let url = format!("redis://127.0.0.1:{}", server.port());
+                (url, server.process_id(), Backend::Redis(server))
+            }
         };
         Ok(Self { backend, endpoint, process })
     }
@@ -85,6 +93,7 @@ impl Server {
             Backend::Pgmq { .. } => Broker::Pgmq,
             Backend::Rabbitmq(_) => Broker::Rabbitmq,
             Backend::Kafka(_) => Broker::Kafka,
+            Backend::Redis(_) => Broker::Redis,
         };
         let source = match broker {
             Broker::Pgmq => format!("{{ pgmq = {{ queue = '{queue}', ordered = true }} }}"),
@@ -110,6 +119,7 @@ impl Server {
                 Backend::Pgmq { .. } => fill_pgmq(&self.endpoint, backlog, &body).await,
                 Backend::Rabbitmq(server) => fill_rabbitmq(server, backlog, &body).await,
                 Backend::Kafka(server) => fill_kafka(server, backlog, &body).await,
+                Backend::Redis(server) => fill_redis(server, backlog, &body).await,
             }
         };
         timeout(TIMEOUT, fill).await.context("filling the queue took too long")?
@@ -180,5 +190,24 @@ async fn fill_kafka(
         let records = (start..messages).take(BATCH).map(|n| KafkaRecord::new(&key(n), body));
         server.send(queue, &Vec::from_iter(records)).await?;
     }
+    Ok(())
+}
+
+/// Redis keeps no order by key. Its hard case is many deferred entries, because each search for due
+/// ones reads them all. An entry that the hosts' consumer has just read looks like a deferred one.
+async fn fill_redis(
+    server: &Service,
+    Backlog { queue, messages, .. }: Backlog,
+    body: &str,
+) -> Result<()> {
+    let script = format!(
+        "for _ = 1, {messages} do redis.call('XADD', KEYS[1], '*', 'body', '{body}') end
+         redis.call('XREADGROUP', 'GROUP', KEYS[1], 'pumphouse', 'COUNT', {}, 'STREAMS', KEYS[1], '>')",
+        messages / 10
+    );
+    let mut client = Command::new(server.installation().join("server/bin/redis-cli"));
+    client.args(["-e", "-p", &server.port().to_string(), "EVAL", &script, "1", queue]);
+    let output = client.output().await?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
 }

@@ -11,7 +11,8 @@ use super::{Broker, BrokerKind, Queue, Stored};
 use crate::features::Features;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "embedded", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "embedded", keeps_order: true, can_crash: false, connect };
 
 const SELECT_MESSAGES: &str =
     "SELECT body, headers FROM message JOIN queue ON queue.id = message.queue WHERE name = ?1";

@@ -11,7 +11,8 @@ use crate::features::Features;
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "kafka", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "kafka", keeps_order: true, can_crash: true, connect };
 
 /// Fewer than the hosts of some runs, so that a host may have none.
 const PARTITIONS: u32 = 2;

@@ -5,6 +5,8 @@ mod kafka;
 mod pgmq;
 mod pubsub;
 mod rabbitmq;
+#[path = "../../../../../host/brokers/redis/tests/adapters/random.rs"]
+mod redis;
 mod rocketmq;
 mod sqs;
 
@@ -20,7 +22,7 @@ use crate::plan::Plan;
 use crate::sender::Message;
 
 /// SQS appears twice, because some features exist only there.
-pub(crate) const ALL: [&BrokerKind; 8] = [
+pub(crate) const ALL: &[&BrokerKind] = &[
     &embedded::KIND,
     &sqs::KIND,
     &sqs::KIND,
@@ -29,6 +31,7 @@ pub(crate) const ALL: [&BrokerKind; 8] = [
     &pgmq::KIND,
     &rabbitmq::KIND,
     &kafka::KIND,
+    &redis::KIND,
 ];
 
 /// The text of the error with which a broker refuses an event.
@@ -39,6 +42,10 @@ const EVENTS_CONNECTION: &str = "events";
 
 pub(crate) struct BrokerKind {
     pub(crate) name: &'static str,
+    /// Whether a source can keep the order of each key.
+    pub(crate) keeps_order: bool,
+    /// Whether it implements [`Broker::crash`].
+    pub(crate) can_crash: bool,
     /// Prepares a run's queues. Gets the environment of the first host.
     pub(crate) connect: fn(&Features, &TestEnv) -> Box<dyn Broker>,
 }

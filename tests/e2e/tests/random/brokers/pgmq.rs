@@ -15,7 +15,8 @@ use crate::features::Features;
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "pgmq", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "pgmq", keeps_order: true, can_crash: true, connect };
 
 /// The start of a `text[]` parameter, which publishes and settlements have. The request for a
 /// prepared statement contains no SQL.

@@ -17,7 +17,8 @@ use crate::features::Features;
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "pubsub", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "pubsub", keeps_order: true, can_crash: false, connect };
 
 /// What a host needs in addition to its handlers' deadlines.
 const ACK_MARGIN_SECONDS: u64 = 10;

@@ -13,7 +13,8 @@ use crate::features::{Features, RetryLimit};
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "rabbitmq", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "rabbitmq", keeps_order: false, can_crash: true, connect };
 
 /// The lowest that the host accepts with the highest budget and the most handlers of a run.
 const DELIVERY_LIMIT: u32 = 9;

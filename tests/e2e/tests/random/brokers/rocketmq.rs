@@ -14,7 +14,8 @@ use crate::features::Features;
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "rocketmq", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "rocketmq", keeps_order: true, can_crash: false, connect };
 
 /// The number of queues of a topic that a host creates.
 const QUEUES: u32 = 8;

@@ -1,4 +1,4 @@
-//! SQS, with standard or FIFO queues.
+//! SQS, with standard or FIFO queues. The events may go through an SNS topic.
 
 use std::sync::LazyLock;
 
@@ -13,7 +13,8 @@ use crate::features::{Features, RetryLimit};
 use crate::plan::Plan;
 use crate::sender::{KEY_HEADER, Message};
 
-pub(super) const KIND: BrokerKind = BrokerKind { name: "sqs", connect };
+pub(super) const KIND: BrokerKind =
+    BrokerKind { name: "sqs", keeps_order: true, can_crash: false, connect };
 
 const SENDS: [&str; 2] = ["SendMessage", "SendMessageBatch"];
 
@@ -22,6 +23,7 @@ static SERVER: LazyLock<Fauxqs> = LazyLock::new(|| block_on(Fauxqs::start()).unw
 struct Sqs {
     prefix: String,
     is_ordered: bool,
+    publishes_to_topic: bool,
     retry_limit: RetryLimit,
     proxy: SqsProxy,
     events_proxy: SqsProxy,
@@ -29,13 +31,18 @@ struct Sqs {
 
 fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
     let start_proxy = || block_on(SqsProxy::start(&SERVER.endpoint())).unwrap();
-    Box::new(Sqs {
+    let sqs = Sqs {
         prefix: unique("run"),
         is_ordered: features.is_ordered,
+        publishes_to_topic: features.publishes_to_topic,
         retry_limit: features.retry_limit,
         proxy: start_proxy(),
         events_proxy: start_proxy(),
-    })
+    };
+    if sqs.publishes_to_topic {
+        sqs.create_topic();
+    }
+    Box::new(sqs)
 }
 
 impl Sqs {
@@ -43,6 +50,42 @@ impl Sqs {
         let is_fifo =
             self.is_ordered && !matches!(queue, Queue::Sibling | Queue::Twin | Queue::Neighbour);
         format!("{}-{}{}", self.prefix, queue.name(), if is_fifo { ".fifo" } else { "" })
+    }
+
+    fn create_queue(&self, queue: Queue) {
+        let (name, mut attributes) = (self.name(queue), json!({}));
+        if name.ends_with(".fifo") {
+            attributes["FifoQueue"] = "true".into();
+        }
+        if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
+            let arn =
+                format!("arn:aws:sqs:us-east-1:000000000000:{}", self.name(Queue::DeadLetters));
+            let policy = json!({ "deadLetterTargetArn": arn, "maxReceiveCount": limit });
+            attributes["RedrivePolicy"] = policy.to_string().into();
+        }
+
+        let input = json!({ "QueueName": name, "Attributes": attributes });
+        let answer = block_on(raw::sqs(&SERVER.endpoint(), "CreateQueue", &input)).unwrap();
+        assert_eq!(answer.status, 200, "{answer:?}");
+    }
+
+    /// The topic has the name of the events' queue. Hosts create no subscription for a destination.
+    fn create_topic(&self) {
+        let call = |action, parameters: &[(&str, &str)]| {
+            let answer = block_on(raw::sns(&SERVER.endpoint(), action, parameters)).unwrap();
+            assert_eq!(answer.status, 200, "{answer:?}");
+        };
+        let attribute =
+            |name, value| [("Attributes.entry.1.key", name), ("Attributes.entry.1.value", value)];
+        let name = self.name(Queue::Events);
+        let arn = |service| format!("arn:aws:{service}:us-east-1:000000000000:{name}");
+
+        self.create_queue(Queue::Events);
+        let is_fifo = attribute("FifoTopic", if self.is_ordered { "true" } else { "false" });
+        call("CreateTopic", &[&[("Name", &*name)], &is_fifo[..]].concat());
+        let (topic, queue) = (arn("sns"), arn("sqs"));
+        let subscription = [("TopicArn", &*topic), ("Protocol", "sqs"), ("Endpoint", &*queue)];
+        call("Subscribe", &[&subscription[..], &attribute("RawMessageDelivery", "true")].concat());
     }
 
     fn url(&self, queue: Queue) -> String {
@@ -61,20 +104,7 @@ impl Broker for Sqs {
 
     fn create_queues(&self, plan: &Plan) {
         for queue in plan.features.queues() {
-            let (name, mut attributes) = (self.name(queue), json!({}));
-            if name.ends_with(".fifo") {
-                attributes["FifoQueue"] = "true".into();
-            }
-            if let (Queue::Orders, RetryLimit::Native(limit)) = (queue, self.retry_limit) {
-                let arn =
-                    format!("arn:aws:sqs:us-east-1:000000000000:{}", self.name(Queue::DeadLetters));
-                let policy = json!({ "deadLetterTargetArn": arn, "maxReceiveCount": limit });
-                attributes["RedrivePolicy"] = policy.to_string().into();
-            }
-
-            let input = json!({ "QueueName": name, "Attributes": attributes });
-            let answer = block_on(raw::sqs(&SERVER.endpoint(), "CreateQueue", &input)).unwrap();
-            assert_eq!(answer.status, 200, "{answer:?}");
+            self.create_queue(queue);
         }
     }
 
@@ -91,7 +121,8 @@ impl Broker for Sqs {
         let name = self.name(queue);
         match queue {
             Queue::Events => {
-                format!("sqs = {{ connection = '{EVENTS_CONNECTION}', queue = '{name}' }}")
+                let key = if self.publishes_to_topic { "topic" } else { "queue" };
+                format!("sqs = {{ connection = '{EVENTS_CONNECTION}', {key} = '{name}' }}")
             }
             _ => format!("sqs.queue = '{name}'"),
         }
@@ -126,7 +157,8 @@ impl Broker for Sqs {
     }
 
     fn lose_answers(&self) {
-        for operation in [SENDS, ["DeleteMessageBatch", "ChangeMessageVisibilityBatch"]].concat() {
+        let others = ["PublishBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"];
+        for operation in SENDS.into_iter().chain(others) {
             self.proxy.on(operation).times(3).drop_after();
             self.events_proxy.on(operation).times(3).drop_after();
         }

@@ -42,7 +42,8 @@ pub(crate) const FAULTS: &[Step] = &[
     Step::new("lose-commit-answers", 3, faults::lose_commit_answers, &[Interrupts])
         .only_if(Features::has_database),
     Step::new("broker-outage", 2, faults::broker_outage, &[Interrupts]).only_if(has_network),
-    Step::new("crash-broker", 4, faults::crash_broker, &[Interrupts]).only_if(can_crash_broker),
+    Step::new("crash-broker", 4, faults::crash_broker, &[Interrupts])
+        .only_if(|it| it.broker.can_crash),
     Step::new("kill-leader", 20, cluster::kill_leader, &[Interrupts]).only_if(is_rabbitmq_cluster),
     Step::new("restart-nodes", 10, cluster::restart_nodes, &[Interrupts])
         .only_if(is_rabbitmq_cluster),
@@ -138,10 +139,6 @@ impl Step {
 
 fn has_network(features: &Features) -> bool {
     !features.is_on("embedded")
-}
-
-fn can_crash_broker(features: &Features) -> bool {
-    features.is_on("pgmq") || features.is_on("rabbitmq") || features.is_on("kafka")
 }
 
 fn is_rabbitmq_cluster(features: &Features) -> bool {

@@ -1,19 +1,45 @@
-//! Encrypts connections.
+//! Encrypts connections as the key `tls` says, for brokers that open their own sockets.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
-use pumphouse_broker_common::keys::Tls;
 use pumphouse_contract::{TextError, text_error};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
-use crate::amqp::{Error, Stream};
+use crate::CallError;
+use crate::keys::Tls;
+
+/// The certificates for a broker's connections.
+pub struct Connector(TlsConnector);
+
+impl Connector {
+    /// Starts TLS on a connection. The server's certificate must be for `host`, which is a name or
+    /// an IP address.
+    ///
+    /// # Errors
+    /// The handshake has failed. The error's kind is `Unavailable`.
+    pub async fn encrypt<S>(
+        &self,
+        host: &str,
+        stream: TcpStream,
+    ) -> Result<TlsStream<TcpStream>, CallError<S>> {
+        let failed = |error: &dyn Display| CallError::unavailable(format!("TLS: {error}"));
+        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+        let name = name.map_err(|error| failed(&error))?;
+        self.0.connect(name, stream).await.map_err(|error| failed(&error))
+    }
+}
 
 /// Reads the certificates. Blocks.
-pub(crate) fn connector(tls: &Tls) -> Result<TlsConnector, TextError> {
+///
+/// # Errors
+/// A file can't be read, or the key doesn't fit the certificate.
+pub fn connector(tls: &Tls) -> Result<Connector, TextError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(match &tls.ca_file {
         Some(path) => read_certificates(path)?,
@@ -37,7 +63,7 @@ pub(crate) fn connector(tls: &Tls) -> Result<TlsConnector, TextError> {
                 .map_err(|error| text_error!("can't use {key_file} with {cert_file}: {error}"))?
         }
     };
-    Ok(Arc::new(config).into())
+    Ok(Connector(Arc::new(config).into()))
 }
 
 fn read_certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, TextError> {
@@ -48,18 +74,4 @@ fn read_certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, TextErr
         Ok(certificates) => Ok(certificates),
         Err(error) => Err(text_error!("can't read certificates from {path}: {error}")),
     }
-}
-
-/// `address` is `HOST:PORT`. The server's certificate must be for that host.
-pub(crate) async fn encrypt(
-    connector: &TlsConnector,
-    address: &str,
-    stream: TcpStream,
-) -> Result<Box<dyn Stream>, Error> {
-    let failed = |error: &dyn ToString| Error::unavailable(format!("TLS: {}", error.to_string()));
-
-    let (host, _) = address.rsplit_once(':').unwrap_or_default();
-    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-    let stream = connector.connect(name.map_err(|error| failed(&error))?, stream).await;
-    Ok(Box::new(stream.map_err(|error| failed(&error))?))
 }

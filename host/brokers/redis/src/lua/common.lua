@@ -1,0 +1,33 @@
+-- The start of every script. KEYS[1] is the stream, and ARGV[1] the consumer group or ''.
+local stream, group = KEYS[1], ARGV[1]
+
+-- All hosts share one consumer, so a host that ends leaves nothing to clean up.
+local CONSUMER = 'pumphouse'
+
+-- A pending entry of ours can be delivered again when it has been idle for this many milliseconds.
+-- It must equal `MAX_DELAY` in `source.rs`.
+local DUE_IDLE_TIME = 7 * 24 * 60 * 60 * 1000
+
+-- Converts a reply that alternates between names and values.
+local function to_table(reply)
+  local values = {}
+  for index = 1, #reply, 2 do
+    values[reply[index]] = reply[index + 1]
+  end
+  return values
+end
+
+-- The group's row of XINFO GROUPS, or nil. A value that Redis doesn't know is false.
+local function find_group()
+  for _, row in ipairs(redis.call('XINFO', 'GROUPS', stream)) do
+    local info = to_table(row)
+    if info.name == group then
+      return info
+    end
+  end
+end
+
+local function has_stream()
+  return redis.call('TYPE', stream).ok ~= 'none'
+end
+

@@ -1,0 +1,20 @@
+-- Creates the stream and the group if they are missing. Returns false if both exist, and otherwise
+-- the number of entries that a new group skips.
+local starts_at_end = ARGV[2] == '1'
+
+local is_new = not has_stream()
+if is_new then
+  -- Only XGROUP can create an empty stream.
+  redis.call('XGROUP', 'CREATE', stream, 'temporary', '0', 'MKSTREAM')
+  redis.call('XGROUP', 'DESTROY', stream, 'temporary')
+end
+if group == '' or find_group() then
+  return is_new and 0
+end
+
+-- Without ENTRIESREAD, the first receive couldn't tell whether entries were trimmed before it.
+local info = to_table(redis.call('XINFO', 'STREAM', stream))
+local skipped = starts_at_end and info.length or 0
+local position = info['entries-added'] - info.length + skipped
+redis.call('XGROUP', 'CREATE', stream, group, starts_at_end and '$' or '0', 'ENTRIESREAD', position)
+return skipped

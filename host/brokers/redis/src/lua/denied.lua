@@ -1,0 +1,21 @@
+-- From ARGV[2] on, the arguments name commands. Returns those that the user may not run on the
+-- stream. Redis finds the keys of a command in its arguments, so each has an example.
+local EXAMPLES = {
+  XACK = { stream, group, '0-0' },
+  XADD = { stream, '*', 'field', 'value' },
+  XCLAIM = { stream, group, CONSUMER, '0', '0-0' },
+  XDEL = { stream, '0-0' },
+  XINFO = { 'GROUPS', stream },
+  XPENDING = { stream, group },
+  XRANGE = { stream, '-', '+' },
+  XREAD = { 'STREAMS', stream, '0' },
+  XREADGROUP = { 'GROUP', group, CONSUMER, 'STREAMS', stream, '>' },
+}
+
+local denied = {}
+for index = 2, #ARGV do
+  if not redis.acl_check_cmd(ARGV[index], unpack(EXAMPLES[ARGV[index]])) then
+    denied[#denied + 1] = ARGV[index]
+  end
+end
+return denied

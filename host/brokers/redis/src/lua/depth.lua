@@ -1,0 +1,27 @@
+-- Returns the number of messages, and the id of the oldest one. Each is false if it is unknown.
+-- With a group, only the messages that it hasn't finished count, and the host needs no id.
+local starts_at_end = ARGV[2] == '1'
+
+if not has_stream() then
+  return redis.error_reply('NOGROUP the stream does not exist')
+end
+
+local function first_id(start)
+  local entry = redis.call('XRANGE', stream, start, '+', 'COUNT', 1)[1]
+  return entry and entry[1] or false
+end
+
+local length = redis.call('XLEN', stream)
+if group == '' then
+  return { length, first_id('-') }
+end
+
+local info = find_group()
+if not info then
+  return { starts_at_end and 0 or length, false }
+end
+if not first_id('(' .. info['last-delivered-id']) then
+  return { info.pending, false }
+end
+-- Redis doesn't know the lag after XDEL, and some versions include trimmed entries in it.
+return { info.lag and info.pending + math.min(info.lag, length), false }

@@ -1,0 +1,113 @@
+-- Leases up to `max` entries: first pending ones that are due, and then new ones.
+-- The reply is described at `Reply` in `source.rs`.
+local max, lease = tonumber(ARGV[2]), tonumber(ARGV[3])
+local max_entry_bytes, max_fields = tonumber(ARGV[4]), tonumber(ARGV[5])
+
+-- Where the search for due entries starts:
+--   ''    don't search
+--   '-'   at our first pending entry
+--   '(ID' after our pending entry with this id
+--   '+'   after all of ours, so at the entries of other consumers
+local cursor = ARGV[6]
+
+-- An entry of another consumer counts as abandoned after this many milliseconds.
+local ABANDONED_IDLE_TIME = 30 * 1000
+-- The script stops when it has read this many bytes, or has met this many deleted entries. That
+-- bounds the server's time and memory, and the size of the reply.
+local MAX_READ_BYTES, MAX_DELETED = 8 * 1024 * 1024, 1000
+-- The host needs this much memory for a field, in addition to its text.
+local FIELD_BYTES = 64
+
+local entries, read_bytes, deleted = {}, 0, 0
+
+local function may_continue()
+  return #entries < max and read_bytes < MAX_READ_BYTES and deleted < MAX_DELETED
+end
+
+-- An entry that exceeds a limit is added without its fields.
+local function add(entry, delivery_count)
+  local id, fields, bytes = entry[1], entry[2], 0
+  for _, text in ipairs(fields) do
+    bytes = bytes + #text
+  end
+  read_bytes = read_bytes + bytes + #fields / 2 * FIELD_BYTES
+
+  local is_too_large = bytes > max_entry_bytes or #fields / 2 > max_fields
+  entries[#entries + 1] = { id, delivery_count, is_too_large and {} or fields }
+end
+
+-- Leases a consumer's entries that have been idle for this long, from `start` on. Returns where to
+-- continue, or nil if none is left.
+local function claim(consumer, min_idle, start)
+  while may_continue() do
+    local row = redis.call('XPENDING', stream, group, 'IDLE', min_idle, start, '+', 1, consumer)[1]
+    if not row then
+      return nil
+    end
+
+    local id, delivery_count = row[1], row[4]
+    -- XCLAIM raises the count. If the entry was deleted, it drops the pending entry instead.
+    local entry = redis.call('XCLAIM', stream, group, CONSUMER, 0, id, 'IDLE', DUE_IDLE_TIME - lease)[1]
+    if entry then
+      add(entry, delivery_count + 1)
+    else
+      deleted = deleted + 1
+    end
+    start = '(' .. id
+  end
+  return start
+end
+
+-- Returns the number of pending entries, and the next cursor, which is '' at the end of the search.
+local function search()
+  local summary = redis.call('XPENDING', stream, group)
+  local pending, consumers = summary[1], summary[4] or {}
+
+  local next_cursor = claim(CONSUMER, DUE_IDLE_TIME, cursor)
+  if next_cursor then
+    return pending, next_cursor
+  end
+  for _, consumer in ipairs(consumers) do
+    if consumer[1] ~= CONSUMER and claim(consumer[1], ABANDONED_IDLE_TIME, '-') then
+      return pending, '+'
+    end
+  end
+  return pending, ''
+end
+
+-- Leases new entries, and returns the group's last delivered id. It reads one entry at a time,
+-- because Redis doesn't tell their sizes beforehand.
+local function read_new()
+  local position, read = find_group()['entries-read'], 0
+  while may_continue() do
+    local reply = redis.call('XREADGROUP', 'GROUP', group, CONSUMER, 'COUNT', 1, 'STREAMS', stream, '>')
+    local entry = reply and reply[1][2][1]
+    if not entry then
+      break
+    end
+    redis.call('XCLAIM', stream, group, CONSUMER, 0, entry[1], 'IDLE', DUE_IDLE_TIME - lease, 'JUSTID')
+    add(entry, 1)
+    read = read + 1
+  end
+
+  -- The group's position also advances over entries that were trimmed before anyone read them.
+  local info = find_group()
+  if position and info['entries-read'] then
+    deleted = deleted + math.max(info['entries-read'] - position - read, 0)
+  end
+  return info['last-delivered-id']
+end
+
+-- Test XCLAIM first, with an id that no entry has, because a script that fails isn't rolled back. If
+-- XCLAIM were denied after XREADGROUP, the new entry would have the idle time 0, and so stay hidden
+-- for a week.
+redis.call('XCLAIM', stream, group, CONSUMER, 0, '0-0', 'JUSTID')
+
+local pending, last_id = false, false
+if cursor ~= '' then
+  pending, cursor = search()
+end
+if may_continue() then
+  last_id = read_new()
+end
+return { entries, cursor, pending, deleted, last_id }

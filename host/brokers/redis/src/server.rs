@@ -1,0 +1,53 @@
+//! What all sources and destinations of one connection share.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use pumphouse_contract::Clock;
+
+use crate::client::Client;
+use crate::provision::Admin;
+use crate::settings::{ClientSettings, Stream};
+
+pub(crate) struct Server {
+    pub(crate) client: Arc<Client>,
+    /// A separate connection, so that large messages can't delay the extension of a lease.
+    pub(crate) settle_client: Client,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// The destinations that were opened with `provision = "create"`, by name.
+    own_destinations: Mutex<BTreeMap<String, Stream>>,
+}
+
+impl Server {
+    /// Doesn't connect yet.
+    pub(crate) fn new(settings: &ClientSettings, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            client: Arc::new(Client::new(settings.clone())),
+            settle_client: Client::new(settings.clone()),
+            clock,
+            own_destinations: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn admin<'a>(&'a self, stream: &'a Stream) -> Admin<'a> {
+        Admin { client: &self.client, stream }
+    }
+
+    /// Lets [`Self::restore`] create this destination.
+    pub(crate) fn add_own_destination(&self, stream: &Stream) {
+        self.own_destinations.lock().insert(stream.name.clone(), stream.clone());
+    }
+
+    /// Creates a source's stream and group again, and the destinations that the server may have lost
+    /// with them. It ignores `start`, because `"latest"` would skip the entries that have come since
+    /// the loss.
+    pub(crate) async fn restore(&self, source: &Stream) {
+        let destinations = Vec::from_iter(self.own_destinations.lock().values().cloned());
+        for stream in destinations.iter().chain([source]) {
+            // If the source is still missing, its next receive tries again. `XADD` also creates a
+            // destination.
+            let _ = self.admin(stream).create_from_start(stream.group()).await;
+        }
+    }
+}

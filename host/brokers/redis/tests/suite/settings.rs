@@ -1,0 +1,129 @@
+//! What the server's administrator can set, hide or deny.
+
+use std::time::Duration;
+
+use pumphouse_broker_common::{ProvisionError, Warning};
+use pumphouse_test_brokers::Redis;
+use pumphouse_test_support::{ack, assert_each, eventually, reject, request};
+use tempfile::NamedTempFile;
+
+use crate::streams::{SOURCE, Streams};
+use crate::{LEASE, REFERENCE, Server, receive_now};
+
+against_both!(
+    settings_that_can_lose_messages_are_warnings,
+    the_documented_user_may_do_everything,
+    missing_permissions_are_named_before_anything_is_received,
+    a_key_of_another_type_is_refused,
+);
+
+async fn warnings(streams: &Streams) -> Vec<Warning> {
+    streams.connection.validate_source(&streams.source).await.unwrap().warnings
+}
+
+async fn open_error(streams: &Streams) -> String {
+    streams.connection.open_source(&streams.source).await.err().expect("an error").message
+}
+
+/// Creates the user of the reference page, and returns a URL with it.
+fn create_user(server: &Server) -> String {
+    let command = REFERENCE.lines().find(|line| line.starts_with("ACL SETUSER")).unwrap();
+    server.run_line(&command.replace("~orders*", "~orders ~dead"));
+    format!("redis://pumphouse:PASSWORD@{}", server.address())
+}
+
+async fn settings_that_can_lose_messages_are_warnings(server: Server) {
+    let streams = Streams::new(&server.url()).await;
+    streams.open_source().await;
+    // The policy has no effect without a limit.
+    server.run_line("CONFIG SET maxmemory-policy allkeys-lru");
+    assert_eq!(warnings(&streams).await, []);
+
+    server.run_line("CONFIG SET appendonly no maxmemory 1gb proto-max-bulk-len 1mb");
+    server.run_line("EXPIRE orders 3600");
+    let texts = Vec::from_iter(warnings(&streams).await.iter().map(Warning::to_string));
+    assert_each(
+        &texts,
+        &["`appendonly yes`", "allkeys-lru", "`proto-max-bulk-len`", "`PERSIST orders`"],
+    );
+}
+
+async fn the_documented_user_may_do_everything(server: Server) {
+    let streams = Streams::new(&(create_user(&server) + "/0")).await;
+    let source = streams.open_source().await;
+    let sink = streams.open_sink(&streams.dead_letters.endpoint).await;
+    assert_eq!(warnings(&streams).await, []);
+
+    let send_later = async {
+        eventually("a blocked read", || server.blocked_clients() == 1).await;
+        server.add("orders", "text");
+    };
+    let receive = source.receive(request(1, Duration::from_secs(20), LEASE));
+    let delivery = tokio::join!(receive, send_later).0.unwrap().remove(0);
+    sink.publish(reject(&delivery, "why")).await.unwrap();
+    ack(&*source, &delivery).await;
+
+    let reader = streams.open_reader().await;
+    ack(&*reader, &receive_now(&*reader).await[0]).await;
+    assert_eq!(sink.depth().await.unwrap().messages, Some(0));
+    streams.connection.read_position(&streams.source).await.unwrap();
+}
+
+async fn missing_permissions_are_named_before_anything_is_received(server: Server) {
+    let streams = Streams::new(&create_user(&server)).await;
+    let source = streams.open_source().await;
+    server.add("orders", "text");
+    server.run_line("ACL SETUSER pumphouse -info -xclaim -xack");
+
+    let found = warnings(&streams).await;
+    assert!(
+        matches!(&*found, [Warning::Unverified(_), Warning::Denied(text)] if text.contains("XCLAIM, XACK")),
+        "{found:?}"
+    );
+    assert!(source.receive(request(1, Duration::ZERO, LEASE)).await.is_err());
+    assert_eq!(server.run_line("XPENDING orders work")[0], 0);
+}
+
+async fn a_key_of_another_type_is_refused(server: Server) {
+    server.run_line("LPUSH orders job");
+    let error = open_error(&Streams::new(&server.url()).await).await;
+    assert!(error.contains("it is a list, not a stream"), "{error}");
+}
+
+#[tokio::test]
+async fn a_wrong_password_is_denied_until_it_is_replaced() {
+    let server = Server::start("redis", &[]).await;
+    let url = create_user(&server);
+    let streams = Streams::new(&url.replace("PASSWORD", "hunter2")).await;
+
+    let error = streams.connection.validate_source(&streams.source).await.unwrap_err();
+    assert!(matches!(error, ProvisionError::Denied { .. }), "{error}");
+    assert!(!error.to_string().contains("hunter2"));
+    streams.set_url(&url);
+    streams.open_source().await;
+}
+
+#[tokio::test]
+async fn a_node_of_a_cluster_is_refused() {
+    for name in ["redis", "valkey"] {
+        // The default port of the cluster's bus is 10,000 higher, and may be in use.
+        let bus = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let options = ["--cluster-enabled", "yes", "--cluster-port", &bus.to_string()];
+        let server = Server::start(name, &options).await;
+        let error = open_error(&Streams::new(&server.url()).await).await;
+        assert!(error.contains("Cluster and Sentinel aren't supported"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn tls_needs_a_trusted_certificate() {
+    let server = Redis::start().await.unwrap();
+    let url = format!("rediss://localhost:{}", server.tls_port());
+    let error = open_error(&Streams::new(&url).await).await;
+    assert!(error.contains("TLS: invalid peer certificate"), "{error}");
+
+    let authority = NamedTempFile::new().unwrap();
+    std::fs::write(&authority, server.service.certificate_authority().unwrap()).unwrap();
+    let section = format!("provision = 'create'\ntls.ca_file = {:?}", authority.path());
+    Streams::with(&url, &section, SOURCE, "dead").await.open_source().await;
+}
