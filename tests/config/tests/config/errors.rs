@@ -124,11 +124,11 @@ fn a_source_names_one_broker_and_its_queue() {
 fn a_destination_takes_no_keys_of_a_source() {
     let error = single_error(&with_sqs(
         "queue = \"a\"",
-        "dead_letter = { sqs = { queue = \"b\", topic = \"t\" } }\n",
+        "dead_letter = { sqs = { queue = \"b\", envelope = \"raw\" } }\n",
     ));
     assert_eq!(
         (error.key.as_str(), error.code),
-        ("subscriptions.orders.dead_letter.sqs.topic", Code::UnknownKey)
+        ("subscriptions.orders.dead_letter.sqs.envelope", Code::UnknownKey)
     );
 }
 
