@@ -134,7 +134,7 @@ impl Admin<'_> {
             consumers.iter().filter(is_connected).filter_map(|row| column(row, "name"));
         let warning = connected.find(|name: &String| name != CONSUMER).map(|other| {
             Warning::Setting(format!(
-                "consumer {other} reads group {group} too, and would take messages that the host has deferred: stop it first"
+                "consumer {other} has read group {group} in the last 30 seconds, and could take messages that the host has deferred: stop it if it still runs"
             ))
         });
         Ok(Position { warnings: Vec::from_iter(warning), ..Position::default() })

@@ -30,7 +30,11 @@ pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<Strin
     let status = client.local_status()?;
     let all: Vec<_> = status.handlers.iter().map(|it| escape(&it.name)).collect();
     ensure!(!all.is_empty(), "the host has no handler for this token; ask its operator");
-    complete(&wanted, &all, "the host")
+    let found = complete(&wanted, &all, "the host");
+    match given {
+        Some(_) => found,
+        None => found.context("can't use the current folder's name as the handler's"),
+    }
 }
 
 /// Finds `NAME` or `TENANT/NAME` in a configuration.

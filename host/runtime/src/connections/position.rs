@@ -58,7 +58,7 @@ fn describe(source: &SourceConfig, position: &Position) -> String {
     let start = match position.start {
         StartingPoint::Unfinished => "with the oldest unfinished message".to_owned(),
         StartingPoint::Earliest => {
-            format!("with the topic's oldest message, because {} is new", name(source))
+            format!("with the oldest message, because {} is new", name(source))
         }
         StartingPoint::Latest => {
             format!("after the existing messages, because {} is new", name(source))

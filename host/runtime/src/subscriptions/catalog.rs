@@ -99,7 +99,7 @@ impl Catalog for Registry {
                 Ok(Some(other)) => format!("{other} reads it too"),
                 Err(error) => format!("its other readers are unknown: {error}"),
             };
-            Err(text_error!("can't publish to the topic, because {why}; use --via handler"))
+            Err(text_error!("can't publish to the source, because {why}; use --via handler"))
         })
     }
 }
