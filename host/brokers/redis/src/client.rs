@@ -156,6 +156,13 @@ fn parse_url(url: &str) -> Result<(Target, bool), TextError> {
         _ => return Err(invalid()),
     };
 
+    // The parser would take a part of such a password for the host's name, which errors show.
+    if rest.split_once(['/', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
+        return Err(
+            "redis.url has `/`, `?` or `#` in its password; write them as %2F, %3F and %23".into(),
+        );
+    }
+
     let info = format!("redis://{rest}").into_connection_info().map_err(|_| invalid())?;
     let ConnectionAddr::Tcp(host, port) = info.addr().clone() else { return Err(invalid()) };
     // Our code expects the replies of RESP2, whatever protocol the URL asks for.
@@ -228,6 +235,7 @@ mod tests {
         for (url, advice) in [
             ("hunter2", "expected `redis://"),
             ("redis://:hunter2@cache:port", "expected `redis://"),
+            ("redis://:a@hunter2#9@cache", "%23"),
             ("unix:///run/redis.sock?pass=hunter2", "expected `redis://"),
             ("redis+sentinel://:hunter2@a:26379,b:26379/main", "one primary server"),
         ] {

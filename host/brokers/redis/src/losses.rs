@@ -19,10 +19,13 @@ pub(crate) struct Losses {
 #[derive(Default)]
 struct State {
     deleted_entries: u64,
+    /// The value of `deleted_entries` in the last log line, and the time of that line.
+    logged: Option<(u64, Instant)>,
+    /// How many entries were ever added to the stream, according to the last answer.
+    added_entries: u64,
     /// Whether the last answer has shown that the group exists.
     has_group: bool,
     last_loss: Option<(Instant, String)>,
-    last_log: Option<Instant>,
 }
 
 impl Losses {
@@ -35,37 +38,65 @@ impl Losses {
     pub(crate) fn record_answer(&self, deleted_entries: u64) {
         let mut state = self.state.lock();
         state.has_group = true;
-        if deleted_entries == 0 {
-            return;
+        state.deleted_entries += deleted_entries;
+
+        let total = state.deleted_entries;
+        let describe = || {
+            format!(
+                "{total} entries of stream {} were deleted before group {} had finished them; trim only entries that all groups have acknowledged",
+                self.stream, self.group
+            )
+        };
+        if deleted_entries > 0 {
+            state.last_loss = Some((Instant::now(), describe()));
         }
 
-        state.deleted_entries += deleted_entries;
-        let problem = format!(
-            "{} entries of stream {} were deleted before group {} had finished them; trim only entries that all groups have acknowledged",
-            state.deleted_entries, self.stream, self.group
-        );
-        self.report(&mut state, problem);
+        // A loss that comes too soon after the last line is logged with a later answer.
+        let needs_line = match state.logged {
+            Some((logged, at)) => total > logged && at.elapsed() >= MIN_LOG_INTERVAL,
+            None => total > 0,
+        };
+        if needs_line {
+            state.logged = Some((total, Instant::now()));
+            self.log(&describe());
+        }
     }
 
     /// Records that the group is missing. That is a loss only if it has existed.
     pub(crate) fn record_missing_group(&self) {
         let mut state = self.state.lock();
+        state.added_entries = 0;
         if std::mem::take(&mut state.has_group) {
             let problem = format!(
                 "group {} of stream {} has disappeared, so its unfinished messages may be lost; check whether the server restarted without its data, or evicted the stream",
                 self.group, self.stream
             );
-            self.report(&mut state, problem);
+            self.log(&problem);
+            state.last_loss = Some((Instant::now(), problem));
         }
     }
 
-    fn report(&self, state: &mut State, problem: String) {
-        let now = Instant::now();
-        if state.last_log.is_none_or(|at| now - at >= MIN_LOG_INTERVAL) {
-            state.last_log = Some(now);
-            tracing::error!(stream = self.stream, group = self.group, problem, "messages lost");
+    pub(crate) fn added_entries(&self) -> u64 {
+        self.state.lock().added_entries
+    }
+
+    /// Redis never lowers the number of added entries, so a lower one means that it has lost writes.
+    /// The caller reads `before` before its request, because answers can be handled out of order.
+    pub(crate) fn record_added_entries(&self, before: u64, now: u64) {
+        let mut state = self.state.lock();
+        state.added_entries = now;
+        if now < before {
+            let problem = format!(
+                "stream {} has gone back from {before} added entries to {now}, so its latest messages may be lost; check whether the server failed over, or restarted with older data, or whether somebody replaced the stream",
+                self.stream
+            );
+            self.log(&problem);
+            state.last_loss = Some((Instant::now(), problem));
         }
-        state.last_loss = Some((now, problem));
+    }
+
+    fn log(&self, problem: &str) {
+        tracing::error!(stream = self.stream, group = self.group, problem, "messages lost");
     }
 
     /// The number of deleted entries. It omits those of a lost group, because nobody can count them.

@@ -20,8 +20,8 @@ const CONSUMER: &str = "pumphouse";
 /// A consumer that has sent a command within this many milliseconds counts as connected.
 const MAX_IDLE_MILLIS: u64 = 30_000;
 
-const COMMANDS_TO_RECEIVE: [&str; 7] =
-    ["XREADGROUP", "XREAD", "XPENDING", "XCLAIM", "XACK", "XRANGE", "XINFO"];
+const COMMANDS_TO_RECEIVE: [&str; 8] =
+    ["XREADGROUP", "XREAD", "XPENDING", "XCLAIM", "XACK", "XRANGE", "XINFO", "XGROUP"];
 
 /// A row of `XINFO GROUPS` or `XINFO CONSUMERS`.
 type Row = HashMap<String, Value>;

@@ -55,7 +55,8 @@ type Entry = (String, i64, Vec<Field>);
 /// 3. the number of pending entries, if it has searched
 /// 4. the number of entries that it found deleted
 /// 5. the group's last delivered id, if it has looked for new entries
-type Reply = (Vec<Entry>, String, Option<u32>, u64, Option<String>);
+/// 6. the number of entries that were ever added to the stream, if it has searched
+type Reply = (Vec<Entry>, String, Option<u32>, u64, Option<String>, Option<u64>);
 
 /// The result of one request.
 struct Poll {
@@ -154,10 +155,14 @@ impl GroupSource {
         let lease = Lease::from(self.server.clock.mono(), request.lease);
         let client = &self.server.client;
         let timeout = client.timeouts.poll_margin.min(request.wait + RECEIVE_MARGIN);
+        let added_before = self.losses.added_entries();
         let reply: Reply = client.run(&script, timeout).await?;
-        let (entries, cursor, pending, deleted, last_id) = reply;
+        let (entries, cursor, pending, deleted, last_id, added) = reply;
 
         self.losses.record_answer(deleted);
+        if let Some(added) = added {
+            self.losses.record_added_entries(added_before, added);
+        }
         if !cursor.is_empty() {
             self.schedule.lock().continue_at(cursor);
         } else if let Some(pending) = pending {

@@ -8,6 +8,9 @@ local CONSUMER = 'pumphouse'
 -- It must equal `MAX_DELAY` in `source.rs`.
 local DUE_IDLE_TIME = 7 * 24 * 60 * 60 * 1000
 
+-- No entry can come after this id, and Redis refuses a range that starts after it.
+local MAX_ID = '18446744073709551615-18446744073709551615'
+
 -- Converts a reply that alternates between names and values.
 local function to_table(reply)
   local values = {}

@@ -5,6 +5,7 @@ local EXAMPLES = {
   XADD = { stream, '*', 'field', 'value' },
   XCLAIM = { stream, group, CONSUMER, '0', '0-0' },
   XDEL = { stream, '0-0' },
+  XGROUP = { 'SETID', stream, group, '0' },
   XINFO = { 'GROUPS', stream },
   XPENDING = { stream, group },
   XRANGE = { stream, '-', '+' },

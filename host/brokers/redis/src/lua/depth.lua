@@ -20,7 +20,8 @@ local info = find_group()
 if not info then
   return { starts_at_end and 0 or length, false }
 end
-if not first_id('(' .. info['last-delivered-id']) then
+local last_id = info['last-delivered-id']
+if last_id == MAX_ID or not first_id('(' .. last_id) then
   return { info.pending, false }
 end
 -- Redis doesn't know the lag after XDEL, and some versions include trimmed entries in it.

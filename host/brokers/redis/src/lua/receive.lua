@@ -53,6 +53,9 @@ local function claim(consumer, min_idle, start)
     else
       deleted = deleted + 1
     end
+    if id == MAX_ID then
+      return nil
+    end
     start = '(' .. id
   end
   return start
@@ -75,25 +78,55 @@ local function search()
   return pending, ''
 end
 
--- Leases new entries, and returns the group's last delivered id. It reads one entry at a time,
--- because Redis doesn't tell their sizes beforehand.
+-- Leases new entries, one at a time, because Redis doesn't tell their sizes beforehand. Returns their
+-- ids, and whether the group has read all entries.
 local function read_new()
-  local position, read = find_group()['entries-read'], 0
+  local ids = {}
   while may_continue() do
     local reply = redis.call('XREADGROUP', 'GROUP', group, CONSUMER, 'COUNT', 1, 'STREAMS', stream, '>')
     local entry = reply and reply[1][2][1]
     if not entry then
-      break
+      return ids, true
     end
     redis.call('XCLAIM', stream, group, CONSUMER, 0, entry[1], 'IDLE', DUE_IDLE_TIME - lease, 'JUSTID')
     add(entry, 1)
-    read = read + 1
+    ids[#ids + 1] = entry[1]
+  end
+  return ids, false
+end
+
+-- Returns how many of the entries ever added no longer wait for the group: it has read them, or they
+-- were deleted. That is known only if the group has just read the stream's last or first entry.
+local function count_passed(stream_info, new_ids, has_read_all)
+  local added, first_entry = stream_info['entries-added'], stream_info['first-entry']
+  if has_read_all then
+    return added
+  elseif first_entry and first_entry[1] == new_ids[1] then
+    return added - stream_info.length + #new_ids
+  end
+end
+
+-- Leases new entries, and counts those that were deleted before the group read them. Returns the
+-- group's last delivered id.
+--
+-- The group's `entries-read` stores how many entries the hosts have read or reported as deleted, so
+-- that only one host reports a loss. We write it ourselves, because Redis forgets it after an XDEL,
+-- and changes it after a trim. It is unknown in a group that somebody else has just created or moved.
+local function read_and_count(stream_info)
+  local stored = find_group()['entries-read']
+  local new_ids, has_read_all = read_new()
+  local info = find_group()
+
+  local counted = stored and stored + #new_ids or info['entries-read']
+  local passed = stream_info and count_passed(stream_info, new_ids, has_read_all)
+  if counted and passed then
+    deleted = deleted + math.max(passed - counted, 0)
   end
 
-  -- The group's position also advances over entries that were trimmed before anyone read them.
-  local info = find_group()
-  if position and info['entries-read'] then
-    deleted = deleted + math.max(info['entries-read'] - position - read, 0)
+  local new_count = passed or counted
+  if new_count and new_count ~= stored then
+    -- A missing permission must not fail the script now, or the leased entries would lose a delivery.
+    redis.pcall('XGROUP', 'SETID', stream, group, info['last-delivered-id'], 'ENTRIESREAD', new_count)
   end
   return info['last-delivered-id']
 end
@@ -103,11 +136,13 @@ end
 -- for a week.
 redis.call('XCLAIM', stream, group, CONSUMER, 0, '0-0', 'JUSTID')
 
-local pending, last_id = false, false
+local pending, last_id, stream_info = false, false, false
 if cursor ~= '' then
+  -- Only a search reads this, because the reply contains two whole entries.
+  stream_info = to_table(redis.call('XINFO', 'STREAM', stream))
   pending, cursor = search()
 end
 if may_continue() then
-  last_id = read_new()
+  last_id = read_and_count(stream_info)
 end
-return { entries, cursor, pending, deleted, last_id }
+return { entries, cursor, pending, deleted, last_id, stream_info and stream_info['entries-added'] }

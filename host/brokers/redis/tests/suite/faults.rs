@@ -10,6 +10,9 @@ use crate::{LEASE, Server, receive_now};
 
 against_both!(
     trimmed_entries_are_counted_unless_they_were_acknowledged,
+    deleted_entries_that_nobody_has_read_are_counted_once,
+    a_replaced_stream_is_reported,
+    the_entry_with_the_highest_possible_id_can_be_retried,
     a_call_can_finish_although_its_entry_was_deleted,
     without_create_a_lost_stream_stays_missing,
     a_full_server_takes_no_message_but_can_be_emptied,
@@ -38,6 +41,53 @@ async fn trimmed_entries_are_counted_unless_they_were_acknowledged(server: Serve
     assert_eq!(Vec::from_iter(deliveries.iter().map(body)), ["next"]);
     assert_eq!((source.lost(), server.unfinished("orders")), (4, 1));
     assert!(source.problem().unwrap().starts_with("4 entries of stream orders were deleted"));
+}
+
+async fn deleted_entries_that_nobody_has_read_are_counted_once(server: Server) {
+    // Redis doesn't know how many entries such a group has read.
+    server.add("orders", "skipped");
+    server.run_line("XGROUP CREATE orders work $");
+    let streams = Streams::new(&server.url()).await;
+    let (source, other_host) = (streams.open_source().await, streams.open_source().await);
+    receive_now(&*source).await;
+
+    // Nothing arrives after this trim.
+    let _ = ["trimmed", "trimmed"].map(|text| server.add("orders", text));
+    server.run_line("XTRIM orders MAXLEN 0");
+    receive_now(&*source).await;
+    assert_eq!(source.lost(), 2);
+
+    let [_, _, deleted, _] =
+        ["trimmed", "kept", "deleted", "kept"].map(|text| server.add("orders", text));
+    server.run(&["XDEL", "orders", &deleted]);
+    server.run_line("XTRIM orders MAXLEN 2");
+    assert_eq!(receive_now(&*source).await.len(), 2);
+    receive_now(&*source).await;
+    receive_now(&*other_host).await;
+    assert_eq!((source.lost(), other_host.lost()), (4, 0));
+}
+
+async fn a_replaced_stream_is_reported(server: Server) {
+    let streams = Streams::new(&server.url()).await;
+    let source = streams.open_source().await;
+    server.add("orders", "text");
+    receive_now(&*source).await;
+    assert_eq!(source.problem(), None);
+
+    server.run_line("DEL orders");
+    server.run_line("XGROUP CREATE orders work $ MKSTREAM");
+    receive_now(&*source).await;
+    assert!(source.problem().unwrap().contains("has gone back from 1 added entries to 0"));
+}
+
+async fn the_entry_with_the_highest_possible_id_can_be_retried(server: Server) {
+    let streams = Streams::new(&server.url()).await;
+    let source = streams.open_source().await;
+    server.run_line(&format!("XADD orders {0}-{0} body text", u64::MAX));
+
+    release(&*source, &receive_now(&*source).await[0], Duration::ZERO).await;
+    assert_eq!(receive_now(&*source).await.len(), 1);
+    assert!(streams.open_publisher().await.depth().await.is_ok());
 }
 
 async fn a_call_can_finish_although_its_entry_was_deleted(server: Server) {
