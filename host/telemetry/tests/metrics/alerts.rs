@@ -108,6 +108,14 @@ fn each_alert_has_a_severity_and_a_unique_name() {
     assert!(seen.len() >= 10, "{seen:?}");
 }
 
+#[test]
+fn the_runbook_has_one_entry_for_each_alert() {
+    let runbook = include_str!("../../../../docs/guides/runbook.md");
+    let headings: Vec<&str> = runbook.lines().filter_map(|line| line.strip_prefix("## ")).collect();
+    let names: Vec<String> = alerts().into_iter().map(|alert| alert.name).collect();
+    assert_eq!(headings, names, "the runbook needs the alerts' names as headings, in their order");
+}
+
 /// S-7: alerts on the depth, age and rate of every rejection destination, and on faults of the host
 /// that lose or duplicate messages.
 #[test]
