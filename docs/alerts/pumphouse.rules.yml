@@ -31,7 +31,7 @@ groups:
           severity: critical
         annotations:
           summary: "A message in {{ $labels.destination }} of {{ $labels.subscription }} has waited {{ $value | humanizeDuration }}"
-          description: "The broker deletes it when its retention ends."
+          description: "Its work is still undone. Redrive it, or discard it."
 
       - alert: PumphouseDeadLetterRate
         expr: sum by (subscription, destination) (rate(pumphouse_dead_letter_messages_total[10m])) > on (subscription) group_left () (0.05 * sum by (subscription) (rate(messaging_client_consumed_messages_total[10m])))
@@ -138,7 +138,7 @@ groups:
           severity: critical
         annotations:
           summary: "The broker deleted about {{ $value }} messages of {{ $labels.subscription }} before they were handled"
-          description: "`pumphouse status` shows their offsets. Raise the topic's retention, or handle the messages faster."
+          description: "`pumphouse status` describes the loss. Keep messages longer at the broker, or handle them faster."
 
       - alert: PumphouseLeaseLost
         expr: sum by (subscription) (increase(pumphouse_lease_lost_total[10m])) > 0

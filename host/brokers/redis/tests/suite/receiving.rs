@@ -85,7 +85,7 @@ async fn the_abandoned_entries_of_an_earlier_consumer_are_taken_over(server: Ser
     let streams = Streams::new(&server.url()).await;
     let position = streams.connection.read_position(&streams.source).await.unwrap();
     assert!(
-        position.warnings[0].to_string().starts_with("consumer old-worker reads"),
+        position.warnings[0].to_string().starts_with("consumer old-worker has read"),
         "{position:?}"
     );
 
