@@ -15,10 +15,13 @@
 //! which were delivered but not acknowledged. For each, it stores the number of deliveries, and the
 //! *idle time* since the last one.
 //!
-//! Redis has no leases or delays, but a client can set the idle time. So we treat a pending entry
-//! as *due*, which means ready for another delivery, when it has been idle for seven days. To lease
-//! an entry for a minute, or to delay it for a minute, we set its idle time to a minute less than
-//! that.
+//! Redis has no leases or delays, so we keep both in the pending entries. An entry is *due*, which
+//! means ready for another delivery, when it has been idle for long enough:
+//!
+//! - A leased entry belongs to a consumer whose name has the lease. With `pumphouse-60000`, it is due
+//!   after a minute.
+//! - Delays vary too much for that. So a deferred entry belongs to the consumer `pumphouse`, and is due
+//!   after seven days. To delay it for a minute, we set its idle time to a minute less than that.
 //!
 //! Each layer uses only the layers after it:
 //!

@@ -15,8 +15,8 @@ use crate::wire::Limits;
 /// Before Redis 7, a group has no `entries-read` or `lag`, and `XCLAIM` returns deleted entries.
 const MIN_MAJOR_VERSION: u32 = 7;
 
-/// The consumer of all hosts. It must equal `CONSUMER` in `common.lua`.
-const CONSUMER: &str = "pumphouse";
+/// Starts the names of the hosts' consumers, which `common.lua` defines.
+const CONSUMER_PREFIX: &str = "pumphouse";
 /// A consumer that has sent a command within this many milliseconds counts as connected.
 const MAX_IDLE_MILLIS: u64 = 30_000;
 
@@ -132,7 +132,7 @@ impl Admin<'_> {
             |row: &&Row| column(row, "idle").is_some_and(|idle: u64| idle < MAX_IDLE_MILLIS);
         let mut connected =
             consumers.iter().filter(is_connected).filter_map(|row| column(row, "name"));
-        let warning = connected.find(|name: &String| name != CONSUMER).map(|other| {
+        let warning = connected.find(|name: &String| !name.starts_with(CONSUMER_PREFIX)).map(|other| {
             Warning::Setting(format!(
                 "consumer {other} has read group {group} in the last 30 seconds, and could take messages that the host has deferred: stop it if it still runs"
             ))

@@ -22,7 +22,7 @@ use crate::settings::{DEAD_LETTER_GROUP, Role, Stream};
 use crate::watcher::Watcher;
 use crate::wire::{self, Field, Limits};
 
-/// It must equal `DUE_IDLE_TIME` in `common.lua`.
+/// It must equal `DEFERRED_IDLE_TIME` in `common.lua`.
 const MAX_DELAY: Duration = Duration::from_hours(7 * 24);
 
 /// The pump drops a receive five seconds after its wait. A script must time out before that, because
@@ -201,7 +201,12 @@ impl GroupSource {
         }
     }
 
-    async fn settle_all(&self, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
+    /// With `is_extension`, the delay of each release is a new lease.
+    async fn settle_all(
+        &self,
+        batch: Vec<Settlement>,
+        is_extension: bool,
+    ) -> Vec<Result<(), SettleError>> {
         let mut script = SETTLE.key(&self.stream.name);
         // No other group needs a dead letter that was redriven or discarded.
         script.arg(&self.group).arg(self.stream.role == Role::DeadLetters);
@@ -210,8 +215,11 @@ impl GroupSource {
             let (id, delivery_count) = receipt.split_once('/').unwrap_or_default();
             script.arg(id).arg(delivery_count);
             match action {
-                Action::Remove => script.arg("ack"),
-                Action::Release(delay) => script.arg(to_millis(*delay)),
+                Action::Remove => script.arg("ack").arg(0),
+                Action::Release(lease) if is_extension => {
+                    script.arg("extend").arg(to_millis(*lease))
+                }
+                Action::Release(delay) => script.arg("release").arg(to_millis(*delay)),
             };
         }
 
@@ -272,16 +280,16 @@ impl Source for GroupSource {
                 Action::Remove => None,
                 Action::Release(delay) => Some(delay),
             }));
-            let results = self.settle_all(batch).await;
+            let results = self.settle_all(batch, false).await;
             self.plan_searches(&delays);
             results
         })
     }
 
-    /// The same request as a release. It plans no search, because the regular one finds lapsed leases.
+    /// It plans no search, because the regular one finds lapsed leases.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let extension = Settlement { receipt, action: Action::Release(lease) };
-        Box::pin(async { self.settle_all(vec![extension]).await.pop().unwrap_or(Ok(())) })
+        Box::pin(async { self.settle_all(vec![extension], true).await.pop().unwrap_or(Ok(())) })
     }
 
     fn interrupt(&self) {

@@ -1,12 +1,22 @@
 -- The start of every script. KEYS[1] is the stream, and ARGV[1] the consumer group or ''.
 local stream, group = KEYS[1], ARGV[1]
 
--- All hosts share one consumer, so a host that ends leaves nothing to clean up.
-local CONSUMER = 'pumphouse'
+-- A pending entry's consumer says after which idle time the entry can be delivered again. All hosts
+-- share these consumers, so a host that ends leaves nothing to clean up.
+--
+-- Deferred entries belong to this consumer, and are due after this many milliseconds. The number must
+-- equal `MAX_DELAY` in `source.rs`.
+local DEFERRED_CONSUMER, DEFERRED_IDLE_TIME = 'pumphouse', 7 * 24 * 60 * 60 * 1000
 
--- A pending entry of ours can be delivered again when it has been idle for this many milliseconds.
--- It must equal `MAX_DELAY` in `source.rs`.
-local DUE_IDLE_TIME = 7 * 24 * 60 * 60 * 1000
+-- Leased entries belong to a consumer whose name has the lease in milliseconds, as in `pumphouse-50000`.
+local function consumer_for_lease(lease)
+  return DEFERRED_CONSUMER .. '-' .. lease
+end
+
+-- The lease in a consumer's name, or nil.
+local function lease_of(consumer)
+  return tonumber(consumer:match('^pumphouse%-(%d+)$'))
+end
 
 -- No entry can come after this id, and Redis refuses a range that starts after it.
 local MAX_ID = '18446744073709551615-18446744073709551615'

@@ -3,14 +3,14 @@
 local EXAMPLES = {
   XACK = { stream, group, '0-0' },
   XADD = { stream, '*', 'field', 'value' },
-  XCLAIM = { stream, group, CONSUMER, '0', '0-0' },
+  XCLAIM = { stream, group, DEFERRED_CONSUMER, '0', '0-0' },
   XDEL = { stream, '0-0' },
   XGROUP = { 'SETID', stream, group, '0' },
   XINFO = { 'GROUPS', stream },
   XPENDING = { stream, group },
   XRANGE = { stream, '-', '+' },
   XREAD = { 'STREAMS', stream, '0' },
-  XREADGROUP = { 'GROUP', group, CONSUMER, 'STREAMS', stream, '>' },
+  XREADGROUP = { 'GROUP', group, DEFERRED_CONSUMER, 'STREAMS', stream, '>' },
 }
 
 local denied = {}

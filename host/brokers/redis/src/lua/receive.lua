@@ -1,16 +1,16 @@
 -- Leases up to `max` entries: first pending ones that are due, and then new ones.
 -- The reply is described at `Reply` in `source.rs`.
-local max, lease = tonumber(ARGV[2]), tonumber(ARGV[3])
+local max, our_consumer = tonumber(ARGV[2]), consumer_for_lease(ARGV[3])
 local max_entry_bytes, max_fields = tonumber(ARGV[4]), tonumber(ARGV[5])
 
 -- Where the search for due entries starts:
 --   ''    don't search
---   '-'   at our first pending entry
---   '(ID' after our pending entry with this id
---   '+'   after all of ours, so at the entries of other consumers
+--   '-'   at the first deferred entry
+--   '(ID' after the deferred entry with this id
+--   '+'   after all deferred ones, so at the entries of the other consumers
 local cursor = ARGV[6]
 
--- An entry of another consumer counts as abandoned after this many milliseconds.
+-- An entry of another program's consumer counts as abandoned after this many milliseconds.
 local ABANDONED_IDLE_TIME = 30 * 1000
 -- The script stops when it has read this many bytes, or has met this many deleted entries. That
 -- bounds the server's time and memory, and the size of the reply.
@@ -47,7 +47,7 @@ local function claim(consumer, min_idle, start)
 
     local id, delivery_count = row[1], row[4]
     -- XCLAIM raises the count. If the entry was deleted, it drops the pending entry instead.
-    local entry = redis.call('XCLAIM', stream, group, CONSUMER, 0, id, 'IDLE', DUE_IDLE_TIME - lease)[1]
+    local entry = redis.call('XCLAIM', stream, group, our_consumer, 0, id)[1]
     if entry then
       add(entry, delivery_count + 1)
     else
@@ -66,12 +66,14 @@ local function search()
   local summary = redis.call('XPENDING', stream, group)
   local pending, consumers = summary[1], summary[4] or {}
 
-  local next_cursor = claim(CONSUMER, DUE_IDLE_TIME, cursor)
+  local next_cursor = claim(DEFERRED_CONSUMER, DEFERRED_IDLE_TIME, cursor)
   if next_cursor then
     return pending, next_cursor
   end
-  for _, consumer in ipairs(consumers) do
-    if consumer[1] ~= CONSUMER and claim(consumer[1], ABANDONED_IDLE_TIME, '-') then
+  for _, row in ipairs(consumers) do
+    local consumer = row[1]
+    local min_idle = lease_of(consumer) or ABANDONED_IDLE_TIME
+    if consumer ~= DEFERRED_CONSUMER and claim(consumer, min_idle, '-') then
       return pending, '+'
     end
   end
@@ -83,12 +85,11 @@ end
 local function read_new()
   local ids = {}
   while may_continue() do
-    local reply = redis.call('XREADGROUP', 'GROUP', group, CONSUMER, 'COUNT', 1, 'STREAMS', stream, '>')
+    local reply = redis.call('XREADGROUP', 'GROUP', group, our_consumer, 'COUNT', 1, 'STREAMS', stream, '>')
     local entry = reply and reply[1][2][1]
     if not entry then
       return ids, true
     end
-    redis.call('XCLAIM', stream, group, CONSUMER, 0, entry[1], 'IDLE', DUE_IDLE_TIME - lease, 'JUSTID')
     add(entry, 1)
     ids[#ids + 1] = entry[1]
   end
@@ -131,10 +132,9 @@ local function read_and_count(stream_info)
   return info['last-delivered-id']
 end
 
--- Test XCLAIM first, with an id that no entry has, because a script that fails isn't rolled back. If
--- XCLAIM were denied after XREADGROUP, the new entry would have the idle time 0, and so stay hidden
--- for a week.
-redis.call('XCLAIM', stream, group, CONSUMER, 0, '0-0', 'JUSTID')
+-- Test the permission for XCLAIM first, with an id that no entry has. Without it, we would lease
+-- entries that we can't defer.
+redis.call('XCLAIM', stream, group, our_consumer, 0, '0-0', 'JUSTID')
 
 local pending, last_id, stream_info = false, false, false
 if cursor ~= '' then

@@ -1,11 +1,12 @@
--- Acknowledges or delays deliveries. From ARGV[3] on, each has three arguments: its entry's id, its
--- delivery count, and 'ack' or a delay in milliseconds. Returns one of these words for each:
+-- Settles deliveries. From ARGV[3] on, each has four arguments: its entry's id, its delivery count,
+-- 'ack', 'release' or 'extend', and the delay or the new lease in milliseconds. Returns one of these
+-- words for each:
 --   'settled'  it has worked
 --   'stale'    the entry was acknowledged or delivered again in the meantime
 --   'lost'     somebody has deleted the entry, so it can't be delivered again
 local deletes_on_ack = ARGV[2] == '1'
 
-local function settle(id, delivery_count, action)
+local function settle(id, delivery_count, action, millis)
   local row = redis.call('XPENDING', stream, group, id, id, 1)[1]
   if not row then
     -- An entry that is still in the stream has been acknowledged. Otherwise it was deleted, which
@@ -13,7 +14,8 @@ local function settle(id, delivery_count, action)
     return redis.call('XRANGE', stream, id, id)[1] and 'stale' or 'settled'
   end
   -- XACK and XCLAIM check neither the owner nor the count.
-  if row[2] ~= CONSUMER or row[4] ~= delivery_count then
+  local is_ours = row[2] == DEFERRED_CONSUMER or lease_of(row[2])
+  if not is_ours or row[4] ~= delivery_count then
     return 'stale'
   end
 
@@ -25,14 +27,18 @@ local function settle(id, delivery_count, action)
     return 'settled'
   end
 
+  local consumer, idle_time = DEFERRED_CONSUMER, DEFERRED_IDLE_TIME - tonumber(millis)
+  if action == 'extend' then
+    consumer, idle_time = consumer_for_lease(millis), 0
+  end
   -- With JUSTID, the count stays the same.
-  local idle_time = DUE_IDLE_TIME - tonumber(action)
-  local claimed = redis.call('XCLAIM', stream, group, CONSUMER, 0, id, 'IDLE', idle_time, 'JUSTID')
+  local claimed = redis.call('XCLAIM', stream, group, consumer, 0, id, 'IDLE', idle_time, 'JUSTID')
   return claimed[1] and 'settled' or 'lost'
 end
 
 local results = {}
-for index = 3, #ARGV, 3 do
-  results[#results + 1] = settle(ARGV[index], tonumber(ARGV[index + 1]), ARGV[index + 2])
+for index = 3, #ARGV, 4 do
+  local id, delivery_count, action, millis = unpack(ARGV, index, index + 3)
+  results[#results + 1] = settle(id, tonumber(delivery_count), action, millis)
 end
 return results

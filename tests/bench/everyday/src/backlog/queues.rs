@@ -194,7 +194,7 @@ async fn fill_kafka(
 }
 
 /// Redis keeps no order by key. Its hard case is many deferred entries, because each search for due
-/// ones reads them all. An entry that the hosts' consumer has just read looks like a deferred one.
+/// ones reads them all. An entry that the consumer `pumphouse` has just read is a deferred one.
 async fn fill_redis(
     server: &Service,
     Backlog { queue, messages, .. }: Backlog,
