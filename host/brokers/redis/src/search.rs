@@ -1,8 +1,8 @@
 //! Decides when a source searches the pending entries for those that are due.
 //!
 //! Redis can't sort them by idle time. So a search reads all of them, and blocks the server for
-//! about 10 ms per 100,000. A source therefore searches only once a second, and when one of its own
-//! delays ends. After each search it pauses, and the pause grows with the number of pending entries.
+//! about 10 ms per 100,000. A source therefore searches only once a second, and when a delay that
+//! it has set ends. After each search it pauses, and the pause grows with the number of pending entries.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

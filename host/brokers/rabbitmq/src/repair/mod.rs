@@ -127,7 +127,7 @@ async fn replace_messages(
             break;
         }
 
-        // The crash and this read count as deliveries for good messages too. So replace a good
+        // The crash and this read count as deliveries of valid messages too. So replace a valid
         // message as well if it is near the limit, because a copy starts with a new count.
         if copy.was_faulty || limit.is_near(copy.returns.saturating_add(1)) {
             channel.replace(&message, queue, &copy.properties).await?;
