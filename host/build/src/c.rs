@@ -44,9 +44,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     compiler.arg("cc").args(FLAGS.concat()).args(sources(&project.folder)?);
     tool::run(compiler.arg("-o").arg(&module).current_dir(&project.folder))?;
 
-    let component = wrap_module(&fs::read(module)?).context(
-        "the project isn't a handler; it needs the folder `sdk` of a project from `pumphouse new`",
-    )?;
+    let component = wrap_module(&fs::read(module)?)
+        .context("the project isn't a handler; if it has no folder `sdk`, run `pumphouse sdk`")?;
     Built::with_assets(component, project)
 }
 

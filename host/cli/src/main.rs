@@ -66,6 +66,7 @@ fn main() -> ExitCode {
         Command::Secrets(options) => commands::values::secrets(&options),
         Command::Logs(options) => commands::logs::logs(&options),
         Command::New(options) => commands::new::new(&options),
+        Command::Sdk => commands::sdk::sdk(),
         Command::Dev(options) => commands::dev::dev(&options),
         Command::Build(options) => commands::build::build(&options),
         Command::Deploy(options) => commands::versions::deploy(&options),

@@ -19,8 +19,7 @@ use anyhow::{Context, Result};
 use self::google::Function;
 use self::libraries::Libraries;
 use self::packages::{
-    BROKER_ADVICE, Package, find_main, find_outdated_sdk, has_package, list, own_sources,
-    with_own_sdk,
+    BROKER_ADVICE, Package, find_main, has_package, list, own_sources, with_own_sdk,
 };
 use self::split::split_large_functions;
 use self::toolchain::{LAMBDA_PACKAGE, Toolchain};
@@ -62,15 +61,6 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     let (mut changes, note) = libraries.patch(&packages)?;
     if let Some(note) = note {
         let _ = writeln!(io::stderr(), "note: {note}");
-    }
-    if let Some(folder) = find_outdated_sdk(&packages) {
-        let _ = writeln!(
-            io::stderr(),
-            "warning: {} has an old copy of the SDK, which takes no batches, and whose acks \
-             may not wait for goroutines; \
-             replace it with the one from `pumphouse new sample --lang go`",
-            folder.display()
-        );
     }
 
     let mut main = go.folder.clone();

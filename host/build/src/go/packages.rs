@@ -63,7 +63,7 @@ impl Package {
         Ok(files)
     }
 
-    /// Whether it is the copy of our library that `pumphouse new` writes.
+    /// Whether it is the copy of our library that `pumphouse new` or `pumphouse sdk` writes.
     fn is_sdk(&self) -> bool {
         self.name == "pumphouse" && self.go_files.iter().any(|name| name == "abi.go")
     }
@@ -103,13 +103,6 @@ pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
         Some(sdk) => text.replace(SDK_PACKAGE, &sdk.import_path),
         None => text,
     }
-}
-
-/// Returns the folder of the project's copy of our library, if that is older than batches.
-pub(super) fn find_outdated_sdk(packages: &[Package]) -> Option<&Path> {
-    let folder = packages.iter().find(|package| package.is_sdk())?.dir.as_deref()?;
-    let code = fs::read_to_string(folder.join("abi.go")).ok()?;
-    (!code.contains("#handle-batch")).then_some(folder)
 }
 
 /// Returns the code of the project's own packages, as one text.

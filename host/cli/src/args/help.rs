@@ -10,7 +10,7 @@ use super::{Arguments, quote};
 use crate::{brokers, host};
 
 pub(super) const GROUPS: [(&str, &[&str]); 4] = [
-    ("Develop", &["new", "dev", "test", "build"]),
+    ("Develop", &["new", "sdk", "dev", "test", "build"]),
     ("Deploy", &["deploy", "history", "rollback", "settings", "secrets"]),
     ("Watch", &["status", "ui", "logs", "tail", "dead-letters"]),
     ("Operate", &["run", "check", "publish", "pause", "resume", "tenants", "tokens"]),

@@ -42,6 +42,11 @@ pub(crate) struct Arguments {
 pub(crate) enum Command {
     /// Create a project with a handler
     New(New),
+    /// Add the SDK to an existing project, or update its copy
+    ///
+    /// Projects in Go, Rust and C build with their own copy of the SDK. In Python, the copy is only
+    /// for your editor and unit tests. An update overwrites any changes to the SDK's files.
+    Sdk,
     /// Try the handler with messages that you type, and rebuild when you save
     Dev(Dev),
     /// Run the project's test cases

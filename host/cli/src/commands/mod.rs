@@ -11,6 +11,7 @@ pub(crate) mod pause;
 pub(crate) mod peek;
 pub(crate) mod publish;
 pub(crate) mod run;
+pub(crate) mod sdk;
 pub(crate) mod status;
 pub(crate) mod tail;
 pub(crate) mod tenants;

@@ -50,6 +50,9 @@ pub(crate) fn new(arguments: &New) -> Result<Exit> {
     for (path, text) in projects::files(arguments.lang, name) {
         write(&folder.join(path), &text)?;
     }
+    if arguments.lang != Language::Wit {
+        pumphouse_build::write_sdk(folder)?;
+    }
 
     let folder = arguments.folder.clone().unwrap_or_default().join(name);
     let folder = quote(&folder.to_string_lossy());

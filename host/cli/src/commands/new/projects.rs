@@ -1,7 +1,6 @@
-//! The project templates by language. The SDKs are part of this program, so that a project matches
-//! the host that created it.
+//! The project templates by language. `pumphouse_build::write_sdk` adds the SDK to them.
 
-use pumphouse_build::guests::{C_SDK, GO_SDK, PYTHON_SDK, RUST_SDK, WIT};
+use pumphouse_build::guests::WIT;
 
 use crate::args::Language;
 
@@ -96,22 +95,22 @@ const ANY_TOOLCHAIN: Files = &[
 ];
 
 /// The files that depend on the language, each group with its folder in the project.
-fn folders(language: Language) -> [(&'static str, Files); 2] {
+fn folders(language: Language) -> &'static [(&'static str, Files)] {
     match language {
-        Language::Rust => [("", RUST), ("sdk/", RUST_SDK)],
-        Language::C => [("", C), ("sdk/", C_SDK)],
-        Language::Go => [("", GO), ("pumphouse/", GO_SDK)],
-        Language::Js => [("", JS), ("", NPM)],
-        Language::Ts => [("", TS), ("", NPM)],
-        Language::Python => [("", PYTHON), ("pumphouse/", PYTHON_SDK)],
-        Language::Wit => [("", ANY_TOOLCHAIN), ("wit/", WIT)],
+        Language::Rust => &[("", RUST)],
+        Language::C => &[("", C)],
+        Language::Go => &[("", GO)],
+        Language::Js => &[("", JS), ("", NPM)],
+        Language::Ts => &[("", TS), ("", NPM)],
+        Language::Python => &[("", PYTHON)],
+        Language::Wit => &[("", ANY_TOOLCHAIN), ("wit/", WIT)],
     }
 }
 
 /// The paths and texts of all files of a new project.
 pub(super) fn files(language: Language, name: &str) -> Vec<(String, String)> {
     let mut all = Vec::new();
-    for (folder, files) in folders(language).into_iter().chain([("", COMMON)]) {
+    for (folder, files) in folders(language).iter().chain(&[("", COMMON)]) {
         all.extend(files.iter().map(|(path, text)| (format!("{folder}{path}"), fill(text, name))));
     }
     all
@@ -150,14 +149,9 @@ mod tests {
     }
 
     #[test]
-    fn the_libraries_are_copied_unchanged() {
-        for language in ALL {
-            for (_, sdk) in folders(language).into_iter().filter(|(folder, _)| !folder.is_empty()) {
-                for (path, text) in sdk {
-                    // With this name, the imports of Go's SQL driver stay the same too.
-                    assert_eq!(fill(text, "orders"), *text, "{path}");
-                }
-            }
+    fn the_interface_is_copied_unchanged() {
+        for (path, text) in WIT {
+            assert_eq!(fill(text, "orders"), *text, "{path}");
         }
     }
 

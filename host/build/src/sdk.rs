@@ -1,0 +1,193 @@
+//! Writes a project's copy of the SDK. No registry has the SDKs, so they are part of this program.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+use ignore::WalkBuilder;
+
+use crate::file::{NEW_FILE_MODE, replace};
+use crate::guests::{C_SDK, Files, GO_SDK, PYTHON_SDK, RUST_SDK};
+use crate::project::{Language, Project};
+
+/// The path with which Go's SDK imports its own package in `guests/go`.
+const GO_IMPORT_IN_SOURCE: &str = "\"orders/pumphouse\"";
+
+/// The copy of the SDK that [`write_sdk`] has written.
+#[derive(Debug)]
+pub struct SdkCopy {
+    /// Its absolute path.
+    pub folder: PathBuf,
+    /// Whether it replaced an earlier copy.
+    pub is_update: bool,
+    /// A sentence that tells the user how the project's code gets the SDK.
+    pub usage: String,
+    /// Source files in the folder that aren't part of this SDK, and were left alone. Their paths
+    /// start in the folder.
+    pub other_files: Vec<PathBuf>,
+}
+
+struct Sdk {
+    /// The name of its folder in a project.
+    folder: &'static str,
+    files: &'static Files,
+    /// A file that every version of the SDK has, and that contains the word "pumphouse".
+    main_file: &'static str,
+}
+
+impl Sdk {
+    fn of(language: Language) -> Option<Self> {
+        let (folder, files, main_file) = match language {
+            Language::Go => ("pumphouse", GO_SDK, "pumphouse.go"),
+            Language::Python => ("pumphouse", PYTHON_SDK, "__init__.py"),
+            Language::Rust => ("sdk", RUST_SDK, "Cargo.toml"),
+            Language::C => ("sdk", C_SDK, "pumphouse.h"),
+            Language::JavaScript => return None,
+        };
+        Some(Self { folder, files, main_file })
+    }
+
+    fn is_in(&self, folder: &Path) -> bool {
+        let text = fs::read_to_string(folder.join(self.main_file));
+        text.is_ok_and(|text| text.to_lowercase().contains("pumphouse"))
+    }
+
+    /// Fails if the folder contains a link, because writing could follow it out of the project.
+    fn find_other_files(&self, folder: &Path) -> Result<Vec<PathBuf>> {
+        let mut others = Vec::new();
+        for entry in WalkBuilder::new(folder).standard_filters(false).build() {
+            let path = entry?.into_path();
+            ensure!(!path.is_symlink(), "{} is a symbolic link; remove it", path.display());
+
+            let path = path.strip_prefix(folder)?;
+            let own_paths = || self.files.iter().map(|(own, _)| Path::new(own));
+            let is_source = own_paths().any(|own| own.extension() == path.extension());
+            if is_source && own_paths().all(|own| own != path) {
+                others.push(path.to_owned());
+            }
+        }
+        others.sort();
+        Ok(others)
+    }
+}
+
+/// Writes the SDK into the project in this folder, or updates the project's copy. In Go, the copy
+/// is next to `go.mod`, which may be in a parent folder.
+///
+/// Returns `None` for JavaScript and TypeScript, where each build provides the SDK.
+///
+/// # Errors
+/// A text for the user, if the folder has no project, or if something else has the name of the
+/// SDK's folder. Nothing is written in those cases.
+pub fn write_sdk(project: &Path) -> Result<Option<SdkCopy>> {
+    let project = Project::open(project, None)?;
+    let Some(sdk) = Sdk::of(project.language) else { return Ok(None) };
+    let folder = project.source_folder().join(sdk.folder);
+
+    let is_update = folder.symlink_metadata().is_ok();
+    let mut other_files = Vec::new();
+    if is_update {
+        let name = folder.display();
+        ensure!(sdk.is_in(&folder), "{name} exists, and isn't the SDK; rename or remove it");
+        other_files = sdk.find_other_files(&folder)?;
+    }
+
+    let mut go_import = GO_IMPORT_IN_SOURCE.to_owned();
+    let usage = match project.language {
+        Language::Go => {
+            go_import = format!("\"{}/{}\"", read_go_module(&project)?, sdk.folder);
+            format!("import it as {go_import}")
+        }
+        Language::Rust => r#"add `pumphouse-sdk = { path = "sdk" }` to your dependencies"#.into(),
+        Language::C => r#"include it as "pumphouse.h""#.into(),
+        Language::Python | Language::JavaScript => "your editor and unit tests can use it".into(),
+    };
+
+    for (path, text) in sdk.files {
+        let (path, text) = (folder.join(path), text.replace(GO_IMPORT_IN_SOURCE, &go_import));
+        replace(&path, text.as_bytes(), NEW_FILE_MODE)
+            .with_context(|| format!("can't write {}", path.display()))?;
+    }
+    Ok(Some(SdkCopy { folder, is_update, usage, other_files }))
+}
+
+/// Returns the path of the project's module. This needs no Go, so `pumphouse new` works without it.
+fn read_go_module(project: &Project) -> Result<String> {
+    let file = project.source_folder().join("go.mod");
+    let text = fs::read_to_string(&file).with_context(|| {
+        format!("can't read {}; create it with `go mod init NAME`", file.display())
+    })?;
+
+    let code = text.lines().filter_map(|line| line.split("//").next());
+    let mut words = code.flat_map(str::split_whitespace).filter(|word| *word != "(");
+    let path = words.find(|word| *word == "module").and_then(|_| words.next());
+    let path = path.with_context(|| format!("{} has no line `module NAME`", file.display()))?;
+    Ok(path.trim_matches(['"', '`']).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+
+    fn project(files: &[(&str, &str)]) -> TempDir {
+        let folder = tempfile::tempdir().unwrap();
+        for (path, text) in files {
+            replace(&folder.path().join(path), text.as_bytes(), NEW_FILE_MODE).unwrap();
+        }
+        folder
+    }
+
+    #[test]
+    fn go_gets_the_sdk_at_the_root_of_its_module_and_with_its_path() {
+        let go_mod = "// The module for orders.\nmodule \"example.com/shop\" // v1\n\ngo 1.24\n";
+        let project = project(&[("go.mod", go_mod), ("cmd/mail/main.go", "")]);
+
+        let copy = write_sdk(&project.path().join("cmd/mail")).unwrap().unwrap();
+        assert_eq!(copy.usage, r#"import it as "example.com/shop/pumphouse""#);
+        let driver = fs::read_to_string(project.path().join("pumphouse/sqldriver/driver.go"));
+        assert!(driver.unwrap().contains("\t\"example.com/shop/pumphouse\"\n"));
+    }
+
+    #[test]
+    fn an_update_replaces_the_sdk_and_keeps_other_files() {
+        for (marker, ending) in
+            [("go.mod", "go"), ("requirements.txt", "py"), ("Cargo.toml", "rs"), ("a.c", "c")]
+        {
+            let project = project(&[(marker, "module shop")]);
+            let first = write_sdk(project.path()).unwrap().unwrap();
+            let sdk = Sdk::of(Project::open(project.path(), None).unwrap().language).unwrap();
+            let main_file = first.folder.join(sdk.main_file);
+            let current = fs::read_to_string(&main_file).unwrap();
+
+            let own = PathBuf::from(format!("own.{ending}"));
+            fs::write(first.folder.join(&own), "").unwrap();
+            fs::write(&main_file, "an older Pumphouse").unwrap();
+            let second = write_sdk(project.path()).unwrap().unwrap();
+
+            assert!(!first.is_update && second.is_update, "{marker}");
+            assert_eq!(fs::read_to_string(&main_file).unwrap(), current);
+            assert!(first.folder.join(&own).exists());
+            assert_eq!(second.other_files, [own]);
+        }
+    }
+
+    #[test]
+    fn nothing_is_written_over_other_code_or_through_a_link() {
+        let error = |project: &TempDir| write_sdk(project.path()).unwrap_err().to_string();
+
+        let own_sdk = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", "name = 'shop-sdk'")]);
+        assert!(error(&own_sdk).contains("isn't the SDK"));
+        assert!(!own_sdk.path().join("sdk/src").exists());
+
+        let linked = project(&[("Cargo.toml", ""), ("sdk/Cargo.toml", "name = 'pumphouse-sdk'")]);
+        std::os::unix::fs::symlink(own_sdk.path(), linked.path().join("sdk/src")).unwrap();
+        assert!(error(&linked).contains("is a symbolic link"));
+        assert!(!own_sdk.path().join("lib.rs").exists());
+
+        let without_module = project(&[("main.go", "")]);
+        assert!(error(&without_module).contains("go mod init"));
+        assert!(!without_module.path().join("pumphouse").exists());
+    }
+}
