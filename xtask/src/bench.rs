@@ -2,8 +2,7 @@
 
 use anyhow::Result;
 
-use crate::guests;
-use crate::run;
+use crate::{chart, guests, run};
 
 const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
 /// The Rust handlers of the groups that use the host as a library.
@@ -20,6 +19,17 @@ const GUESTS: [&str; 8] = [
 
 /// Returns `None` if the arguments are invalid.
 pub(crate) fn run(arguments: &[&str]) -> Option<Result<()>> {
+    if arguments == ["chart"] {
+        return Some(chart::write());
+    }
+
+    let measured = measure(arguments)?;
+    // A run that fails may already have replaced some rows.
+    let drawn = if arguments.contains(&"--write") { chart::write() } else { Ok(()) };
+    Some(measured.and(drawn))
+}
+
+fn measure(arguments: &[&str]) -> Option<Result<()>> {
     match *arguments {
         [] => Some(everyday(&["everyday"]).and(in_process(&[]))),
         // The names of single rows replace their group.

@@ -6,6 +6,7 @@ mod brokers;
 mod browser;
 mod builds;
 mod cache;
+mod chart;
 mod debian;
 mod dist;
 mod groups;
@@ -67,6 +68,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
                            compare a host with and without a process for each tenant
   bench backlog [ROW...] [--quick] [--write]
                            compare the cost of a message in a short queue and in a long one
+  bench chart              draw the README's chart from docs/results/benchmarks.md; `--write` also does that
   hostile [NAME|--missing] measure the hostile guests, or those with such a name or without figures,
                            and write docs/results/hostile.md
   random [--runs N] [--seed N] [--with TAG,...] [--messages N] [--jobs N]
