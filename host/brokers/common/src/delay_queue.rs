@@ -65,7 +65,17 @@ impl<T> DelayQueue<T> {
     /// the host's memory.
     #[must_use]
     pub fn has_room_for(&self, bytes: usize) -> bool {
-        self.memory.held() + bytes < MAX_BYTES.min(self.memory.limit())
+        self.memory.held() + bytes < self.max_bytes()
+    }
+
+    /// Whether a message of this size leaves the queue less than half full.
+    #[must_use]
+    pub fn has_spare_room_for(&self, bytes: usize) -> bool {
+        self.memory.held() + bytes < self.max_bytes() / 2
+    }
+
+    fn max_bytes(&self) -> usize {
+        MAX_BYTES.min(self.memory.limit())
     }
 
     /// Waits until messages are due, and removes them. Only one task may wait. Cancel-safe.

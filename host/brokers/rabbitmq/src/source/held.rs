@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use pumphouse_broker_common::delay_queue::{DelayQueue, MAX_BYTES};
+use pumphouse_broker_common::delay_queue::DelayQueue;
 use pumphouse_contract::Timestamp;
 
 use crate::limit::Limit;
@@ -38,11 +38,11 @@ impl Held {
         limit.is_reached(self.deliveries) && !can_republish
     }
 
-    /// Adds the message to a delay queue. Drops its `fallback` unless half of `MAX_BYTES` would
-    /// stay free there. A full delay queue stops receiving, and payloads that we keep only as a
+    /// Adds the message to a delay queue. Drops its `fallback` unless the queue stays less than
+    /// half full. A full delay queue stops receiving, and payloads that we keep only as a
     /// precaution must not cause that.
     pub(super) fn wait_in(mut self, queue: &DelayQueue<Self>, delay: Duration) {
-        if !queue.has_room_for(self.bytes() + MAX_BYTES / 2) {
+        if !queue.has_spare_room_for(self.bytes()) {
             self.fallback = None;
         }
         let bytes = self.bytes();
@@ -76,4 +76,26 @@ pub(super) enum ReleaseMethod {
         id: String,
         count: u32,
     },
+}
+
+#[cfg(test)]
+mod tests {
+    use pumphouse_contract::message_memory::MessageMemory;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_small_host_keeps_fallbacks_but_never_fills_its_delay_queue_with_them() {
+        let queue = DelayQueue::new(&MessageMemory::new(256 << 20));
+        let payload = Bytes::from(vec![0; 1 << 20]);
+        for id in 0..100 {
+            let (payload, method) = (payload.clone(), ReleaseMethod::Uncounted);
+            let fallback = Some(ReleaseMethod::Republish { payload, id: id.to_string(), count: 1 });
+            Held { id, method, fallback, deliveries: 1, due: None }.wait_in(&queue, Duration::ZERO);
+        }
+
+        assert!(!queue.is_full());
+        let has_fallback = Vec::from_iter(queue.take_all().iter().map(|it| it.fallback.is_some()));
+        assert_eq!((has_fallback.first(), has_fallback.last()), (Some(&true), Some(&false)));
+    }
 }
