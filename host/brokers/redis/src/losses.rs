@@ -71,8 +71,7 @@ impl Losses {
                 "group {} of stream {} has disappeared, so its unfinished messages may be lost; check whether the server restarted without its data, or evicted the stream",
                 self.group, self.stream
             );
-            self.log(&problem);
-            state.last_loss = Some((Instant::now(), problem));
+            self.report(&mut state, problem);
         }
     }
 
@@ -90,9 +89,14 @@ impl Losses {
                 "stream {} has gone back from {before} added entries to {now}, so its latest messages may be lost; check whether the server failed over, or restarted with older data, or whether somebody replaced the stream",
                 self.stream
             );
-            self.log(&problem);
-            state.last_loss = Some((Instant::now(), problem));
+            self.report(&mut state, problem);
         }
+    }
+
+    /// Logs a loss, and keeps it for the status.
+    fn report(&self, state: &mut State, problem: String) {
+        self.log(&problem);
+        state.last_loss = Some((Instant::now(), problem));
     }
 
     fn log(&self, problem: &str) {
