@@ -389,7 +389,7 @@ fn show_unread_queues(status: &Status) {
             let note = if queue.is_destination {
                 "see `pumphouse dead-letters`"
             } else {
-                "not in the configuration"
+                "no subscription reads it"
             };
             Some(vec![escape(&queue.name), queue.waiting.to_string(), note.to_owned()])
         },

@@ -146,7 +146,7 @@ fn messages_in_a_renamed_queue_are_reported() {
     let assert_reported = |host: Host| {
         let warning = host.wait_for_line("queue has messages but no subscription");
         assert_eq!((warning.field("queue"), warning.number("messages")), ("work", Some(3)));
-        assert_line(&env.command("status", &[]).ok().stdout, &["work 3 not in the configuration"]);
+        assert_line(&env.command("status", &[]).ok().stdout, &["work 3 no subscription reads it"]);
         assert_eq!(
             host.metrics().sum("pumphouse_unread_queue_messages", &[("queue", "work")]),
             3.0
