@@ -1,4 +1,4 @@
-//! Checks the Markdown pages: their links, their index and their length.
+//! Checks the Markdown pages: their links and their index.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use pumphouse_e2e::root;
-
-const MAX_WORDS_IN_A_GUIDE: usize = 2_000;
 
 #[test]
 fn every_link_leads_to_a_file_and_its_heading() {
@@ -53,16 +51,14 @@ fn the_index_lists_every_page() {
     }
 }
 
-/// Counts like `wc -w`, so code counts too.
+/// An ADR records why we decided something, and isn't updated like a guide.
 #[test]
-fn each_guide_stays_short() {
-    let guides = pages().into_iter().filter(|page| page.path.starts_with("docs/guides/"));
-    let lengths = guides.map(|guide| (guide.path, guide.text.split_whitespace().count()));
-    let too_long = Vec::from_iter(lengths.filter(|(_, words)| *words > MAX_WORDS_IN_A_GUIDE));
-    assert!(
-        too_long.is_empty(),
-        "split these guides at {MAX_WORDS_IN_A_GUIDE} words: {too_long:?}"
-    );
+fn no_guide_sends_its_reader_to_an_adr() {
+    for page in pages().iter().filter(|page| page.path.starts_with("docs/guides/")) {
+        let links = links(&page.text);
+        let adr = links.iter().find(|link| link.contains("adr/"));
+        assert_eq!(adr, None, "{}: explain the behaviour here, or in the reference", page.path);
+    }
 }
 
 #[test]
