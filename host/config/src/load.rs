@@ -18,8 +18,8 @@ const MAX_FILE_BYTES: u64 = 16 << 20;
 const SUBSCRIPTIONS_WAIT: &str = "the handler's subscriptions wait until it is available, and a \
     host on which they already work refuses to reload this file";
 
-/// Says why the URL in `host.store` or `grants.database` is invalid, without quoting it. Must not
-/// connect.
+/// A function that checks the URL in `host.store` or `grants.database`. It must not connect, and
+/// its error must not quote the URL, which may contain a password.
 pub type CheckDatabaseUrl = fn(&str) -> Result<(), &'static str>;
 
 /// A valid configuration with its warnings.
@@ -43,7 +43,8 @@ pub fn load(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
     })
 }
 
-/// Must come last, because an error may be the reason why there are none.
+/// Warns if the file has no subscriptions. Call this after all other checks: if there is an error,
+/// that may be why no subscription was read, and the warning would mislead.
 fn check_subscriptions(config: &Config, report: &Report<'_>) {
     if config.subscriptions.is_empty() && !report.has_any_error() {
         let message = "the file has no subscriptions: a host would handle nothing, and one that has subscriptions refuses to reload it";
@@ -95,7 +96,8 @@ pub fn check(
     })
 }
 
-/// Only warns, because the configuration is often checked on a machine without the secrets.
+/// Reports the handler's settings and secrets that can't be read. That is only a warning, because
+/// the configuration is often checked on a machine without the secrets.
 fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
     let Grants { config, secrets, .. } = &handler.grants;
     let settings =
@@ -110,7 +112,8 @@ fn check_secrets(handler: &HandlerConfig, report: &Report<'_>) {
     }
 }
 
-/// A token that can't be read may exist on the host's machine.
+/// Reports an admin token that isn't a valid token. Ignores a token that can't be read, because it
+/// may exist only on the machine where the host runs.
 fn check_admin_token(config: &Config, report: &Report<'_>) {
     if let Some(token) = &config.host.admin_token
         && let Err(error @ SecretError::Token(_)) = token.resolve_token()
@@ -119,7 +122,8 @@ fn check_admin_token(config: &Config, report: &Report<'_>) {
     }
 }
 
-/// A URL that can't be read may exist on the host's machine, so that is only a warning.
+/// Reports an invalid database URL. A URL that can't be read gets only a warning, because it may
+/// exist only on the machine where the host runs. `if_unreadable` ends that warning.
 fn check_database_url(
     key: &str,
     url: &Secret,
@@ -179,7 +183,8 @@ fn parse_and_check(
         return Err(report.finish());
     };
 
-    // Comes first, because it needs `reads_dead_letters` as it is in the file.
+    // This check comes first, because it needs `reads_dead_letters` as the file sets it. The next
+    // step also sets that field automatically.
     sharing::check(&config, &report);
     config.find_readers_of_dead_letters();
     config.apply_batches();

@@ -4,14 +4,15 @@ use sha2::{Digest, Sha256};
 use toml_span::Value;
 use toml_span::value::{Table, ValueInner};
 
-/// Hosts of different versions compare digests, so the result must never change.
+/// The SHA-256 digest of the table without `omitted_key`, in hexadecimal. Hosts of different
+/// versions compare digests, so the algorithm must never change.
 pub(crate) fn of_table(table: &Table<'_>, omitted_key: &str) -> String {
     let mut hasher = Sha256::new();
     add_table(&mut hasher, table, Some(omitted_key));
     hex::encode(hasher.finalize())
 }
 
-/// The parser has sorted the keys.
+/// The order of the keys in the file doesn't affect the digest, because the parser sorts them.
 fn add_table(hasher: &mut Sha256, table: &Table<'_>, omitted_key: Option<&str>) {
     hasher.update("{");
     for (key, value) in table.iter().filter(|(key, _)| Some(&*key.name) != omitted_key) {
@@ -36,7 +37,7 @@ fn add_value(hasher: &mut Sha256, value: &Value<'_>) {
     }
 }
 
-/// The length separates the text from what follows.
+/// Adds the text with its length in front, so that `"ab", "c"` and `"a", "bc"` hash differently.
 fn add_text(hasher: &mut Sha256, text: &str) {
     hasher.update(format!("{}:{text}", text.len()));
 }

@@ -29,7 +29,8 @@ impl<T> Parser<T> {
         Self { allowed: allowed.into(), parse: Box::new(parse) }
     }
 
-    /// Mentions another form of the value in errors. The caller reads that form.
+    /// Appends "or `other`" to the description of the allowed values. The parser still accepts only
+    /// its own form, so the caller must read the other form separately.
     pub fn or_described(self, other: &str) -> Self {
         Self { allowed: format!("{}, or {other}", self.allowed), ..self }
     }
@@ -156,7 +157,7 @@ pub fn path(directory: PathBuf) -> Parser<PathBuf> {
     string("path", move |text| resolve_path(&directory, text))
 }
 
-/// Refuses `~` and variables, which only a shell expands.
+/// Joins `text` to `directory`. Refuses `~` and variables, which only a shell expands.
 pub(crate) fn resolve_path(directory: &Path, text: &str) -> Result<PathBuf, TextError> {
     if text.starts_with('~')
         || text.contains("${")

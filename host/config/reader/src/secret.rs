@@ -108,7 +108,8 @@ fn parse_reference(value: &Value<'_>, directory: &Path) -> Result<Secret, Proble
 
 fn read_secret(path: &Path) -> Result<String, SecretError> {
     let to_error = |source| SecretError::File { path: path.to_owned(), source };
-    // Opening a pipe would wait for a writer, and the file is read again to notice a rotation.
+    // Refuse a pipe: opening it would wait for a writer, and the host must be able to read the
+    // secret again later, to notice when it is rotated.
     if !std::fs::metadata(path).map_err(to_error)?.is_file() {
         return Err(to_error(std::io::Error::other("not a regular file")));
     }

@@ -20,7 +20,8 @@ const MAX_NAME_LEN: usize = 64;
 pub struct Table<'a> {
     report: &'a Report<'a>,
     path: String,
-    /// The path without the user's names, such as `subscriptions.NAME.retry`. `None` within a list.
+    /// The path with `NAME` in place of each name that the user chose, such as
+    /// `subscriptions.NAME.retry`. `None` within a list.
     section: Option<String>,
     value: Option<&'a Value<'a>>,
     known_keys: RefCell<Vec<&'static str>>,
@@ -29,10 +30,11 @@ pub struct Table<'a> {
     children: RefCell<Vec<(&'static str, Rc<Self>)>>,
     /// Whether the table exists only as the parent of other tables.
     is_implicit: Cell<bool>,
-    /// The required keys that weren't reported, because the table is missing or implicit.
+    /// The required keys that weren't reported as missing, because the whole table is missing or
+    /// implicit. `require` reports them if the table turns out to be needed.
     excused_keys: RefCell<Vec<&'static str>>,
     unknown_key_hint: RefCell<Option<String>>,
-    /// The key that the file sets by writing a string in place of the table.
+    /// If the file has a string in place of this table, the key whose value that string is.
     string_key: Cell<Option<&'static str>>,
 }
 
@@ -87,19 +89,19 @@ impl<'a> Table<'a> {
         Some(path)
     }
 
-    /// Treats the table as missing if it has only this key: `[a.b]` doesn't need the keys of `[a]`.
-    /// Call it before reading.
+    /// If `key` is the table's only key, its required keys aren't reported as missing. So a file
+    /// can have `[a.b]` without the required keys of `[a]`. Call this before reading the table.
     pub fn allow_only(&self, key: &str) {
         self.is_implicit.set(self.keys().eq([key]));
     }
 
-    /// Accepts `"text"` in place of `{ key = "text" }`. Call it before reading.
+    /// Accepts `"text"` in place of `{ key = "text" }`. Call this before reading the table.
     pub fn allow_string_for(&self, key: &'static str) {
         self.string_key.set(self.value.and_then(Value::as_str).map(|_| key));
     }
 
-    /// Reports the required keys of a missing table that turns out to be needed. Call it after
-    /// reading. `alternative` is another way to fix the file, such as "set `connection`".
+    /// Reports the required keys of a missing table that turns out to be needed. Call this after
+    /// reading the table. `alternative` is another way to fix the file, such as "set `connection`".
     pub fn require(&self, alternative: Option<&str>) {
         let alternative = alternative.map(|text| format!(", or {text}")).unwrap_or_default();
         for key in self.excused_keys.take() {
@@ -245,7 +247,8 @@ impl<'a> Table<'a> {
         self.report.error(&self.path, problem);
     }
 
-    /// Reports an unknown key, and lists the known ones.
+    /// Reports `key` with this problem instead of the usual error for an unknown key. The error
+    /// lists the known keys.
     pub fn reject_key(&self, key: &'a str, problem: Problem) {
         self.rejected_keys.borrow_mut().push(key);
         self.key_error(key, problem.with_allowed(list_names(self.known_keys.borrow().iter())));

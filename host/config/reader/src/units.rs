@@ -15,7 +15,7 @@ pub const KIB: u64 = 1 << 10;
 /// 1,024 MiB.
 pub const GIB: u64 = 1 << 30;
 
-/// In milliseconds, in descending order.
+/// Each unit with its length in milliseconds, the longest first.
 const TIME_UNITS: [(&str, u64); 5] =
     [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 const BINARY_UNITS: [(&str, u64); 4] = [("GiB", GIB), ("MiB", 1 << 20), ("KiB", KIB), ("B", 1)];

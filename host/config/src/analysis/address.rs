@@ -1,9 +1,14 @@
-//! Recognizes different spellings of the same queue, topic or subscription.
+//! Recognizes different spellings of the same queue, topic or broker's subscription, such as a
+//! queue's name, URL and ARN, and gives them one address. The checks for loops and for shared
+//! queues compare these addresses.
 //!
-//! Connections with the same broker and the same identity are one *place*. Within a place, two
-//! spellings are the same resource unless their scopes differ. In different places, they are the
-//! same only if their scopes are completely known and equal: a queue `orders` in two accounts
-//! usually has no account in its name.
+//! A spelling has a name and a *scope*, such as a region and an account. Parts of the scope may be
+//! unknown. Connections with the same kind of broker and the same `identity` count as one *place*.
+//!
+//! Within a place, two spellings with the same name are the same resource unless their scopes
+//! differ. In different places, they are the same only if their scopes are completely known and
+//! equal. The reason is that two accounts may each have a queue `orders`, and the file usually
+//! names both without the account.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -13,13 +18,14 @@ use pumphouse_contract::Address;
 
 use crate::sections::root::Config;
 
-/// Such as a region and an account. A missing part may have any value.
+/// The parts that qualify a name, such as a region and an account. An unknown part is `None`, and
+/// matches any value.
 type Scope = [Option<String>];
 
 /// One use of a name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Spelling<'a> {
-    /// The index of the first connection to its place.
+    /// The place of the connection that uses the name. See `Addresses::place`.
     place: usize,
     scope: &'a Scope,
 }
@@ -27,9 +33,9 @@ struct Spelling<'a> {
 /// Gives all spellings of a source or destination the same address.
 pub(super) struct Addresses<'a> {
     connections: &'a [Arc<ConnectionConfig>],
-    /// By prefix and name.
+    /// The spellings in the file, by the resource's prefix and name.
     spellings: HashMap<(&'a str, &'a str), BTreeSet<Spelling<'a>>>,
-    /// The sources and readers that are subscribed to a known topic.
+    /// The sources, and the readers of dead letters, that are subscribed to a known topic.
     subscribed: Vec<&'a SourceConfig>,
 }
 
@@ -53,18 +59,21 @@ impl<'a> Addresses<'a> {
         addresses
     }
 
-    /// A subscription of a topic gets the topic's address if that is known, because messages are
-    /// published there.
+    /// The address to which messages for this source are published. If the source is a broker's
+    /// subscription and its topic is known, that is the topic's address.
     pub(super) fn resolve_source(&self, source: &SourceConfig) -> Address {
         let topic = source.publisher.as_ref().or_else(|| self.find_topic(&source.endpoint));
         self.resolve(topic.unwrap_or(&source.endpoint))
     }
 
-    /// The address of the endpoint itself. It is the same on all connections that reach it.
+    /// The address of the endpoint itself, never that of its topic. All connections that reach the
+    /// endpoint give the same address.
     pub(super) fn resolve(&self, endpoint: &Endpoint) -> Address {
         let resource = &endpoint.resource;
         let mut place = self.place(&endpoint.connection);
         let scope = complete(&resource.scope, self.scopes_in(place, resource));
+        // A complete scope identifies the resource in all places, so use the first place that has
+        // the resource.
         if scope.iter().all(Option::is_some) {
             let is_same = |other: &Spelling<'_>| {
                 let connection = self.connections.get(other.place);
@@ -80,8 +89,9 @@ impl<'a> Addresses<'a> {
         to_address(connection, resource.prefix, &name)
     }
 
-    /// The address of the endpoint on its own connection. The index of dead letters stores it, so
-    /// it stays the same if another connection is added or removed.
+    /// Like `resolve`, but the address always names the endpoint's own connection. The host's index
+    /// of dead letters stores this address, so it must not change when another connection is added
+    /// or removed.
     pub(super) fn resolve_on_own_connection(&self, endpoint: &Endpoint) -> Address {
         let Endpoint { connection, resource, .. } = endpoint;
         let scopes = self.scopes_in(self.place(connection), resource);
@@ -116,7 +126,8 @@ impl<'a> Addresses<'a> {
         self.spellings.entry((prefix, name)).or_default().insert(spelling);
     }
 
-    /// A default connection comes before the named ones of its broker.
+    /// Identifies the connection's place by the index of the first connection in that place. A
+    /// broker's default connection comes before its named ones.
     fn place(&self, connection: &ConnectionConfig) -> usize {
         let is_same_place = |other: &Arc<ConnectionConfig>| {
             other.has_same_broker(connection)
@@ -125,7 +136,7 @@ impl<'a> Addresses<'a> {
         self.connections.iter().position(is_same_place).unwrap_or(usize::MAX)
     }
 
-    /// The topic that another part of the file gives for this subscription.
+    /// The topic of a broker's subscription, if another source or reader in the file names both.
     fn find_topic(&self, subscription: &Endpoint) -> Option<&'a Endpoint> {
         let is_same = |other: &Endpoint| {
             other.resource.name == subscription.resource.name
@@ -140,15 +151,16 @@ fn to_address(connection: &ConnectionConfig, prefix: &str, name: &str) -> Addres
     Address { broker: connection.broker.key, name }
 }
 
-/// The topic of a source that is a separate resource, and not the queue or topic itself.
+/// The topic that the source is subscribed to, as with a Pub/Sub subscription. `None` if the topic
+/// is unknown, or if messages are published to the source itself.
 pub(super) fn topic_of(source: &SourceConfig) -> Option<&Endpoint> {
     source.publisher.as_ref().filter(|topic| topic.resource != source.endpoint.resource)
 }
 
 /// Fills in the missing parts of a scope from the other spellings, if they agree.
 ///
-/// An ambiguous spelling counts as a separate resource. If that hides a loop, the pump slows it
-/// down and warns.
+/// An ambiguous spelling counts as a separate resource. That may hide a loop of messages from the
+/// checks. The running host then slows the loop down and warns.
 fn complete(scope: &Scope, mut others: Vec<&Scope>) -> Vec<Option<String>> {
     others.retain(|other| is_compatible(scope, other));
     if !are_compatible(&others) {
@@ -159,8 +171,9 @@ fn complete(scope: &Scope, mut others: Vec<&Scope>) -> Vec<Option<String>> {
     (0..scope.len()).map(find).collect()
 }
 
-/// Returns only the name if all its `scopes` can be the same. Otherwise adds the known parts of its
-/// own scope.
+/// The name for an address. `scopes` are the scopes of all spellings of `name`. If they can all
+/// mean the same resource, the name is enough. Otherwise, the known parts of `scope` are put in
+/// front, as in `eu:1:orders`.
 fn canonical_name(name: &str, scope: &Scope, scopes: &[&Scope]) -> String {
     if are_compatible(scopes) {
         return name.to_owned();

@@ -1,4 +1,5 @@
-//! What `batch` means for a subscription's handler and its lease, and what it can't be combined with.
+//! Works out how `batch` affects a subscription's handler and lease, and reports the keys that
+//! can't be combined with it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +30,8 @@ impl Config {
     }
 }
 
-/// The time that a lease needs in addition to one call (B-8). `None` without `batch`.
+/// How much longer than one call a message's lease must be because of `batch` (B-8). `None` if the
+/// subscription has no `batch`.
 fn lease_for_batches(config: &Config, effective: EffectiveSubscription<'_>) -> Option<Duration> {
     let subscription = effective.subscription;
     let batch = subscription.batch?;
@@ -37,7 +39,8 @@ fn lease_for_batches(config: &Config, effective: EffectiveSubscription<'_>) -> O
         return Some(Duration::ZERO);
     }
 
-    // In the worst case, all batches fail, and their messages take turns to run alone.
+    // In the worst case, all batches fail, and each of their messages then gets a separate call.
+    // Only `calls` of those run concurrently, so the last message needs `rounds` more deadlines.
     let calls = max_calls(config, effective);
     let messages = subscription.concurrency.min(calls.saturating_mul(batch.size));
     let rounds = u32::try_from(messages.div_ceil(calls)).unwrap_or(u32::MAX);

@@ -28,14 +28,15 @@ impl Delta {
 /// The effects of a reload.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Changes {
-    /// The subscriptions. One is also restarted if a handler, its tenant's limits or its broker's
-    /// section changed, or the address of a destination. A new component file isn't a change of the
-    /// configuration.
+    /// The subscriptions. A subscription also restarts if one of these changed: a handler that it
+    /// calls, some of its tenant's limits, its broker's section, or the address of a destination. A
+    /// new component file isn't a change of the configuration.
     pub subscriptions: Delta,
     /// The handlers, by full name.
     pub handlers: Delta,
-    /// The tenants that were added or removed, or whose shared limits changed. This restarts
-    /// subscriptions only if `messages_rate` changed, or if `concurrency` was added or removed.
+    /// The tenants that were added or removed, or whose shared limits changed. A change of these
+    /// limits restarts the tenant's subscriptions only if `messages_rate` changed, or if
+    /// `concurrency` was added or removed.
     pub tenants: Vec<String>,
     /// The changed keys that take effect only when the process restarts.
     pub at_restart: Vec<&'static str>,
@@ -70,8 +71,13 @@ impl Config {
         }
     }
 
-    /// The handlers whose marks, states or identities of published messages no longer apply after a
-    /// reload, although their work goes on. Returns the old names of the subscription and handler.
+    /// The handlers that keep working after a reload, but may handle messages again that they had
+    /// already handled. Each pair has the old names of a subscription and of its handler.
+    ///
+    /// Three things depend on those two names, so a rename loses them: the *marks* by which
+    /// `deduplicate` recognizes handled messages, the record of which handlers are done with a
+    /// message, and the identities of published messages. Marks are also lost if their key changes,
+    /// or if they move into or out of the handler's database.
     #[must_use]
     pub fn forgotten_handlers<'a>(old: &'a Self, new: &Self) -> Vec<(&'a str, &'a str)> {
         let mut forgotten = Vec::new();
@@ -85,6 +91,7 @@ impl Config {
                     marks.is_some() || before.bindings.len() > 1 || !publishes_to.is_empty();
 
                 let is_kept = has_handler(after, handler);
+                // If one handler is gone and another has appeared, assume that it was renamed.
                 let is_renamed = if is_kept { before.name != after.name } else { has_new_handler };
                 let loses_marks = marks.is_some() && marks != mark_settings(after, handler, new);
                 if (is_renamed && depends_on_names) || (is_kept && loses_marks) {
@@ -96,7 +103,8 @@ impl Config {
     }
 }
 
-/// The subscription with the same name, or else an added one with the same source.
+/// The subscription in `new` that continues `before`: the one with the same name, or else a newly
+/// added one with the same source.
 fn successor<'a>(before: &Subscription, old: &Config, new: &'a Config) -> Option<&'a Subscription> {
     let is_renamed = |after: &&Subscription| {
         after.source.endpoint.resource == before.source.endpoint.resource
@@ -110,7 +118,8 @@ fn has_handler(subscription: &Subscription, name: &str) -> bool {
     subscription.bindings.iter().any(|binding| binding.handler == name)
 }
 
-/// The key of a handler's marks, and whether they are in its database.
+/// The settings that a handler's marks depend on: `deduplicate.key`, and whether the marks are kept
+/// in the handler's database. `None` without `deduplicate`.
 fn mark_settings(
     subscription: &Subscription,
     handler: &str,
@@ -150,8 +159,9 @@ fn index_handlers(config: &Config) -> BTreeMap<&String, impl PartialEq> {
 }
 
 fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
-    // A subscription records its dead letters under these addresses. Another subscription changes
-    // them if it uses the same name in another region, account or project.
+    // A subscription records its dead letters under the addresses of its destinations, so it must
+    // restart if an address changes. That can happen although its own section is unchanged: another
+    // subscription may start to use the same name in another region, account or project.
     let mut addresses = BTreeMap::<String, Vec<String>>::new();
     for (address, destination) in config.rejection_destinations() {
         for name in destination.subscriptions.into_keys() {
@@ -165,15 +175,16 @@ fn index_subscriptions(config: &Config) -> BTreeMap<&String, impl PartialEq> {
         .collect()
 }
 
-/// A handler restarts if one of these changes. An existing concurrency limit of its tenant changes
-/// without a restart.
+/// The values whose change restarts a handler. Of the tenant's concurrency limit, only its presence
+/// counts: its number can change without a restart.
 fn handler_inputs(name: &str, config: &Config) -> Option<impl PartialEq> {
     let handler = config.handlers.get(name)?;
     let tenant = config.tenants.get(&handler.tenant)?;
     Some((handler, tenant.handler_defaults, tenant.limits.instances.is_some()))
 }
 
-/// A subscription restarts if one of these changes. It contains the sections of its connections.
+/// The values whose change restarts a subscription. The brokers' sections needn't be listed,
+/// because `Subscription` contains the sections of the connections that it uses.
 fn subscription_inputs(subscription: &Subscription, config: &Config) -> impl PartialEq {
     (
         subscription,

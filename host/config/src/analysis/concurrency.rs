@@ -13,7 +13,7 @@ use crate::sections::root::Config;
 struct CallLimit {
     key: String,
     max_calls: usize,
-    /// The number of messages that these calls can have.
+    /// The number of messages that `max_calls` calls can handle. With `batch`, a call has several.
     max_messages: usize,
 }
 
@@ -66,8 +66,9 @@ fn all_limits(
     let subscription = effective.subscription;
     let tenant_key = format!("{}.limits.concurrency", join("tenants", &subscription.tenant));
 
-    // A handler with a condition doesn't limit the calls for the messages of the others, unless
-    // its own messages can't wait because their leases can't be extended.
+    // A handler with a condition (`when`) gets only some messages. Those can wait for it while the
+    // other handlers carry on, so its limits don't count. They do count if it is the only handler,
+    // or if messages can't wait because the source can't extend their leases.
     let all_apply =
         subscription.bindings.len() == 1 || !subscription.source.capabilities.extends_lease;
     let limiting = effective.bindings().filter(|(it, _)| all_apply || it.condition.is_empty());
@@ -94,8 +95,8 @@ fn all_limits(
     })
 }
 
-/// Warns about each limit that is below a `concurrency` in the file. A subscription that doesn't
-/// set the key expects no certain number.
+/// Warns about each limit that is below a `concurrency` in the file. A subscription that leaves
+/// `concurrency` at its default gets no warning, because nobody asked for that number.
 pub(super) fn check(config: &Config, effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let (name, concurrency) = (&effective.subscription.name, effective.subscription.concurrency);
     let own_key = effective.subscription.key_path("concurrency");

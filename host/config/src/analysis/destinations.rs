@@ -13,9 +13,9 @@ use crate::sections::subscription::NATIVE;
 pub struct RejectionDestination {
     /// Its spellings in the file, such as a name and a URL.
     pub endpoints: Vec<Endpoint>,
-    /// How to read it.
+    /// The source through which the host reads the dead letters.
     pub reader: SourceConfig,
-    /// The subscriptions whose messages go there, with their tenants.
+    /// The subscriptions whose rejected messages go there. Maps each one's name to its tenant.
     pub subscriptions: BTreeMap<String, String>,
     /// Whether a broker's own policy moves messages there.
     pub is_native: bool,

@@ -1,5 +1,8 @@
-//! What a subscription's settings mean together with its handlers' and its broker's (S-1).
-//! `pumphouse check` prints it.
+//! Describes how a subscription will behave, given its own settings, its handlers' settings and its
+//! broker's abilities (S-1). `pumphouse check` prints the description.
+//!
+//! *Native* refers to the broker's own dead-letter policy, as opposed to the host's
+//! `max_deliveries` and `dead_letter`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -44,7 +47,7 @@ impl Config {
 }
 
 impl<'a> EffectiveSubscription<'a> {
-    /// Its bindings, each with its handler.
+    /// The entries of the subscription's `handlers`, each with the configuration of its handler.
     pub(super) fn bindings(self) -> impl Iterator<Item = (&'a Binding, &'a HandlerConfig)> {
         let bindings = self.subscription.bindings.iter();
         bindings.filter_map(|binding| Some((binding, self.all_handlers.get(&binding.handler)?)))
@@ -58,7 +61,8 @@ impl<'a> EffectiveSubscription<'a> {
         self.subscription.lease(self.all_handlers)
     }
 
-    /// Whether the broker moves a message before the host would reject it.
+    /// Whether the broker's own policy moves a message to a dead-letter queue before the host would
+    /// reject the message.
     fn is_native_limit_first(&self) -> bool {
         let Some(native_limit) = self.subscription.native_limit() else { return false };
         self.subscription.budget().is_none_or(|budget| native_limit < budget)
@@ -88,11 +92,14 @@ impl<'a> EffectiveSubscription<'a> {
         name.unwrap_or_else(|| "the queue of its redrive policy".to_owned())
     }
 
+    /// Where the broker says that it sends messages that the host rejects without a destination.
     fn rejection_route(&self) -> Option<String> {
         self.reported?.routes_rejections_to.clone()
     }
 
-    /// Empty if the broker has shown all settings, because a route would then be known.
+    /// The clause "unless the queue has …", which follows "discarded" if the broker might keep
+    /// rejected messages. Empty if the broker has reported all its settings, because the host then
+    /// knows whether it does.
     fn discard_exception(&self) -> String {
         let is_unverified = |warning| matches!(warning, &Warning::Unverified(_));
         match self.reported {
@@ -155,7 +162,8 @@ impl<'a> EffectiveSubscription<'a> {
         rows
     }
 
-    /// `None` if every message has a handler.
+    /// The fate of a message that matches no handler's condition. `None` if every message has a
+    /// handler.
     fn describe_unmatched(&self) -> Option<&'static str> {
         self.subscription.may_leave_unmatched().then_some(match self.subscription.unmatched {
             Unmatched::Reject => "rejected",

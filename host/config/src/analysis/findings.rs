@@ -1,4 +1,6 @@
-//! Applies the contract's rules F-1 to F-7, and shows each finding at the key that causes it.
+//! Runs the checks of `pumphouse_contract::review`, which find risky settings for retries, dead
+//! letters and deduplication. Shows each finding at the key that causes it. The checks are the
+//! rules F-1 to F-7 in `docs/how-it-works/rules.md`.
 
 use pumphouse_broker_common::SinkConfig;
 use pumphouse_contract::{Rule, Severity, SubscriptionInfo, review};
@@ -9,16 +11,17 @@ use crate::sections::root::Config;
 use crate::sections::subscription::Subscription;
 
 impl Config {
-    /// The subscriptions in the form that the rules need. The native limit comes from `native`. A
-    /// caller that knows the broker's real settings, such as its limit or retention, can fill them
-    /// in.
+    /// The subscriptions in the form that `review` needs. The broker's own delivery limit is taken
+    /// from the key `native`. A caller that has asked the broker can fill in the real settings,
+    /// such as that limit or the retention.
     #[must_use]
     pub fn facts(&self) -> Vec<SubscriptionInfo> {
         let addresses = Addresses::new(self);
         self.subscriptions.iter().map(|it| to_facts(it, self, &addresses)).collect()
     }
 
-    /// Sets `reads_dead_letters` for each source that is a destination.
+    /// Sets `reads_dead_letters` for each subscription whose source is the `dead_letter` or
+    /// `invalid_message` of a subscription.
     pub(crate) fn find_readers_of_dead_letters(&mut self) {
         let facts = self.facts();
         let destinations = facts.iter().flat_map(|it| [&it.dead_letter, &it.invalid_message]);
@@ -68,6 +71,7 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
         if keys.clone().any(|key| report.has_error(&key)) {
             continue;
         }
+        // This warning says that rejected messages are discarded. Some brokers may keep them.
         if (finding.severity, finding.rule) == (Severity::Warning, Rule::F5) {
             let subscription =
                 config.subscriptions.iter().find(|it| it.name == finding.subscription);
@@ -76,13 +80,15 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
 
         let problem = Problem::new(Code::Rule(finding.rule), finding.text);
         match (finding.severity, finding.rule) {
-            // The only error is a loop.
+            // The only finding that is an error is a loop of messages. Show it at the destination
+            // where the loop starts.
             (Severity::Error, _) => {
                 let key =
                     finding.loop_start.and_then(|at| output_key(config, &finding.subscription, at));
                 report.error(key.as_ref().unwrap_or(&table), problem);
             }
-            // These warnings are about keys that are missing.
+            // These warnings are about missing keys (no limit on retries, no destination), so show
+            // them at the subscription's table.
             (Severity::Warning, Rule::F4 | Rule::F5) => report.warn(&table, problem),
             (Severity::Warning, _) => {
                 let key = keys.find(|key| report.is_set(key));

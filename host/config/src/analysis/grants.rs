@@ -28,7 +28,8 @@ impl GrantChange {
 }
 
 impl HandlerConfig {
-    /// One text for each grant. It has no values, because even a plain-text setting may be secret.
+    /// Describes each grant in one text. Settings and secrets appear without their values, because
+    /// even a plain-text setting may be secret.
     #[must_use]
     pub fn list_grants(&self) -> Vec<String> {
         let grants = &self.grants;
@@ -57,8 +58,9 @@ impl HandlerConfig {
         names
     }
 
-    /// What the grants allow, in parts that don't overlap and without their limits. So a grant that
-    /// is widened keeps all its texts.
+    /// Splits the grants into single permissions, such as one for each HTTP method and server, and
+    /// leaves out limits such as `max_connections`. Widening a grant therefore only adds entries,
+    /// so that two sets can be compared with `is_superset`.
     #[must_use]
     pub fn list_permissions(&self) -> BTreeSet<String> {
         let grants = &self.grants;
@@ -86,8 +88,9 @@ impl HandlerConfig {
         names
     }
 
-    /// Whether code that was written for `old` finds everything that it had there: each permission,
-    /// the same values, and the same kind of events and transactions. Limits don't count.
+    /// Whether code that worked with the configuration `old` still has everything that it had: each
+    /// permission, the same values, the same kind of Lambda events and the same transaction mode.
+    /// Limits aren't compared.
     #[must_use]
     pub fn keeps_everything_of(&self, old: &Self) -> bool {
         self.list_permissions().is_superset(&old.list_permissions())
@@ -114,13 +117,14 @@ impl HandlerConfig {
     }
 }
 
-/// The changes that the texts of [`HandlerConfig::list_grants`] don't show.
+/// The grants whose values changed although their texts in [`HandlerConfig::list_grants`] didn't.
 fn changed_values(old: &HandlerConfig, new: &HandlerConfig) -> Vec<String> {
     let (old, new) = (&old.grants, &new.grants);
     let mut names = changed_entries("settings", &old.config, &new.config);
     names.extend(changed_entries("secrets", &old.secrets, &new.secrets));
 
-    // Queues on two connections can have the same name.
+    // A destination can change and still be displayed as before, because its text doesn't show all
+    // of its settings.
     for (name, before) in &old.publish {
         if let Some(after) = new.publish.get(name)
             && after != before

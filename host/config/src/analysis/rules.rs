@@ -20,7 +20,8 @@ use crate::sections::tenant::HandlerConfig;
 /// Calls up to this long are cheap to repeat, so a short shutdown timeout gets no warning.
 const MAX_SHORT_CALL: Duration = Duration::from_mins(1);
 
-/// Lets each broker check its own rules, and complete its sources.
+/// Shows the subscriptions to each kind of broker. A broker checks its own rules, and may fill in
+/// settings of its sources that depend on the rest of the subscription.
 pub(crate) fn review_by_brokers(config: &mut Config, report: &Report<'_>) {
     let mut views = Vec::new();
     for subscription in &mut config.subscriptions {
@@ -87,14 +88,15 @@ fn check_unmatched(subscription: &Subscription, report: &Report<'_>) {
     }
 }
 
-/// S-1: the subscription must provide the declared `semantics` and `ordering`.
+/// Checks that the subscription can provide the `semantics` and `ordering` that it declares (S-1).
 fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
     let Subscription { source, semantics, ordering, deduplicate, .. } = subscription;
     if *semantics == Some(Semantics::Deduplicated) && deduplicate.is_none() {
         let message = "`semantics = \"deduplicated\"` needs `deduplicate`";
         report.error(&subscription.key_path("semantics"), Problem::new(Code::S1, message));
     }
-    // The original is removed when its copy or its handler's message is confirmed.
+    // Destinations must be durable too. The host removes a message from its source as soon as a
+    // destination confirms the dead letter, or the messages that the handler published.
     let in_memory = subscription.endpoints().find(|it| it.connection.section.is_volatile);
     if let (Some(_), Some(endpoint)) = (semantics, in_memory) {
         let message = format!(
@@ -110,7 +112,9 @@ fn check_guarantees(subscription: &Subscription, report: &Report<'_>) {
     }
 }
 
-/// T-8: a mark must be committed together with all changes of its call.
+/// Refuses `deduplicate` for a handler with manual transactions (T-8). The record that a message
+/// was handled (its *mark*) must be committed together with all changes of the call, which is
+/// impossible if the handler commits separately.
 fn check_marks(subscription: &Subscription, config: &Config, report: &Report<'_>) {
     if subscription.deduplicate.is_none() {
         return;
@@ -126,7 +130,8 @@ fn check_marks(subscription: &Subscription, config: &Config, report: &Report<'_>
     }
 }
 
-/// T-8: a manual commit stays if the call's messages are never published.
+/// Warns about a handler that has manual transactions and publishes (T-8). Its commit stays even if
+/// the host then fails to publish its messages.
 fn check_manual_publishing(handler: &HandlerConfig, report: &Report<'_>) {
     if handler.has_manual_transactions() && !handler.grants.publish.is_empty() {
         let message = format!(
@@ -148,6 +153,7 @@ fn check_backoff(subscription: &Subscription, report: &Report<'_>) {
     }
 }
 
+/// Refuses a broker's own dead-letter policy (`native`) whose destination is the source itself.
 fn check_native_loop(subscription: &Subscription, addresses: &Addresses<'_>, report: &Report<'_>) {
     let Some(destination) = subscription.source.native_dead_letter() else { return };
     let Some(keys) = destination.endpoint.broker().native_keys else { return };
@@ -159,11 +165,12 @@ fn check_native_loop(subscription: &Subscription, addresses: &Addresses<'_>, rep
     }
 }
 
-/// S-2: the broker must support the maximum retry delay.
+/// Checks that the broker can delay a retry for as long as `retry.max_backoff` (S-2).
 fn check_max_delay(effective: EffectiveSubscription<'_>, report: &Report<'_>) {
     let subscription = effective.subscription;
     let capabilities = &subscription.source.capabilities;
     let deadline = effective.lease().deadline;
+    // Some brokers count their maximum delay from the receive, so the calls use up a part of it.
     let (elapsed, reason) = match subscription.bindings.len() {
         _ if !capabilities.delay_counts_from_receive => (Duration::ZERO, ""),
         _ if !subscription.lease_for_batches.is_zero() => {

@@ -1,4 +1,5 @@
-//! With `host.store`, hosts replace each other, but an embedded queue stays on one host's disk.
+//! Reports embedded queues in a configuration that has `host.store`. Hosts that share a store are
+//! meant to take over each other's work, but an embedded queue exists only on one host's disk.
 
 use pumphouse_reader::{Code, Problem, Report};
 
@@ -22,7 +23,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
         let sinks = subscription.sinks();
         let sinks = sinks.map(|(key, sink)| (subscription.key_path(key), &sink.endpoint));
         for (key, destination) in sinks.chain(subscription.publish_grants()) {
-            // Several subscriptions may have the same handler.
+            // Several subscriptions may have the same handler, so its grant may already have this
+            // error.
             if destination.connection.is_embedded() && !report.has_error(&key) {
                 let message = format!(
                     "all hosts read {source}, but {destination} exists separately on each host's disk; use a destination that all hosts can reach"

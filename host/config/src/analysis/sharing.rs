@@ -26,7 +26,8 @@ pub(crate) fn check(config: &Config, report: &Report<'_>) {
     check_tcp_grants(config, report);
 }
 
-/// Handlers with the same identity have the same permissions in their cloud.
+/// Warns if handlers of two tenants have the same AWS role or Google service account, because they
+/// then have the same permissions in that cloud.
 fn check_cloud_identities(config: &Config, report: &Report<'_>) {
     let mut seen = HashMap::new();
     for handler in config.handlers.values() {
@@ -47,7 +48,8 @@ fn check_cloud_identities(config: &Config, report: &Report<'_>) {
     }
 }
 
-/// With a socket to the host's broker, only the broker's own access control protects other tenants.
+/// Warns if `grants.tcp` lets a handler connect to a broker that the host uses. Only the broker's
+/// own access control then protects the messages of other tenants.
 fn check_tcp_grants(config: &Config, report: &Report<'_>) {
     for handler in config.handlers.values() {
         for rule in &handler.grants.tcp {
@@ -65,22 +67,25 @@ fn check_tcp_grants(config: &Config, report: &Report<'_>) {
     }
 }
 
-/// A broker gives each message of a source to only one of its readers.
+/// Reports two subscriptions that read the same source, because the broker gives each message to
+/// only one of them.
 fn check_sources(subscriptions: &[&Subscription], addresses: &Addresses<'_>, report: &Report<'_>) {
     let mut seen = HashMap::new();
     for &subscription in subscriptions {
         let source = &subscription.source;
         let address = addresses.resolve(&source.endpoint);
         let first = *seen.entry((address, &source.group)).or_insert(subscription);
-        // Two subscriptions don't share their records of which handlers are done with a message.
+        // Sharing a source is harmless if both subscriptions have the same single handler. With
+        // several handlers it isn't: each subscription keeps a separate record of which handlers
+        // are done with a message, so a retry in the other subscription would call them again.
         let is_equivalent = first.bindings == subscription.bindings && first.bindings.len() == 1;
         if is_equivalent || first.name == subscription.name {
             continue;
         }
 
-        let separate = source.endpoint.broker().reader_noun;
+        let reader_noun = source.endpoint.broker().reader_noun;
         let message = format!(
-            "subscription `{}` reads {} too, so each message reaches either {} or {}; give each its own {separate}",
+            "subscription `{}` reads {} too, so each message reaches either {} or {}; give each its own {reader_noun}",
             first.name,
             source.endpoint,
             name_handlers(first),
@@ -102,7 +107,8 @@ fn name_handlers(subscription: &Subscription) -> String {
     subscription.single_handler().map_or_else(several, str::to_owned)
 }
 
-/// A tenant may read the failed messages of another tenant only if the file says so.
+/// Refuses a source that contains the dead letters of another tenant, unless the subscription sets
+/// `reads_dead_letters`.
 fn check_destinations(
     subscriptions: &[&Subscription],
     addresses: &Addresses<'_>,
@@ -128,8 +134,9 @@ fn check_destinations(
     }
 }
 
-/// Only rejected messages belong in a rejection destination. A redrive would take a handler's
-/// messages from there to the subscription that the destination belongs to.
+/// Refuses a `grants.publish` whose destination has a subscription's dead letters. The published
+/// messages would look like dead letters, and a redrive would give them to that subscription's
+/// handlers.
 fn check_publish_grants(
     subscriptions: &[&Subscription],
     addresses: &Addresses<'_>,
@@ -142,7 +149,7 @@ fn check_publish_grants(
         }
     }
 
-    // Several subscriptions may have the same handler.
+    // Several subscriptions may have the same handler. The map lists each grant only once.
     let grants: BTreeMap<_, _> = subscriptions.iter().flat_map(|it| it.publish_grants()).collect();
     for (key, destination) in grants {
         if let Some(owner) = owners.get(&addresses.resolve(destination)) {
@@ -154,7 +161,9 @@ fn check_publish_grants(
     }
 }
 
-/// Handlers with the same role could change each other's marks, so the host lets only one use it.
+/// Warns if two handlers have the same database URL, and therefore the same PostgreSQL role. They
+/// could change each other's records of handled messages (the marks of `deduplicate`), so the host
+/// lets only one handler use a role.
 fn check_databases(config: &Config, report: &Report<'_>) {
     let urls =
         || config.handlers.values().filter_map(|it| Some((it, &it.grants.database.as_ref()?.url)));
@@ -178,7 +187,9 @@ fn destinations(subscription: &Subscription, addresses: &Addresses<'_>) -> Vec<A
     named.chain(&subscription.source.failed_messages).map(|it| addresses.resolve(it)).collect()
 }
 
-/// A destination needs one name in the index of dead letters, and one connection that reads it.
+/// Refuses a destination for dead letters that the file reaches through two connections. The host
+/// keeps an index of the dead letters in each destination, under an address that includes the
+/// connection's name. With two connections, it would read and list the same destination twice.
 fn check_connections(
     subscriptions: &[&Subscription],
     addresses: &Addresses<'_>,
@@ -201,8 +212,9 @@ fn check_connections(
     }
 }
 
-/// A broker's subscription has one topic. The subscription of a destination has a default name, so
-/// two names can collide without being written twice.
+/// Warns if the file needs the same Pub/Sub subscription for two topics, because a Pub/Sub
+/// subscription belongs to one topic. This is easy to miss: the Pub/Sub subscription through which
+/// the host reads dead letters has a default name, which the file needn't mention.
 fn check_topics(subscriptions: &[&Subscription], addresses: &Addresses<'_>, report: &Report<'_>) {
     let mut seen = HashMap::new();
     for subscription in subscriptions {

@@ -11,10 +11,11 @@ use pumphouse_reader::{Code, Parser, Problem, Table, join, list_names, nearest};
 use super::condition::read_condition;
 use super::tenant::{HandlerConfig, handler_key_path};
 
-/// A message's handlers run one after another, within one lease.
+/// The maximum length of `handlers`. A message's handlers run one after another, and must all fit
+/// into one lease.
 const MAX_BINDINGS: usize = 32;
 
-/// One handler of a subscription.
+/// One entry of a subscription's `handlers`, or its only `handler`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Binding {
     /// The handler's full name, `tenant/handler`.
@@ -34,6 +35,7 @@ impl Binding {
         let parser = handler_name().or_described("a list in `handlers`");
         if !subscription.has("handlers") {
             let name = subscription.required("handler", parser);
+            // Registers `handlers` as a known key, so that errors can suggest it.
             subscription.table_list("handlers", |_| {});
             return Vec::from_iter(name.map(|name| Self::find(name, subscription, handlers)));
         }
@@ -90,7 +92,7 @@ impl Binding {
         }
     }
 
-    /// Says why it can't be in one list with the `earlier` bindings.
+    /// Says why this binding can't be in the same list as the `earlier` ones. `None` if it can.
     fn find_conflict(
         &self,
         earlier: &[Self],

@@ -52,7 +52,8 @@ fn unknown_key(key: &str) -> Problem {
     Problem::new(Code::UnknownKey, message).with_nearest(similar)
 }
 
-/// Reports a `when` that is set for a whole subscription. Call it after reading its other keys.
+/// Reports a `when` that is set for a whole subscription. Call this after reading the
+/// subscription's other keys, because the error lists them.
 pub(super) fn reject_misplaced_condition(subscription: &Table<'_>) {
     if subscription.has("when") {
         let message = "`when` belongs in an entry of `handlers`: `handlers = [{ handler = \"TENANT/HANDLER\", when = { … } }]`";
@@ -60,7 +61,7 @@ pub(super) fn reject_misplaced_condition(subscription: &Table<'_>) {
     }
 }
 
-/// `headers.type = "placed" or "changed", body.express = "true"`.
+/// Formats a condition, as in `headers.type = "placed" or "changed", body.express = "true"`.
 pub(crate) fn describe_condition(condition: &MessageCondition) -> String {
     let fields = condition.0.iter().map(|(field, values)| {
         let key = match field {

@@ -1,4 +1,5 @@
-//! The brokers' sections: `[KEY]` and `[KEY.connections.NAME]`.
+//! Reads the brokers' sections. `KEY` stands for a kind of broker, such as `sqs`. `[KEY]` is its
+//! default connection, and each `[KEY.connections.NAME]` is a named one.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ const CONNECTIONS: &str = "connections";
 pub(super) struct BrokerSection<'a> {
     pub(super) broker: &'a dyn Broker,
     pub(super) key: &'static str,
-    /// `[KEY]`. It has default values if the file has no such section.
+    /// The default connection, `[KEY]`. It has default values if the file has no such section.
     pub(super) default: Arc<ConnectionConfig>,
     /// Whether the file has `[KEY]`, and not only tables within it.
     pub(super) has_default_section: bool,
@@ -43,7 +44,8 @@ impl<'a> BrokerSection<'a> {
         Self { broker, key, default, has_default_section, named }
     }
 
-    /// Reads `connection` of a source or destination. `None` if it's wrong.
+    /// The connection that a source or destination selects with its key `connection`, or else the
+    /// default connection. `None` if the key's value is wrong.
     pub(super) fn select(&self, keys: &Table<'_>) -> Option<&Arc<ConnectionConfig>> {
         if self.key == EMBEDDED {
             return Some(&self.default);
@@ -92,7 +94,9 @@ fn read_connection(
     Arc::new(ConnectionConfig { broker: info, name: name.map(str::to_owned), provision, section })
 }
 
-/// Explains unknown keys in `parent` and in the brokers' tables within it, after they were read.
+/// Improves the errors for unknown keys. For a key of `parent`, the error lists the brokers of this
+/// build. For a key in a broker's table, it names the brokers that have such a key. Call this after
+/// all brokers have read their tables.
 pub(super) fn check_tables(parent: &Table<'_>, sections: &[BrokerSection<'_>]) {
     let names = || sections.iter().map(|broker| broker.key);
     parent.set_unknown_key_hint(format!("the brokers of this build are {}", list_names(names())));

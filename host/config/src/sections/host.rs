@@ -14,8 +14,9 @@ use pumphouse_reader::{Code, Parser, Problem, Table};
 
 const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9180);
 
-/// The pools for interpreters and for composed handlers must fit into the address space that the
-/// largest pool of small handlers leaves.
+/// The most instances that may include an interpreter, whatever `max_instances` says. Each pool of
+/// instances reserves address space. The pools for interpreters and for composed components must
+/// fit next to the largest allowed pool for small handlers.
 const MAX_HEAVY_INSTANCES: usize = 1_500;
 
 /// `[host]`.
@@ -41,7 +42,7 @@ pub struct Host {
     pub log: Log,
     /// Maximum number of handler instances, for all tenants together.
     pub max_instances: usize,
-    /// Where handlers run.
+    /// Whether handlers run in a separate process for each tenant, or in the host's process.
     pub isolation: Isolation,
     /// `http.ca_file`.
     pub http_ca_file: Option<PathBuf>,

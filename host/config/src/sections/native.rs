@@ -1,4 +1,5 @@
-//! `native`: the broker's own dead-letter policy (C-15). The keys have the broker's names.
+//! Reads a subscription's `native` table, which describes the broker's own dead-letter policy
+//! (C-15). Each broker has different keys there, named as in the broker's own API.
 
 use pumphouse_broker_common::{NativeKeys, SourceConfig};
 use pumphouse_reader::{Code, Problem, Table};
@@ -11,6 +12,8 @@ pub(super) fn read(
     mut source: Option<&mut SourceConfig>,
     sections: &[BrokerSection<'_>],
 ) {
+    // Every broker reads the table, so that its keys count as known. Only the source's own broker
+    // gets the source, and can add the policy to it.
     let own = source.as_ref().map(|source| *source.endpoint.broker());
     for section in sections {
         let is_own = table.exists() && own.is_some_and(|own| own.key == section.key);

@@ -34,7 +34,7 @@ pub struct Config {
 }
 
 impl PartialEq for Config {
-    /// Ignores the digest, which changes if a default is written out.
+    /// Ignores the digest, because it changes even if the file only spells out a default value.
     fn eq(&self, other: &Self) -> bool {
         let Self { host, brokers, connections, tenants, handlers, subscriptions, digest: _ } = self;
         *host == other.host
@@ -65,6 +65,8 @@ impl Config {
             let used_by = subscriptions.iter().find(|subscription| {
                 subscription.endpoints().any(|it| Arc::ptr_eq(&it.connection, &default))
             });
+            // A subscription uses the default connection, but the file has no section for it. That
+            // is an error if the section has required keys.
             if let Some(Subscription { name, .. }) = used_by
                 && !has_default_section
             {

@@ -44,11 +44,12 @@ pub struct Subscription {
     pub unmatched: Unmatched,
     /// Maximum number of messages that are handled concurrently.
     pub concurrency: usize,
-    /// `None` if each message has a separate call.
+    /// How messages are grouped into calls. `None` if each message has a separate call.
     pub batch: Option<BatchSettings>,
-    /// How much longer its leases are because of `batch`. Zero if the source can extend them (B-8).
+    /// How much longer the leases of its messages are because of `batch`. Zero if the source can
+    /// extend leases (B-8).
     pub(crate) lease_for_batches: Duration,
-    /// The limit for this subscription alone. Its tenant's limit applies too.
+    /// The rate limit for this subscription alone. Its tenant's limit applies too.
     pub messages_rate: Option<Rate>,
     /// Whether it starts paused.
     pub paused: bool,
@@ -60,7 +61,7 @@ pub struct Subscription {
     pub dead_letter: Option<SinkConfig>,
     /// The destination of messages that are rejected as `unacceptable`.
     pub invalid_message: Option<SinkConfig>,
-    /// `None` if duplicates are handled like other messages.
+    /// How duplicates are recognized and skipped. `None` if they are handled like other messages.
     pub deduplicate: Option<Deduplicate>,
     /// Whether the source contains rejected messages, which keep their delivery counts (C-7). True
     /// if the key is set, or if the source is a destination of a subscription.
@@ -72,7 +73,7 @@ pub struct Subscription {
 }
 
 impl Subscription {
-    /// `None` if the source is missing or wrong.
+    /// Reads one subscription. `None` if its source is missing or wrong.
     pub(super) fn read(
         name: &str,
         table: &Table<'_>,
@@ -148,7 +149,8 @@ impl Subscription {
         self.bindings.iter().all(|binding| !binding.condition.is_empty())
     }
 
-    /// Whether it has handlers, and all of them are defined. If not, that is already reported.
+    /// Whether the subscription has handlers, and all of them are defined. If not, an error has
+    /// already been reported.
     pub(crate) fn has_known_handlers(&self, handlers: &BTreeMap<String, HandlerConfig>) -> bool {
         !self.bindings.is_empty() && self.handlers().all(|name| handlers.contains_key(name))
     }
@@ -161,14 +163,15 @@ impl Subscription {
         let deadlines: Duration = own.map(|handler| handler.limits.deadline).sum();
         LeaseBudget {
             deadline: deadlines + self.lease_for_batches,
-            // Time to start the call, to publish a dead letter and to settle.
+            // Time to start the call, to publish a dead letter, and to send the outcome to the
+            // broker (to *settle* the message).
             margin: 10 * SECOND,
             settle_timeout: 5 * SECOND,
             settle_tries: 3,
         }
     }
 
-    /// The destinations of its rejected messages, each with its key.
+    /// Its *sinks*: the destinations in `dead_letter` and `invalid_message`, each with that key.
     pub fn sinks(&self) -> impl Iterator<Item = (&'static str, &SinkConfig)> {
         sinks(&self.dead_letter, &self.invalid_message)
     }
@@ -214,7 +217,8 @@ impl Subscription {
     pub(crate) fn budget(&self) -> Option<u32> {
         match self.policy.budget {
             Budget::Unlimited => None,
-            // Without a count, only the first deferral can be recognized.
+            // If the source doesn't count deliveries, the host can't tell them apart. It can then
+            // enforce only a limit of one.
             Budget::Deliveries(2..) if !self.counts_deliveries() => None,
             Budget::Deliveries(max) => Some(max),
             Budget::Suspicious(_) => Some(1),
@@ -226,14 +230,15 @@ impl Subscription {
         self.source.capabilities.count_advances
     }
 
-    /// Whether the source reveals neither the time of the first delivery nor a count to estimate it
-    /// (S-3).
+    /// Whether `retry.window` starts when a message is published (S-3). It does if the source
+    /// reveals neither the time of the first delivery nor a count from which to estimate that time.
     pub(crate) fn window_starts_at_publication(&self) -> bool {
         !self.source.endpoint.broker().reports_first_delivery
             && (self.reads_dead_letters || !self.counts_deliveries())
     }
 
-    /// The end of a sentence that says that its rejected messages are discarded. Usually empty.
+    /// The clause to append to "rejected messages are discarded" if the broker can be set up to
+    /// keep them. Empty for most brokers.
     pub(crate) fn discard_exception(&self) -> String {
         let route = self.source.endpoint.broker().rejection_route;
         route.map(|route| format!(", unless the queue has {route}")).unwrap_or_default()

@@ -68,7 +68,8 @@ fn read_limits(table: &Table<'_>, defaults: Limits) -> Limits {
         deadline: table.optional("deadline", time()).unwrap_or(defaults.deadline),
         concurrency: table.optional("concurrency", integer(1..=10_000)),
     };
-    // If a handler inherits both values, its tenant already has this error.
+    // Report this only if the table sets one of the two keys. If a handler inherits both values,
+    // its tenant already has this error.
     if let Some(cpu) = limits.cpu.filter(|cpu| *cpu > limits.deadline)
         && let Some(key) = ["cpu", "deadline"].into_iter().find(|key| table.has(key))
     {
@@ -87,12 +88,12 @@ pub struct HandlerConfig {
     pub name: String,
     /// The tenant's name.
     pub tenant: String,
-    /// The component's file. Without it, the handler takes uploads.
+    /// The component's file. `None` if versions are uploaded with `pumphouse deploy` instead.
     pub component: Option<PathBuf>,
     /// Whether an instance handles many messages. `None`: only if the component includes an
     /// interpreter.
     pub reuse_instances: Option<bool>,
-    /// The event that it gets if it's a function for AWS Lambda.
+    /// The kind of event that the handler gets if it's a function for AWS Lambda.
     pub lambda_trigger: LambdaTrigger,
     /// Whether one of its subscriptions has `batch`.
     pub needs_batches: bool,
@@ -123,13 +124,14 @@ impl HandlerConfig {
         }
     }
 
-    /// Whether its commits stay if its call fails. Nothing that relies on a rollback works then.
+    /// Whether the handler commits its own transactions. Its commits then stay even if the call
+    /// fails, so features that rely on a rollback don't work.
     #[must_use]
     pub fn has_manual_transactions(&self) -> bool {
         self.grants.database.as_ref().is_some_and(|it| it.transactions == TransactionMode::Manual)
     }
 
-    /// Warns about rules that can never allow a request.
+    /// Warns about entries of `grants.http` that can never allow a request.
     pub(crate) fn warn_about_private_hosts(&self, report: &Report<'_>) {
         for HttpRule { host, private, .. } in &self.grants.http {
             let why = if is_metadata_host(&host.to_string()) {
@@ -144,7 +146,8 @@ impl HandlerConfig {
         }
     }
 
-    /// Warns about rules that can never allow a connection, or that undo the limits of `grants.http`.
+    /// Warns about entries of `grants.tcp` that can never allow a connection, or that let the
+    /// handler bypass the restrictions of `grants.http`.
     pub(crate) fn warn_about_tcp_rules(&self, report: &Report<'_>) {
         for rule @ TcpRule { host, port, private, .. } in &self.grants.tcp {
             let is_bypassed = |http: &HttpRule| {
@@ -226,13 +229,13 @@ impl Grants {
 /// `grants.database`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatabaseConfig {
-    /// Where to find its URL. Only the host reads it.
+    /// Where to find the database's URL. The host reads the URL, and the handler never sees it.
     pub url: Secret,
     /// Maximum number of connections of one host.
     pub max_connections: usize,
     /// Whether the database may be on the server of `host.store`.
     pub allow_store_server: bool,
-    /// Who begins and ends transactions.
+    /// Whether the host or the handler begins and ends transactions.
     pub transactions: TransactionMode,
 }
 
@@ -264,7 +267,8 @@ fn parse_role_arn(text: &str) -> Result<String, TextError> {
     if is_valid { Ok(text.to_owned()) } else { Err(expected.into()) }
 }
 
-/// The address becomes a part of a URL. It has only one spelling, so that accounts can be compared.
+/// Checks a service account's email address. The check is strict, because the address becomes a
+/// part of a URL. It accepts only lowercase, so that two accounts can be compared as text.
 fn parse_service_account(text: &str) -> Result<String, TextError> {
     let is_name = |part: &str| {
         !part.is_empty() && part.chars().all(|c| matches!(c, 'a'..='z' | '0'..='9' | '-' | '.'))

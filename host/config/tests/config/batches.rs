@@ -1,4 +1,4 @@
-//! What `batch` means for other keys, and what it can't be combined with.
+//! Tests how `batch` affects other keys, and which keys can't be combined with it.
 
 use std::time::Duration;
 

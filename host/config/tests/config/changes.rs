@@ -36,7 +36,8 @@ fn a_changed_handler_restarts_its_subscriptions() {
     );
 }
 
-/// The exceptions are a new rate, and the first limit of concurrent calls.
+/// Two changes do restart the subscriptions: a new `messages_rate`, and adding a `concurrency`
+/// where the tenant had none.
 #[test]
 fn a_tenants_shared_limits_change_without_a_restart() {
     let base = with_subscription("");
@@ -114,6 +115,8 @@ fn a_reload_names_the_handlers_whose_marks_or_states_it_forgets() {
         parse_valid(&format!("{text}[tenants.acme.handlers.stats]\n[tenants.acme.handlers.new]\n"))
     };
 
+    // Each case replaces `from` with `to` in the file `old`. `expected` lists the handlers that
+    // lose their records of handled messages.
     for (old, from, to, expected) in [
         (&plain, "acme/orders", "acme/new", ""),
         (&marks, "acme/orders", "acme/new", "acme/orders"),

@@ -1,5 +1,5 @@
 //! Helpers for tests of the configuration. The brokers' crates and `tests/config` include this file
-//! too. Each test program defines `brokers`.
+//! too. Each test program defines the function `brokers`, which returns the brokers to parse with.
 #![allow(dead_code, reason = "each test program uses some of them")]
 
 use std::path::Path;
@@ -49,7 +49,7 @@ pub(crate) fn single_error(text: &str) -> Diagnostic {
     errors[0].clone()
 }
 
-/// The broker's own settings of a connection.
+/// The broker-specific settings of the first connection whose settings have the type `T`.
 pub(crate) fn section_of<T: Clone + 'static>(config: &Config) -> Option<T> {
     config.connections.iter().find_map(|connection| connection.section.settings.get().cloned())
 }

@@ -20,6 +20,8 @@ fn with(values: &[(&str, usize)]) -> String {
 
 #[test]
 fn the_lowest_limit_applies_and_each_lower_one_gets_a_warning() {
+    // The tenant's default limit is a quarter of `host.max_instances`: 128 of 512. At most 1,500
+    // instances count for that, which gives 375.
     for (values, max_messages, limited_by, warned) in [
         (&[][..], 16, None, &[][..]),
         (&[(SUBSCRIPTION, 128)], 128, None, &[]),

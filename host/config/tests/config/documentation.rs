@@ -1,4 +1,5 @@
-//! `docs/reference/configuration.md` lists every key with its allowed values and its default.
+//! Checks that `docs/reference/configuration.md` lists every key with its allowed values and its
+//! default.
 
 use crate::common::parse_valid;
 use crate::keys::{ANY_NAME, KEYS, assert_one_row_for_each_key, assignment, read_rows};
@@ -18,7 +19,7 @@ fn setting_a_key_to_its_documented_default_changes_nothing() {
             continue;
         };
         let value = row.default.trim_matches('`');
-        // Some defaults are described in words.
+        // Skip the defaults that the page describes in words instead of TOML.
         if toml_span::parse(&assignment("key", value)).is_err() {
             continue;
         }

@@ -180,7 +180,8 @@ fn the_rules_for_destinations_apply_to_each_handler() {
     assert_eq!(publishing_to("dead"), [(key, Code::Shared)]);
 }
 
-/// Even with equal lists, each subscription would call the handlers that are done in the other.
+/// The warning appears even if both subscriptions list the same handlers. Neither knows which
+/// handlers the other has already called for a message, so a retry could call them again.
 #[test]
 fn a_second_subscription_of_the_source_gets_a_warning() {
     let second = "[subscriptions.second]\nsource.embedded.queue = \"orders\"\nmax_deliveries = 3\ndead_letter.embedded.queue = \"dead\"";
@@ -193,6 +194,7 @@ fn a_second_subscription_of_the_source_gets_a_warning() {
 #[test]
 fn the_lease_covers_the_sum_of_the_deadlines() {
     let config = parse_valid(&with(&format!("{BOTH}\n[{SHIPPING}.limits]\ndeadline = \"5s\"")));
+    // Billing's default deadline, shipping's deadline, and the lease's margin.
     assert_eq!(config.facts()[0].lease, Duration::from_secs(30 + 5 + 10));
 }
 

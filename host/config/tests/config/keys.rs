@@ -1,5 +1,5 @@
 //! Finds all keys by asking the parser: its errors list the keys of a table and the allowed values
-//! of a key. Compares them with the tables in the reference.
+//! of a key. Compares those keys with the tables in the reference.
 
 use std::fmt::Display;
 use std::sync::LazyLock;
@@ -53,7 +53,7 @@ pub(crate) fn assignment(path: &str, value: impl Display) -> String {
 }
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/configuration.md");
-/// The reference explains this once.
+/// The syntax of a secret in errors. The reference explains it once, and its tables say "secret".
 const SECRET: &str = r#"`{ env = "NAME" }` or `{ file = "PATH" }`"#;
 
 pub(crate) struct Row {
@@ -81,9 +81,9 @@ pub(crate) fn read_rows(broker_pages: &[&'static str]) -> Vec<Row> {
     rows
 }
 
-/// The row that describes a key. Named connections have the keys of their broker's section, all
-/// destinations share one table, and `connection`, `provision` and `tls` are the same for all
-/// brokers.
+/// The path of the row in the reference that describes a key. Some keys share a row: named
+/// connections have the keys of their broker's section, all destinations share one table, and
+/// `connection`, `provision` and `tls` are the same for all brokers.
 pub(crate) fn row_path(key: &str) -> String {
     match *key.split('.').collect::<Vec<_>>() {
         ["subscriptions", name, "source", _, "connection"] => {
@@ -92,7 +92,7 @@ pub(crate) fn row_path(key: &str) -> String {
         ["subscriptions", _, "dead_letter" | "invalid_message", broker, last]
         | ["tenants", .., "publish", _, broker, last] => match last {
             "connection" => format!("Destinations.{ANY_NAME}.connection"),
-            // Only grants have this key.
+            // Only the destinations in `grants.publish` have this key, so it has a separate row.
             "kind" => key.to_owned(),
             _ => format!("Destinations.{broker}.{last}"),
         },

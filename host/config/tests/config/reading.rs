@@ -8,8 +8,8 @@ use pumphouse_contract::{FaultKind, OnFault, Policy};
 use crate::brokers;
 use crate::common::{parse_valid, single_error, with_handler, with_subscription};
 
-/// No limit, a backoff from 1 s to 1 min with equal jitter, no window, and a fault defers the
-/// message.
+/// The defaults are: no limit on deliveries, a backoff from 1 s to 1 min with equal jitter, no
+/// retry window, and a fault defers the message.
 #[test]
 fn the_defaults_of_a_subscription_are_those_of_the_contract() {
     let config = parse_valid(&with_handler(
@@ -22,7 +22,8 @@ fn the_defaults_of_a_subscription_are_those_of_the_contract() {
     assert!(!subscription.reads_dead_letters);
 }
 
-/// C-7: this needs no `reads_dead_letters`.
+/// A subscription whose source is another's `dead_letter` gets `reads_dead_letters` without setting
+/// the key (C-7). The "copies" are the dead letters.
 #[test]
 fn c_7_a_reader_of_a_rejection_destination_reads_copies() {
     let config = parse_valid(&with_subscription(

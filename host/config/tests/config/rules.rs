@@ -1,4 +1,5 @@
-//! Rules for a whole configuration: S-1, S-2, F-1 to F-7, and leases.
+//! Tests the checks that involve several keys or a whole configuration.
+//! `docs/how-it-works/rules.md` defines the rules whose codes appear here, such as F-5 and C-15.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Rule;

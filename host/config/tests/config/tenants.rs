@@ -283,7 +283,7 @@ fn the_cpu_limit_cannot_exceed_the_deadline() {
     assert_eq!(cpu("cpu = \"5s\"\ndeadline = \"10s\"", "deadline = \"1s\""), [handlers]);
 }
 
-/// Takes seconds, unless the time grows with the square of the number.
+/// Guards against quadratic running time. Normally, the test takes a few seconds.
 #[test]
 fn twenty_thousand_handlers_are_read_within_a_minute() {
     let mut text = String::new();

@@ -13,7 +13,7 @@ const WIDTH: usize = 100;
 /// The kind of an error or warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Code {
-    /// The file isn't UTF-8, or it or one of its secrets can't be read.
+    /// The file can't be read or isn't UTF-8, or a secret that it refers to can't be read.
     Unreadable,
     /// The file isn't valid TOML.
     Syntax,
@@ -31,7 +31,7 @@ pub enum Code {
     UnknownName,
     /// A file doesn't exist.
     MissingFile,
-    /// This build or this broker doesn't support it.
+    /// This build or this broker doesn't support what the key asks for.
     Unsupported,
     /// Two keys contradict each other.
     Contradiction,
@@ -41,7 +41,7 @@ pub enum Code {
     Embedded,
     /// The file contains a secret as plain text.
     LiteralSecret,
-    /// Allowed, but probably a mistake.
+    /// A key exposes more than is probably intended, such as the admin API without TLS.
     Exposed,
     /// A grant is missing or can't work.
     Grant,
@@ -55,9 +55,10 @@ pub enum Code {
     Shutdown,
     /// Another limit is lower than a subscription's `concurrency`.
     Concurrency,
-    /// Messages on an ordered stream lose deliveries without a call.
+    /// Messages on an ordered stream can use up deliveries without reaching the handler.
     OrderedStream,
-    /// One of the rules F-1 to F-7.
+    /// A finding about retries, dead letters or deduplication (rules F-1 to F-7 in
+    /// `docs/how-it-works/rules.md`).
     Rule(Rule),
 }
 
@@ -104,8 +105,8 @@ pub struct Diagnostic {
     pub line: usize,
     /// The column in characters, from 1.
     pub column: usize,
-    /// The full path of the key, such as `subscriptions.orders.retry.backoff`. Empty if it concerns
-    /// the whole file.
+    /// The full path of the key, such as `subscriptions.orders.retry.backoff`. Empty if the problem
+    /// concerns the whole file.
     pub key: String,
     /// The problem. Never contains the value of a secret.
     pub message: String,
@@ -118,7 +119,8 @@ pub struct Diagnostic {
 }
 
 impl Diagnostic {
-    /// All parts by name, for programs. Omits the missing ones.
+    /// The fields as pairs of name and text, for JSON output. Omits `allowed` and `nearest` if they
+    /// are `None`.
     #[must_use]
     pub fn fields(&self) -> Vec<(&'static str, String)> {
         let mut fields = vec![

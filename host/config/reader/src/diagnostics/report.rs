@@ -9,7 +9,8 @@ use pumphouse_contract::Severity;
 
 use super::diagnostic::{Code, Diagnostic, Diagnostics};
 
-/// A longer list of sections that have a key wouldn't help.
+/// The error for a misplaced key lists the sections that allow the key, unless there are more than
+/// this many. A longer list wouldn't help.
 const MAX_SUGGESTED_SECTIONS: usize = 3;
 
 /// Limits the search for the end of a password in a URL.
@@ -34,10 +35,11 @@ pub struct Problem {
     is_secret: bool,
 }
 
-/// A key that may belong to another section. That is known only after the whole file is read.
+/// An unknown key, which another section may allow. The report knows the keys of all sections only
+/// after the whole file is read, so it completes the message then.
 struct UnknownKey {
     name: String,
-    /// Ends the message if no section has the key.
+    /// The text to append to the message if there is no section or similar name to suggest.
     hint: Option<String>,
 }
 
@@ -70,7 +72,8 @@ impl Problem {
         Self { nearest: nearest.map(str::to_owned), ..self }
     }
 
-    /// Ends the message with the sections that have this key, or else with the hint.
+    /// Makes the final report append the sections that allow `key` to the message. If there are
+    /// none to suggest, it appends `hint`.
     pub(crate) fn with_sections_of(self, key: &str, hint: Option<String>) -> Self {
         Self { unknown_key: Some(Box::new(UnknownKey { name: key.to_owned(), hint })), ..self }
     }
@@ -90,7 +93,7 @@ pub struct Report<'a> {
     secrets: RefCell<Vec<Range<usize>>>,
     /// The keys that each section allows. Complete only after the whole file is read.
     sections: RefCell<BTreeMap<String, Vec<&'static str>>>,
-    /// Each unknown key, after the index of its diagnostic.
+    /// Each unknown key, paired with the index of its entry in `diagnostics`.
     unknown_keys: RefCell<Vec<(usize, UnknownKey)>>,
     /// The files that must exist, by key.
     files: RefCell<BTreeMap<String, PathBuf>>,
@@ -217,6 +220,8 @@ impl<'a> Report<'a> {
         Diagnostics::new(diagnostics, text.into())
     }
 
+    /// Says which sections allow `key`, as the end of the sentence "it belongs …". `None` if no
+    /// section does, or too many do.
     fn list_sections(&self, key: &str) -> Option<String> {
         let sections = self.sections.borrow();
         let names = sections.iter().filter(|(_, keys)| keys.contains(&key)).map(|(name, _)| {
@@ -230,7 +235,8 @@ impl<'a> Report<'a> {
         self.spans.borrow().get(key).map_or_else(|| self.key_span(key), |span| span.value.clone())
     }
 
-    /// Falls back to the enclosing table if the file doesn't set the key.
+    /// The position of the key. If the file doesn't set the key, the position of the enclosing
+    /// table's key.
     fn key_span(&self, key: &str) -> Range<usize> {
         match self.spans.borrow().get(key) {
             Some(span) => span.key.clone(),
@@ -270,8 +276,9 @@ fn find_url_credentials(text: &str) -> Vec<Range<usize>> {
     text.match_indices("://").filter_map(find).collect()
 }
 
-/// The positions of the strings of keys such as `secret_key`. Nothing reads such a key if it's
-/// misspelled or misplaced, or if this build lacks its broker.
+/// The positions of the quoted values of keys such as `secret_key`. This searches the raw text,
+/// because no parser reads and redacts such a key if it's misspelled or misplaced, or if this build
+/// lacks its broker.
 fn find_named_secrets(text: &str) -> Vec<Range<usize>> {
     let find = |(at, _): (usize, &str)| {
         let (before, after) = (text.get(..at)?.trim_end(), text.get(at + 1..)?.trim_start());

@@ -12,7 +12,8 @@ use super::report::{Problem, Report, join, position};
 /// Replaces a duplicate key, so that the rest of the file can be parsed.
 const PLACEHOLDER: &str = "placeholder-for-duplicate-key";
 
-/// Reports only one error, because the parser stops at the first.
+/// Parses the text, or reports a syntax error and returns `None`. There is only ever one error,
+/// because the parser stops at the first.
 pub(crate) fn parse<'a>(text: &'a str, report: &Report<'_>) -> Option<Value<'a>> {
     toml_span::parse(text).inspect_err(|error| report_error(error, text, report)).ok()
 }
@@ -22,7 +23,8 @@ fn report_error(error: &Error, text: &str, report: &Report<'_>) {
     let (key, problem) = match &error.kind {
         ErrorKind::DuplicateKey { key, first } => {
             let mut first: Range<usize> = (*first).into();
-            // The parser reads a table's keys before its subtables, even if those come first.
+            // The parser reads a table's keys before its subtables, even if a subtable comes first
+            // in the file. So its `first` may be the later of the two positions.
             if first.start > span.start {
                 std::mem::swap(&mut first, &mut span);
             }
@@ -52,7 +54,7 @@ fn find_key_path(text: &str, span: &Range<usize>) -> Option<String> {
     Some(join(&parent, text.get(span.clone())?.trim_matches(['"', '\''])))
 }
 
-/// The path of the table whose key starts at this position.
+/// The path of the table that contains the key at byte `start`.
 fn find_in_table(table: &Table<'_>, start: usize, path: &str) -> Option<String> {
     table.iter().find_map(|(key, value)| {
         if key.span.start == start {
