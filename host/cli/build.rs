@@ -1,7 +1,8 @@
-//! Links debug builds for a fixed address, because the tests start the program thousands of times.
+//! Links debug builds so that they load at a fixed address, which makes them start faster. The
+//! tests start the program thousands of times.
 //!
-//! Otherwise the loader has to correct about 300,000 addresses at each start of a command or a
-//! worker. Release builds keep their random address, which makes attacks harder.
+//! With a random address, the loader has to relocate about 300,000 addresses at each start of a
+//! command or a worker. Release builds keep their random address, which makes attacks harder.
 
 use std::env;
 

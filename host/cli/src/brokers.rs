@@ -25,7 +25,8 @@ pub(crate) fn all() -> Brokers {
     brokers
 }
 
-/// Assumes the handlers' AWS roles. It comes with the SDK for SQS.
+/// The client that assumes the handlers' AWS roles. `None` without the feature `sqs`, which brings
+/// in the AWS SDK.
 pub(crate) fn sts() -> Option<Arc<dyn Sts>> {
     #[cfg(feature = "sqs")]
     return Some(Arc::new(pumphouse_sqs::StsClient::default()));
@@ -33,7 +34,8 @@ pub(crate) fn sts() -> Option<Arc<dyn Sts>> {
     None
 }
 
-/// Impersonates the handlers' Google service accounts. It comes with the client for Pub/Sub.
+/// The client that impersonates the handlers' Google service accounts. `None` without the feature
+/// `pubsub`, whose crate contains it.
 pub(crate) fn google_iam() -> Option<Arc<dyn GoogleIam>> {
     #[cfg(feature = "pubsub")]
     return Some(Arc::new(pumphouse_pubsub::IamClient::default()));

@@ -14,7 +14,7 @@ use pumphouse_telemetry::{MAX_LINE_BYTES, escape_invisible};
 pub(crate) enum Exit {
     /// Success. For `run`, all calls finished before the shutdown timeout.
     Done,
-    /// Any other error, or a drain that took too long.
+    /// Any other error. For `run`, also a shutdown that had to abort calls.
     Failed,
     /// An invalid command line.
     Usage,
@@ -92,7 +92,7 @@ pub(crate) fn report(error: &anyhow::Error) -> Exit {
         ("error: ", Exit::Failed)
     };
 
-    // For `run`, standard error is the log.
+    // For `run`, standard error is the log, so keep each line within the log's length limit.
     for line in format!("{prefix}{error:#}").lines() {
         note(shorten(&escape_invisible(line), MAX_LINE_BYTES - 1));
     }

@@ -13,10 +13,11 @@ use crate::exit::InvalidConfig;
 /// The interface that handlers implement.
 pub(crate) const WIT: &str = "pumphouse:handler@1.0.0";
 
-/// Audit records appear at every log level (D-9).
+/// The log directive that keeps audit records at every log level (D-9).
 const AUDIT: &str = "pumphouse::audit=info";
 
-/// The exporter of traces reports its problems itself, at a limited rate.
+/// The log directive that silences OpenTelemetry's library. Our exporter of traces reports its
+/// problems itself, at a limited rate.
 const OPENTELEMETRY: &str = "opentelemetry_sdk=off";
 
 pub(crate) fn is_terminal() -> bool {
@@ -26,7 +27,8 @@ pub(crate) fn is_terminal() -> bool {
 /// Loads the configuration and its warnings.
 pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
     pumphouse_config::load(path, &crate::brokers::all()).map_err(|findings| {
-        // Lines of the file may contain secrets, so they must not reach a log.
+        // Quote the file's lines only on a terminal. They may contain secrets, so they must not
+        // reach a log.
         let is_terminal = std::io::stderr().is_terminal();
         InvalidConfig(if is_terminal { findings.render(true) } else { findings.to_string() })
     })
@@ -53,7 +55,8 @@ fn filter(level: &str) -> String {
     }
 }
 
-/// Starts this program again, to compile a component or to run a tenant's handlers.
+/// The command with which the host starts a worker: this same program, in a child process that
+/// compiles a component or runs a tenant's handlers.
 pub(crate) fn worker_program() -> WorkerProgram {
     WorkerProgram::this_program("worker")
 }

@@ -14,8 +14,8 @@ pub(crate) const CHECK_URL: Option<CheckDatabaseUrl> = Some(pumphouse_postgres::
 #[cfg(not(feature = "postgres"))]
 pub(crate) const CHECK_URL: Option<CheckDatabaseUrl> = None;
 
-/// Connects to the database at `host.store`. If it is away, the store's requests fail until it
-/// returns.
+/// Connects to the database at `host.store`. Succeeds even if the database is unreachable. The
+/// store's requests then fail until it is reachable again.
 #[cfg(feature = "postgres")]
 pub(crate) async fn open(url: &Secret) -> Result<Store> {
     use anyhow::Context;
@@ -59,7 +59,8 @@ pub(crate) async fn is_login_denied(_url: &Secret) -> bool {
     false
 }
 
-/// Opens the databases of handlers. It keeps them away from the store.
+/// The object that opens the handlers' databases. It gets the store's URL so that it can refuse a
+/// database on the store's server. `None` without the feature `postgres`.
 #[cfg(feature = "postgres")]
 pub(crate) fn databases(store_url: Option<&Secret>) -> Option<Arc<dyn Databases>> {
     Some(pumphouse_sql::databases(store_url.map(pumphouse_runtime::url_reader)))

@@ -10,8 +10,9 @@ use pumphouse_runtime::{Host, Readiness};
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Does nothing outside a service with `Type=notify`. Workers can't send such reports, because they
-/// inherit no variables and no sockets.
+/// Reports each change of the host's readiness, until it is ready. Does nothing outside a service
+/// with `Type=notify`. The workers that run handlers can't forge such reports, because they inherit
+/// no variables and no sockets.
 pub(crate) async fn notify_until_ready(host: &Host) {
     let Some(address) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let mut reported = None;

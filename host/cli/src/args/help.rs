@@ -16,7 +16,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 4] = [
     ("Operate", &["run", "check", "publish", "pause", "resume", "tenants", "tokens"]),
 ];
 
-/// Hidden commands that `--help` only names.
+/// Rarely needed commands. `--help` lists their names, but doesn't describe them.
 pub(super) const RARE: [&str; 4] = ["invoke", "peek", "wrap", "completions"];
 
 const FOOTER: &str = "\
@@ -50,7 +50,8 @@ pub(super) fn command() -> Command {
     command.version(VERSION.as_str()).help_template(lines.join("\n"))
 }
 
-/// Other programs take a file or a folder without a flag, so people try that.
+/// If an unexpected argument is a folder or a `.toml` file, adds a tip about the flag that it
+/// needs. People forget the flag, because other programs take such paths without one.
 pub(super) fn suggest_flag(mut error: Error) -> Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidArg) else { return error };
     let tip = match Path::new(word) {

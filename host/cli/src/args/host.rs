@@ -44,7 +44,8 @@ impl HostOptions {
         Self { config: ConfigFile { config: Some(path.to_owned()) }, url: None, folder: None }
     }
 
-    /// A command to suggest. It repeats these options, so that it can't reach another host.
+    /// Formats a command to suggest to the user. The command repeats these options, so that it
+    /// reaches the same host.
     pub(crate) fn command_line(&self, command: &str) -> String {
         let folder = option("-C", self.folder.as_deref().map(Path::display));
         let config = option("--config", self.config.config.as_deref().map(Path::display));
@@ -81,7 +82,8 @@ pub(crate) fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-/// Returns `SCHEME://HOST:PORT`. Without a scheme, it needs a port and means HTTP.
+/// Normalizes an address to `SCHEME://HOST:PORT`. An address without a scheme must have a port, and
+/// gets `http`.
 pub(crate) fn parse_url(text: &str) -> Result<String, &'static str> {
     const EXPECTED: &str =
         "expected an address such as https://pumphouse.example.com:9180 or localhost:9180";

@@ -85,7 +85,8 @@ pub(crate) struct DatabaseOption {
 }
 
 impl DatabaseOption {
-    /// The URL is checked later, because clap's errors would print its password.
+    /// A function that reads the database's URL. `None` without `--database`. Clap doesn't check
+    /// the URL, because its error would print the password. The command checks it when it connects.
     pub(crate) fn url_reader(&self) -> Option<ReadUrl> {
         let text = self.database.clone()?;
         Some(match parse_secret(&text) {

@@ -1,4 +1,5 @@
-//! Parses the commands that the repository's files run, show or suggest.
+//! Finds every command line for this program in the repository's files, such as guides, Dockerfiles
+//! and error messages, and checks that the real parser accepts it.
 
 use std::fs;
 use std::path::Path;
@@ -12,10 +13,12 @@ use super::help::command;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-/// Git's data, the minified web UI, and the files that test the parser with odd commands.
+/// The paths that aren't searched: Git's data, the minified web UI, and the files that test the
+/// parser with odd commands.
 const SKIPPED: [&str; 4] = [".git", "public/app.js", "args/tests.rs", "args/repository_tests.rs"];
 
-/// Two log messages, the name of an SQL session, and a form that ADR 63 rejects.
+/// Texts that follow the program's name, but aren't commands: two log messages, the name of an SQL
+/// session, and a syntax that ADR 63 mentions in order to reject it.
 const NOT_COMMANDS: [&str; 4] = ["started", "stopped", "handler", "run FILE"];
 
 /// Valid values for the placeholders that the parser would refuse.
@@ -38,6 +41,8 @@ fn every_command_in_the_repository_is_valid() {
     }
     assert!(errors.is_empty(), "these commands are invalid:\n{}", errors.join("\n"));
 
+    // The search must find a command in each of these places. Otherwise, a broken pattern would let
+    // the test pass.
     let sources = "Dockerfile docker-compose.yaml .github/workflows/ README.md docs/ examples/ \
                    cli/template/ args/help.rs ui/views/ worker/src/ .py: .js: .go:";
     for source in sources.split(' ') {
@@ -85,7 +90,8 @@ fn the_release_workflow_accepts_only_the_tag_of_this_version() {
 
 struct Found {
     arguments: String,
-    /// A sentence may name a command without its required arguments.
+    /// Whether the command is quoted in prose or in a string. There, it may lack its required
+    /// arguments.
     is_in_sentence: bool,
 }
 
@@ -189,7 +195,8 @@ fn find_in_javascript(line: &str) -> Option<Found> {
     Some(Found::complete(words.join(" ")))
 }
 
-/// Finds the lists of arguments for our image. A blank line must separate it from other images.
+/// Finds the arguments that Dockerfiles, Compose files and Kubernetes manifests pass to our image.
+/// Skips the arguments of another image if no blank line separates them from its `image` key.
 fn find_in_containers(text: &str) -> Vec<(usize, Found)> {
     let keys = "image|RUN|ENTRYPOINT|CMD|entrypoint|command|args|test";
     let setting = regex(&format!(r"(?m)^[^#\n]*?\b({keys}):?(\s+\[[^\]]*\]|(?:\n +- .*)+| .+)"));

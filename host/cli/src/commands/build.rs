@@ -18,7 +18,8 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
         note(warning);
     }
 
-    // With --output, the function may be one of several in this folder.
+    // Save `--entry` as the project's entry point, but not with `--output`: the user may then be
+    // building one of several functions in this folder.
     if let Build { entry: Some(entry), output: None } = arguments {
         save_entry(CONFIG_FILE.as_ref(), entry).with_context(|| {
             format!("can't save the entry point; set `build.entry` in {CONFIG_FILE} yourself")
@@ -28,7 +29,8 @@ pub(crate) fn build(arguments: &Build) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Fails if the file of `--config` names another function than the one that the project builds.
+/// Fails if the file of `--config` has a `build.entry` that differs from the project's own. A build
+/// uses only the project's, so the user would deploy the wrong function.
 pub(super) fn refuse_other_entry(config: &Path) -> Result<()> {
     let Some(entry) = read_entry(config)? else { return Ok(()) };
     ensure!(
@@ -40,7 +42,7 @@ pub(super) fn refuse_other_entry(config: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the path of the component.
+/// Builds the project in the current folder, and returns the path of the component.
 pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     let entry = match &arguments.entry {
         Some(entry) => Some(entry.clone()),
@@ -59,7 +61,8 @@ pub(super) fn build_component(arguments: &Build) -> Result<PathBuf> {
     Ok(output.path)
 }
 
-/// A host would refuse the component, but can't know what makes it so large.
+/// A warning if the component exceeds a host's default limit for its size or its memory. A host
+/// would refuse such a component, but only the build knows which packages make it so large.
 fn size_warning(output: &Output) -> Option<String> {
     const MAX_PACKAGES: usize = 5;
     let max_size = SandboxSettings::default().max_component_bytes;
@@ -89,7 +92,8 @@ fn size_warning(output: &Output) -> Option<String> {
     })
 }
 
-/// A function that misses a variable may use a default, and acknowledge without doing its work.
+/// A warning if the project has a `.env` file, which the component won't include. A handler that
+/// misses a variable may silently use a default, and acknowledge messages without doing its work.
 fn env_file_warning(project: &Path) -> Option<&'static str> {
     project.join(".env").is_file().then_some(
         "warning: the component doesn't include .env; give the handler its values as settings and \
@@ -120,7 +124,7 @@ mod tests {
         let project = tempfile::tempdir().unwrap();
         let path = project.path().join(".env");
 
-        // Some projects keep their Python environment there.
+        // Some projects have a folder `.env` with their Python virtual environment.
         std::fs::create_dir(&path).unwrap();
         assert_eq!(env_file_warning(project.path()), None);
         std::fs::remove_dir(&path).unwrap();

@@ -43,7 +43,8 @@ pub(crate) fn peek(arguments: &Peek) -> Result<Exit> {
 
 fn show(message: &JsonMessage) {
     let state = message.state.as_deref().unwrap_or_default();
-    // A dead letter's `deliveryCount` header is about its original queue.
+    // Say "from this queue", because a dead letter also has a `deliveryCount` header, which counts
+    // the deliveries from its original queue.
     let deliveries = match message.delivery_count {
         0 => String::new(),
         times => format!(", delivered {} from this queue", count(times.into(), "time")),

@@ -90,7 +90,8 @@ fn with_options(mut message: Message, arguments: &Publish) -> Result<Message> {
     })
 }
 
-/// Yields lines one at a time, so that long input isn't kept in memory.
+/// The messages to publish. With `--lines`, reads one line at a time, so that long input isn't kept
+/// in memory.
 fn input(arguments: &Publish) -> Result<Box<dyn Iterator<Item = Result<Message>>>> {
     let with_body = |body: Vec<u8>| Message { body: Bytes::from(body), ..Message::default() };
     if arguments.lines {
@@ -142,7 +143,7 @@ enum Publisher {
 impl Publisher {
     fn new(subscription: &str, options: &HostOptions) -> Result<Self> {
         let through_host = || {
-            // The name becomes part of a path.
+            // Check the name here, because it becomes a part of the URL's path.
             let is_name = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
             if !subscription.chars().all(is_name) {
                 bail!("no subscription {subscription:?}; `pumphouse status` lists them");
@@ -153,7 +154,8 @@ impl Publisher {
             }
             Ok(Self::Subscription { client, name: subscription.to_owned() })
         };
-        // A token may be a tenant's, which must not go around the host's checks.
+        // A token may be a tenant's, and a tenant must not bypass the host's checks by publishing
+        // directly to the broker.
         if target::has_url(options) || target::has_token() {
             return through_host();
         }
@@ -191,7 +193,8 @@ impl Publisher {
 }
 
 impl Drop for Publisher {
-    /// Closes the clients even after an error, because some have threads.
+    /// Closes the brokers' clients even after an error, because some run threads that must be
+    /// stopped.
     fn drop(&mut self) {
         if let Self::Broker { runtime, connections, .. } = self {
             runtime.block_on(connections.close());

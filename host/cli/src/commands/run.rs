@@ -15,7 +15,8 @@ use crate::traces::Traces;
 use crate::{brokers, host, store, systemd};
 
 pub(crate) fn run(arguments: &Run) -> Result<Exit> {
-    // Handlers run on a separate runtime, so they can't delay the tasks on this one.
+    // This runtime is for the host's I/O. Handlers run on another one, so they can't delay its
+    // tasks.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .thread_name("pumphouse-io")
         .enable_all()
@@ -110,7 +111,8 @@ async fn reload_on_change(
     }
 }
 
-/// SIGTERM and SIGINT. Process 1 must handle them, because they have no default effect on it.
+/// Listens for SIGTERM and SIGINT. In a container, the host may be process 1, which ignores these
+/// signals unless it handles them.
 pub(super) struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
@@ -136,8 +138,9 @@ fn listen(kind: SignalKind) -> Result<Signal> {
     signal(kind).context("can't listen for signals")
 }
 
-/// Tokio ends such a thread after ten idle seconds. It then panics if the system refuses a new one,
-/// instead of letting the work wait.
+/// Keeps one thread of Tokio's blocking pool alive. Tokio ends such a thread after ten idle
+/// seconds. If it has none left and the system refuses a new one, `spawn_blocking` panics. As long
+/// as one thread exists, the work waits for it instead.
 async fn keep_a_blocking_thread() {
     loop {
         let _ = tokio::task::spawn_blocking(|| ()).await;

@@ -61,7 +61,8 @@ pub(crate) fn status(arguments: &args::Status) -> Result<Exit> {
 
     let mut json = json!(status);
     if let (Some(_), Some(fields)) = (&arguments.subscription, json.as_object_mut()) {
-        // An empty field would claim that the host has nothing to report.
+        // `only_subscription` has cleared the host's problems. Omit those fields, because empty
+        // ones would claim that the host has none.
         fields.retain(|name, _| !HOST_FIELDS.contains(&name.as_str()));
     }
     print(json);
@@ -97,7 +98,8 @@ struct NotReady {
     problem: Option<String>,
 }
 
-/// Everything that a deployment should wait for. That is more than the host's own readiness.
+/// Lists everything that makes `status --ready` fail. The host's own readiness ignores a broken
+/// subscription, handler or configuration file, but a deployment should wait for those too.
 fn not_ready(readiness: Readiness, status: Status) -> Vec<NotReady> {
     let mut entries = Vec::new();
     let mut add = |name: &str, condition: &str, problem| {
@@ -205,7 +207,8 @@ fn is_undeployed(handler: &Handler, subscriptions: &[Subscription]) -> bool {
     let has_nothing =
         digest.is_empty() && component.is_empty() && compiling.is_none() && problem.is_none();
 
-    // A deployed handler has nothing either until it is loaded, which may wait for its database.
+    // A deployed handler looks the same until it is loaded, and loading may wait for its database.
+    // So decide only after its subscriptions have started.
     let uses_it = |it: &&Subscription| it.bindings.iter().any(|binding| binding.handler == *name);
     has_nothing && !subscriptions.iter().filter(uses_it).any(is_not_started)
 }
@@ -239,7 +242,8 @@ fn subscriptions(entries: &[Subscription], with_problems: bool) -> String {
     if !notes.is_empty() {
         table = format!("{table}\n\n{}", notes.join("\n"));
     }
-    // An unhealthy subscription has a more likely reason, which the status shows.
+    // Some brokers never report their backlog. Explain that only for a healthy subscription: with
+    // an unhealthy one, its problem is the more likely cause.
     let is_unknown = entries.iter().any(|entry| entry.waiting.is_none() && entry.healthy);
     if is_unknown { format!("{table}\n{WAITING_UNKNOWN}") } else { table }
 }
@@ -404,7 +408,7 @@ fn show_table<T>(columns: &[Column], entries: &[T], row: impl Fn(&T) -> Option<V
     }
 }
 
-/// Only a low rate needs its fraction.
+/// Formats messages per second. Rounds a rate of 10 or more to a whole number.
 fn format_rate(rate: f64) -> String {
     format!("{}/s", if rate < 10.0 { rate } else { rate.round() })
 }

@@ -12,7 +12,8 @@ use crate::output::table::Column::{Left, Right};
 use crate::output::table::table;
 use crate::remote::client::{Client, encode};
 
-/// If a new minute begins between two batches, the command starts again, up to this many attempts.
+/// The subscriptions are read in several requests. If a new minute begins between two of them, the
+/// command reads everything again, up to this many attempts.
 const MAX_ATTEMPTS: usize = 3;
 
 /// The lowest bar means that the minute had no outcomes.
@@ -70,7 +71,7 @@ fn describe_subscriptions(hour: &TimelineChart) -> String {
     table(&columns, &rows.collect::<Vec<_>>())
 }
 
-/// The deployments in the sparklines. `None` if there are none.
+/// A table of the deployments that the sparklines mark. `None` if there are none.
 fn describe_deployments(hour: &TimelineChart) -> Option<String> {
     let shown = hour.subscriptions.values().flat_map(|series| &series.deployments);
     let handlers: BTreeSet<_> = shown.map(|mark| &mark.handler).collect();

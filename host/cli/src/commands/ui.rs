@@ -42,7 +42,8 @@ pub(super) struct Link {
 impl Link {
     pub(super) fn create(client: &Client) -> Result<Self> {
         let NewSignInCode { code, expires_in_seconds } = client.post_empty("/v1/sign-in-codes")?;
-        // The link goes to a terminal, which acts on control characters.
+        // The link is printed to a terminal, so a malicious host must not be able to put control
+        // characters into it.
         ensure!(code.chars().all(|c| c.is_ascii_alphanumeric()), "the host sent an invalid code");
         Ok(Self { url: format!("{}/#code={code}", client.url()), expires_in_seconds })
     }
@@ -58,7 +59,8 @@ impl Link {
             return false;
         }
         let Some(program) = find_browser() else { return false };
-        // Other users can read a program's arguments, and could use the link first.
+        // Give the browser a private file that redirects to the link. Other users can read a
+        // program's arguments, and could use the link first.
         let Ok(file) = write_redirect(&self.url) else { return false };
 
         let mut browser = Command::new(program);
@@ -78,7 +80,8 @@ fn write_redirect(url: &str) -> io::Result<PathBuf> {
     Ok(file.into_temp_path().keep()?)
 }
 
-/// A command can't remove its own file, because it may end before the browser has read it.
+/// Removes the redirect files of earlier runs, if their links have expired. A run can't remove its
+/// own file, because it may end before the browser has read it.
 fn remove_expired_redirects() {
     let Ok(entries) = fs::read_dir(env::temp_dir()) else { return };
     let redirects =
@@ -87,7 +90,7 @@ fn remove_expired_redirects() {
     for redirect in redirects {
         let modified = redirect.metadata().and_then(|metadata| metadata.modified());
         if modified.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > SignInCode::LIFETIME)) {
-            // It may belong to another user.
+            // Removing fails if the file belongs to another user.
             let _ = fs::remove_file(redirect.path());
         }
     }

@@ -64,7 +64,7 @@ struct Values {
     client: Client,
     handler: String,
     kind: ValueKind,
-    /// Follows the path of a change.
+    /// The query that is appended to the URL of a change: `?force=true`, or nothing.
     query: &'static str,
 }
 
@@ -74,7 +74,8 @@ impl Values {
         Ok(Self { client, handler, kind, query: "" })
     }
 
-    /// For a change of a setting. Without `force`, the host first starts an instance with it.
+    /// Prepares for changing a setting. Without `force`, the host first checks that the handler
+    /// starts with the change. That can take minutes, so the client gets a longer timeout.
     fn checked(self, force: bool) -> Self {
         let query = if force { "?force=true" } else { "" };
         Self { client: self.client.with_deployment_timeout(), query, ..self }

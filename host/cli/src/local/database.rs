@@ -19,10 +19,11 @@ use crate::store;
 const IN_FAILED_TRANSACTION: &str = "25P02";
 const NO_CONNECTION: &str = "08003";
 
-/// What to do if a handler uses SQL, and the command has no database.
+/// The hint for a handler that runs SQL although the command has given it no database.
 pub(crate) const DATABASE_HINT: &str = "to give the handler a database here, add `--database URL`";
 
-/// A developer's database usually has only a superuser.
+/// The advice if the URL's role is a superuser, which handlers may not use. A developer's database
+/// usually has no other role.
 const CREATE_ROLE: &str = "
 For a database on your own machine, run these statements, and put `handler:secret@` into the URL:
   CREATE ROLE handler LOGIN PASSWORD 'secret';
@@ -56,8 +57,11 @@ impl LocalDatabase {
     }
 }
 
-/// Connects if there is a URL, so that a wrong URL or role shows before the first call. Fails if the
-/// handler could commit, although the command doesn't.
+/// Opens the handler's database. `None` without a URL. Connects immediately, so that a wrong URL or
+/// role shows before the first call.
+///
+/// `commits` says whether the command keeps the handler's changes. If it doesn't, a handler with
+/// manual transactions is refused, because its own commits can't be rolled back.
 pub(crate) async fn open_database(
     read_url: Option<ReadUrl>,
     handler: Option<&HandlerConfig>,
@@ -94,8 +98,9 @@ fn explain(error: DatabaseUnavailable) -> anyhow::Error {
     anyhow!("can't use the database: {why}{advice}")
 }
 
-/// Refuses all statements, and remembers that there was one. Without a transaction, the sandbox
-/// would advise `grants.database`, which `test` and `dev` never use.
+/// Stands in for the transaction if the command has no database. Refuses all statements, and
+/// remembers that there was one, so that the command can suggest `--database`. Without it, the
+/// sandbox would suggest `grants.database`, which `test` and `dev` never use.
 #[derive(Default)]
 pub(super) struct MissingDatabase {
     was_used: AtomicBool,
@@ -115,8 +120,9 @@ impl Queryable for MissingDatabase {
     }
 }
 
-/// A transaction whose commit fails if a real one would, but changes nothing. It stays open, and is
-/// rolled back when its [`OpenTransaction`] is dropped.
+/// A transaction that only pretends to commit. Its `commit` checks the deferred constraints, so it
+/// fails if a real commit would. The transaction stays open, and is rolled back when its
+/// [`OpenTransaction`] is dropped.
 struct DryRun(Arc<dyn Transaction>);
 
 impl Queryable for DryRun {
@@ -139,7 +145,8 @@ impl Transaction for DryRun {
         Box::pin(async {
             match self.0.query(check).await {
                 Ok(_) => Ok(()),
-                // A failed transaction can't be committed, and the refusal names the original error.
+                // An earlier statement has failed. A real commit is safe then, because it is
+                // refused, and its error names that earlier failure.
                 Err(error) if error.code == IN_FAILED_TRANSACTION => self.0.commit(messages).await,
                 Err(error) => Err(CommitError::Refused(error.to_string())),
             }

@@ -1,4 +1,6 @@
-//! The destinations in `grants.publish`. Only `invoke --commit` connects to them.
+//! The destinations in `grants.publish`, for commands that call a handler locally. A *sink* is the
+//! object that sends to one destination. Only `invoke --commit` connects the sinks to their
+//! brokers.
 
 use std::future::ready;
 use std::path::Path;
@@ -17,7 +19,8 @@ use crate::args::HostOptions;
 use crate::messages::to_request;
 use crate::remote::client::Client;
 
-/// The handler's destinations, without their brokers. They know none of a broker's limits.
+/// Sinks that have the names of the handler's destinations, but can't send. They accept every
+/// message, because they don't know their brokers' limits.
 pub(crate) fn unconnected(handler: &HandlerConfig) -> Arc<NamedSinks> {
     let sink = |name: &String| -> (Arc<str>, Arc<dyn Sink>) {
         (name.as_str().into(), Arc::new(Unconnected(name.clone())))
@@ -69,7 +72,8 @@ impl Sink for Unconnected {
     }
 }
 
-/// Publishes through the running host, because only it can open its store.
+/// A queue of the embedded broker. Publishes through the running host's admin API, because only
+/// that host can open the broker's files.
 struct EmbeddedQueue {
     client: Client,
     name: String,
@@ -80,6 +84,7 @@ impl EmbeddedQueue {
         let client = Client::find(&HostOptions::from_config(config))?;
         let queue = Self { client, name: endpoint.name.clone() };
 
+        // Peek at no messages, only to check that the host answers and has the queue.
         queue.client.get::<MessageList>(&format!("{}?max=0", queue.path()))?;
         Ok(Arc::new(queue))
     }

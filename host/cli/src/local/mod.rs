@@ -1,8 +1,8 @@
 //! Calls a handler on the user's machine, for `invoke`, `test` and `dev`.
 //!
-//! The code that commits and publishes is that of a host's bindings, which add marks and retries.
-//! `sandbox` loads the handler, `database` and `destinations` open what it is granted, and `show`
-//! presents its messages.
+//! Commits and publishes with the same code as a host, but without a host's deduplication and
+//! retries. `sandbox` loads the handler, `database` and `destinations` open what it is granted, and
+//! `show` presents the messages that it publishes.
 
 mod database;
 mod destinations;
@@ -21,10 +21,10 @@ pub(crate) use self::database::{DATABASE_HINT, open_database};
 use self::database::{LocalDatabase, MissingDatabase};
 pub(crate) use self::destinations::{connect, publish, unconnected};
 
-/// What the calls of a local command may change.
+/// The destinations and the database that the calls of a local command may use.
 #[derive(Clone)]
 pub(crate) struct LocalEffects {
-    /// `None` accepts any name.
+    /// The destinations that the handler may publish to. `None` allows any name.
     pub(crate) destinations: Option<Arc<NamedSinks>>,
     pub(crate) database: Option<LocalDatabase>,
     /// Whether an acknowledgement commits the transaction.
@@ -33,13 +33,13 @@ pub(crate) struct LocalEffects {
 
 /// What a call has done with one message.
 pub(crate) struct LocalCall {
-    /// Has a fault instead of an acknowledgement if the transaction can't be committed.
+    /// The call's result. An ack is replaced by a fault if the transaction can't be committed.
     pub(crate) report: CallReport,
     /// The messages that a host would publish.
     pub(crate) published: Vec<AddressedMessage>,
     /// The messages that a host would drop, because the answer isn't `ack`.
     pub(crate) dropped: Vec<AddressedMessage>,
-    /// `None` without a database.
+    /// How the transaction ended. `None` without a database.
     pub(crate) transaction: Option<TransactionStatus>,
     /// The handler tried to run a statement, but has no database.
     pub(crate) needs_database: bool,
@@ -51,7 +51,7 @@ impl LocalCall {
     }
 }
 
-/// What the user is told about the transaction.
+/// How a call's transaction ended, as shown to the user.
 #[derive(Clone, Copy, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum TransactionStatus {
@@ -75,7 +75,8 @@ impl LocalEffects {
         calls.pop().context("the call has no result")
     }
 
-    /// The same for several messages. Returns the call's report, and each message's part of it.
+    /// Like `call`, for several messages in one call. Returns the call's report, and each message's
+    /// part of it.
     pub(crate) async fn call_batch(
         &self,
         version: &dyn Version,
@@ -123,13 +124,17 @@ impl LocalEffects {
         Ok((report, calls))
     }
 
-    /// `None` if no destination is granted, so that the handler gets the same error as on a host.
+    /// Creates the outbox, which collects the messages that the handler publishes for one incoming
+    /// message. `None` if no destination is granted, so that the handler gets the same error as on
+    /// a host.
     fn new_outbox(&self, Invocation { message, effects, .. }: &Invocation) -> Option<CallOutbox> {
         let outbox = match &self.destinations {
             None => CallOutbox::for_any_destination(message.clone()),
             Some(destinations) if destinations.is_empty() => return None,
             Some(destinations) => {
-                // Each committed call counts, so the next stage must not take its messages for repeats.
+                // The idempotency keys of published messages derive from `identity`. With
+                // `--commit`, each call is new work, even for the same message. So it needs new
+                // keys, or the receivers would skip its messages as duplicates.
                 let identity = if self.commits {
                     format!("{:?}", SystemTime::now())
                 } else {
@@ -144,7 +149,8 @@ impl LocalEffects {
         Some(outbox)
     }
 
-    /// A host would repeat a call whose commit is interrupted. Here, that is a fault.
+    /// Says how the transaction ended. If the commit was interrupted, also turns the call's result
+    /// into a fault. A host would repeat such a call instead.
     fn report_end(&self, end: TransactionEnd, report: &mut BatchReport) -> TransactionStatus {
         let interruption = match end {
             TransactionEnd::Committed if self.commits => return TransactionStatus::Committed,

@@ -15,7 +15,8 @@ use pumphouse_sandbox::{
 use crate::exit::note;
 use crate::{brokers, host};
 
-/// The cache keeps tenants apart, so all local commands use this name.
+/// The handler's name in all local commands. The cache of compiled components is separate for each
+/// tenant, so the commands need the same name to share it.
 pub(crate) const HANDLER: &str = "invoke/handler";
 
 /// Loads a component into a new sandbox, with the user's cache of compiled components.
@@ -45,8 +46,8 @@ pub(crate) async fn load_into(
 }
 
 pub(crate) fn sandbox_settings(host: Option<&Host>) -> SandboxSettings {
-    // The compiler's limits protect other tenants. Here there are none, and the user can press
-    // Ctrl-C.
+    // Lift the compiler's limits. On a host, they protect other tenants. Here there are no other
+    // tenants, and the user can press Ctrl-C.
     let day = Duration::from_secs(86_400);
     let worker = CompileWorker {
         max_memory: 1 << 40,

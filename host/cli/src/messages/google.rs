@@ -30,8 +30,8 @@ const MESSAGE_FIELDS: [&str; 9] = [
     "_comment",
 ];
 
-/// Converts a CloudEvent, the older event, the body of a push request, or the message in one of
-/// them. Returns `None` for any other document.
+/// Converts a CloudEvent, the older event of background functions, the body of a push request, or
+/// the bare message from one of them. Returns `None` for any other document.
 pub(super) fn parse_event(json: &Value) -> Result<Option<JsonMessage>> {
     // The older event may have its id, time and type in `context`.
     let context = json.get("context").unwrap_or(json);
@@ -70,7 +70,8 @@ pub(super) fn parse_event(json: &Value) -> Result<Option<JsonMessage>> {
     }))
 }
 
-/// Pub/Sub requires data or attributes.
+/// Whether the JSON looks like a Pub/Sub message: it has data or attributes, as Pub/Sub requires,
+/// and no unknown fields.
 fn is_message(json: &Value) -> bool {
     let has_content = json.get("data").is_some_and(Value::is_string)
         || json.get("attributes").is_some_and(Value::is_object);

@@ -122,8 +122,8 @@ fn parse(mut bytes: &[u8]) -> Result<Vec<SavedMessage>> {
     }
 }
 
-/// Checks the size first, because the host closes the connection during a request that is too
-/// large.
+/// Encodes a message for the admin API. Checks its size first, because the host closes the
+/// connection during a request that is too large, and the user wouldn't learn why.
 pub(crate) fn to_request(message: &Message) -> Result<JsonMessage> {
     let size = message_size(message);
     let max = Limits::DURABLE.message_bytes;
@@ -134,7 +134,8 @@ pub(crate) fn to_request(message: &Message) -> Result<JsonMessage> {
         );
     }
 
-    // As text, a body can be six times as large in JSON.
+    // Always use base64. As a JSON string, a body of control characters would be six times as
+    // large.
     let body_base64 = Some(STANDARD.encode(&message.body));
     Ok(JsonMessage { body: None, body_base64, ..JsonMessage::new(message, "") })
 }

@@ -15,7 +15,8 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// a log file, and between the lines of a build tool.
 pub(crate) struct ProgressLines {
     stop: Sender<()>,
-    /// `None` if it couldn't start. The step then runs silently.
+    /// The thread that prints the lines. `None` if it couldn't start, and the step then runs
+    /// silently.
     thread: Option<JoinHandle<()>>,
 }
 
@@ -26,7 +27,7 @@ impl ProgressLines {
         })
     }
 
-    /// Takes the place of a spinner if there is no terminal.
+    /// Starts the lines only if `spinner` is hidden, as it is without a terminal.
     pub(crate) fn start_if_hidden(spinner: &ProgressBar, activity: &'static str) -> Option<Self> {
         spinner.is_hidden().then(|| Self::start(activity))
     }

@@ -41,7 +41,7 @@ pub(crate) fn first_messages<T>(messages: &[T], line: impl Fn(&T) -> String) -> 
     first_messages_of(messages.len(), messages, line)
 }
 
-/// Like [`first_messages`], if `messages` has only the first ones of `total`.
+/// Like [`first_messages`], for a list that is already cut short. `total` is its original length.
 pub(crate) fn first_messages_of<T>(
     total: usize,
     messages: &[T],

@@ -18,12 +18,13 @@ use ureq::{Agent, AsSendBody, Body, Proxy, SendBody};
 use crate::args::HostOptions;
 use crate::remote::target::{TOKEN_VARIABLE, Target, URL_VARIABLE};
 
-/// Maximum duration of a request. Publishing waits for the disk.
+/// Maximum duration of a request. It is generous, because publishing waits until the message is on
+/// the host's disk.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// A peek returns up to 8 MiB of bodies, and JSON needs up to six bytes for each byte.
 const MAX_RESPONSE_BYTES: u64 = 128 << 20;
-/// A larger body waits for `100 Continue`. If the host refused it unread, sending would fail and
-/// hide the host's answer.
+/// A larger request body is sent only after the host has answered `100 Continue`. Otherwise, if the
+/// host refused the request without reading the body, sending would fail and hide the host's error.
 const MAX_UNANNOUNCED_BYTES: usize = 8 << 10;
 const UNREADABLE: &str = "can't read the host's response";
 const NO_RESULT: &str =
@@ -50,7 +51,8 @@ impl Client {
             .timeout_await_100(Some(TIMEOUT))
             // Read the response of a failed request, because it contains the error.
             .http_status_as_error(false)
-            // A proxy could read the token of a plain request.
+            // Use a proxy only with HTTPS, because it could read the token of an unencrypted
+            // request.
             .proxy(if is_encrypted { Proxy::try_from_env() } else { None })
             .tls_config(if is_encrypted { tls_config() } else { TlsConfig::default() })
             .max_redirects(0)
@@ -69,7 +71,8 @@ impl Client {
         &self.base
     }
 
-    /// Whether the address is that of a configuration file.
+    /// Whether the address comes from a configuration file, and not from `--url` or the
+    /// environment.
     pub(crate) fn is_configured(&self) -> bool {
         self.is_configured
     }
@@ -83,7 +86,7 @@ impl Client {
         self.get("/status?local=true")
     }
 
-    /// The body of `/readyz`, whose status is an error if the host isn't ready.
+    /// The body of `/readyz`. Ignores the HTTP status, which is 503 if the host isn't ready.
     pub(crate) fn readiness(&self) -> Result<ReadinessStatus> {
         self.request(Method::GET, "/readyz", ())?.body_mut().read_json().context(UNREADABLE)
     }
@@ -97,7 +100,7 @@ impl Client {
         parse(&read(self.request(Method::POST, path, "")?)?)
     }
 
-    /// Sends a request that gets no body.
+    /// Sends a request whose response has no body.
     pub(crate) fn put(&self, path: &str, body: &impl Serialize) -> Result<()> {
         read(self.request_with_json(Method::PUT, path, body)?).map(drop)
     }
@@ -123,12 +126,12 @@ impl Client {
         parse(&read(response.context(NO_RESULT)?)?)
     }
 
-    /// Sends a request that has no body and gets none.
+    /// Sends a request without a body, and ignores the response's body.
     pub(crate) fn send(&self, method: Method, path: &str) -> Result<()> {
         read(self.request(method, path, "")?).map(drop)
     }
 
-    /// Sends a request that has no body and may get one.
+    /// Sends a request without a body. `None` if the response has no body either.
     pub(crate) fn send_for_optional<T: DeserializeOwned>(
         &self,
         method: Method,
@@ -171,7 +174,7 @@ impl Client {
             request = request.header("authorization", format!("Bearer {token}"));
         }
 
-        // For the audit log.
+        // The host's audit log records this name.
         if let Ok(user) = std::env::var("SUDO_USER").or_else(|_| std::env::var("USER")) {
             request = request.header("from", encode(&user));
         }

@@ -20,7 +20,8 @@ pub(crate) fn connect(options: &HandlerOptions) -> Result<(Client, String)> {
     Ok((client, handler))
 }
 
-/// Without a name, the current folder's counts. `pumphouse build` gives it to the component too.
+/// Finds a handler on the host, and returns its full name. Without `given`, looks for the current
+/// folder's name, which `pumphouse build` also uses for the component's file.
 pub(crate) fn find_handler(client: &Client, given: Option<&str>) -> Result<String> {
     let wanted = match given {
         Some(name) => name.to_owned(),
@@ -45,7 +46,8 @@ pub(crate) fn find_configured<'a>(config: &'a Config, wanted: &str) -> Result<&'
     config.handlers.get(&name).context("unknown handler")
 }
 
-/// Returns nothing if the project configures no handler, as with a Lambda function.
+/// Reads the project's `pumphouse.toml`. `None` if the file is missing or has no handler, as is
+/// usual for a Lambda function. That is an error if `--handler` names one.
 pub(crate) fn read_project_config(handler: Option<&str>) -> Result<Option<Config>> {
     let path = Path::new(CONFIG_FILE);
     let loaded = if path.exists() { Some(host::load(path)?) } else { None };
@@ -57,7 +59,8 @@ pub(crate) fn read_project_config(handler: Option<&str>) -> Result<Option<Config
     Ok(config)
 }
 
-/// Adds the tenant to a name that has none.
+/// Finds the one full name in `all` that matches `NAME` or `TENANT/NAME`. `owner` says in errors
+/// where the list comes from.
 fn complete(wanted: &str, all: &[String], owner: &str) -> Result<String> {
     let is_wanted = |name: &&String| *name == wanted || name.ends_with(&format!("/{wanted}"));
     let matches: Vec<_> = all.iter().filter(is_wanted).cloned().collect();

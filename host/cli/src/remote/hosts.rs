@@ -1,4 +1,4 @@
-//! What the commands say if several hosts share a store.
+//! Notes and tables that the commands print if several hosts share a store.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ pub(crate) fn describe_unconfirmed(hosts: &BTreeSet<String>) -> String {
     )
 }
 
-/// A table of the hosts in a status, and one of their problems if they have any.
+/// A table of the hosts in a status, followed by a table of their problems if there are any.
 pub(crate) fn describe(hosts: &[Host]) -> String {
     let columns = [Left("HOST"), Left("VERSION"), Left("CONFIGURATION"), Left("NOTE")];
     let described = table(&columns, &hosts.iter().map(row).collect::<Vec<_>>());

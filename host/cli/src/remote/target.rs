@@ -21,7 +21,8 @@ pub(crate) struct Target {
     /// `SCHEME://HOST:PORT`.
     pub(crate) url: String,
     pub(crate) token: Option<String>,
-    /// Whether the address is that of a configuration file.
+    /// Whether the address comes from a configuration file, and not from `--url` or the
+    /// environment.
     pub(crate) is_configured: bool,
 }
 
@@ -36,11 +37,13 @@ pub(crate) fn has_token() -> bool {
 }
 
 impl Target {
-    /// The command line comes first, then the environment, then `pumphouse.toml`.
+    /// Finds the host. The command line takes precedence over the environment, and the environment
+    /// over `pumphouse.toml`.
     pub(crate) fn find(options: &HostOptions) -> Result<Self> {
         let configured = || Self::from_config(&load_config(options.config.path())?);
         let mut target = match (&options.url, variable(URL_VARIABLE)) {
-            // The token in the environment belongs to the host in the environment.
+            // `PUMPHOUSE_TOKEN` is meant for the host in `PUMPHOUSE_URL`. These two cases may name
+            // another host, so they return without that token.
             (Some(url), Some(other)) if parse_url(&other).as_ref() != Ok(url) => {
                 return Self::at_url(url, options);
             }
@@ -49,7 +52,8 @@ impl Target {
             (Some(url), _) => Self::at_url(url, options)?,
             (None, Some(text)) => {
                 let url = parse_url(&text).map_err(|error| anyhow!("{URL_VARIABLE}: {error}"))?;
-                // A tenant that forgets its token must not act as the operator of a local host.
+                // Don't look for the operator's token on this machine. A tenant who forgets to set
+                // a token must not act as the operator by accident.
                 Self { url, token: None, is_configured: false }
             }
             (None, None) => configured()?,
@@ -68,7 +72,8 @@ impl Target {
             "can't reach the host, because the configuration has admin.listen = \"off\"",
         )?;
         let address = local_address(listen);
-        // A stranger may have written the file. It must not choose who gets a token or a secret.
+        // The file may come from a stranger, for example with a cloned project. It must not be able
+        // to send the user's tokens or secrets to another machine.
         ensure!(
             is_this_machine(address),
             "`admin.listen` is {address}, which isn't this machine; to reach another one, set \
@@ -79,7 +84,9 @@ impl Target {
         Ok(Self { is_configured: true, ..Self::choose(&address.to_string(), &[address], token) })
     }
 
-    /// Works without a valid configuration, so that a host with a rejected file can be reached.
+    /// The target for `--url`. For plain HTTP, also looks for the operator's token of a host on
+    /// this machine. Needs no valid configuration, so that the user can reach a running host whose
+    /// file has errors.
     fn at_url(url: &str, options: &HostOptions) -> Result<Self> {
         let Some(address) = url.strip_prefix("http://") else {
             return Ok(Self { url: url.to_owned(), token: None, is_configured: false });
@@ -89,6 +96,8 @@ impl Target {
             address.to_socket_addrs().with_context(|| format!("can't find {address}"))?;
         let resolved: Vec<_> = resolved.map(local_address).collect();
 
+        // A running host leaves a symlink to its state directory, at a path that depends on its
+        // port. The token is in that directory.
         let link = resolved.first().and_then(|address| link_path(address.port()));
         let linked = link.and_then(|state| FoundToken::from_state_directory(&state));
         let loaded = host::load(options.config.path()).ok();
@@ -96,8 +105,10 @@ impl Target {
         Ok(Self::choose(address, &resolved, linked.into_iter().chain(configured)))
     }
 
-    /// Takes the first token whose host is on this machine and has one of the `resolved` addresses.
-    /// Requests then go only to that address, because another user may listen on the others.
+    /// Takes the first token whose host is on this machine and listens on one of the `resolved`
+    /// addresses. Requests then go only to that host's address, because another user may listen on
+    /// the other addresses and get the token. Without such a token, requests go to `name` without
+    /// one.
     fn choose(
         name: &str,
         resolved: &[SocketAddr],
@@ -134,7 +145,8 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
         ))
     };
     match host::load(path) {
-        // Otherwise a token would go to any program at the default address.
+        // Such a file is valid, but describes no host. Using it would send a token to whichever
+        // program listens at the default address.
         Ok(_) if has_only_build_settings(path) => {
             Err(no_host(&format!("{} describes no host", path.display())))
         }
@@ -146,7 +158,7 @@ fn load_config(path: &Path) -> Result<Config, InvalidConfig> {
     }
 }
 
-/// `build --entry` creates such a file.
+/// Whether the file has nothing but `[build]`, like the file that `build --entry` creates.
 fn has_only_build_settings(path: &Path) -> bool {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let Ok(toml) = toml_span::parse(&text) else { return false };

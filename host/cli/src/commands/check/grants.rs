@@ -18,20 +18,24 @@ use tokio::time::timeout;
 use crate::{brokers, store};
 
 const TCP_TIMEOUT: Duration = Duration::from_secs(10);
-/// Enough for a URL with several servers, and for asking the store about its own.
+/// The time for checking one database. It allows for a URL with several servers, and for finding
+/// out whether the database is on the server of the host's store.
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Checks = JoinSet<Option<Note>>;
 
-/// Changes nothing, and sends nothing to the TCP servers.
+/// Tries all grants concurrently, and returns their problems. Changes nothing, and sends nothing to
+/// the TCP servers.
 pub(super) async fn check(config: &Config) -> Vec<Note> {
     let mut checks = Checks::new();
     check_service_accounts(config, &mut checks);
 
-    // Without the store's URL, every check would only repeat that it's missing.
+    // Ignore a store whose URL can't be read. That is reported separately, and would otherwise make
+    // the check of every database fail.
     let store_url = config.host.store.as_ref().filter(|url| url.resolve().is_ok());
     let databases = store::databases(store_url);
-    // A pool reserves its role. So all must stay open, to find a role that two handlers share.
+    // An open connection pool reserves its PostgreSQL role for its handler. Keep all pools open
+    // until the end, so that the checks notice if two handlers share a role.
     let _pools = databases.as_deref().map(|it| check_databases(config, it, &mut checks));
     check_tcp_servers(config, databases.as_deref(), &mut checks);
 
@@ -62,7 +66,7 @@ fn check_service_accounts(config: &Config, checks: &mut Checks) {
     }
 }
 
-/// A host connects only for handlers that have a subscription.
+/// The handlers that a subscription uses. A host opens no connections for the others.
 fn subscribed_handlers(config: &Config) -> impl Iterator<Item = &HandlerConfig> {
     let names: BTreeSet<_> = config.subscriptions.iter().flat_map(|it| it.handlers()).collect();
     names.into_iter().filter_map(|name| config.handlers.get(name))
@@ -75,7 +79,7 @@ fn check_databases(
 ) -> Vec<Arc<dyn Database>> {
     let mut pools = Vec::new();
     for handler in subscribed_handlers(config) {
-        // The findings have the URLs that are missing.
+        // Skip a URL that can't be read, because the check of the configuration has reported it.
         let database = handler.grants.database.as_ref().filter(|it| it.url.resolve().is_ok());
         let Some(database) = database else { continue };
 
@@ -93,7 +97,8 @@ fn check_databases(
     pools
 }
 
-/// Doesn't check the marks, because that can create their table.
+/// Returns the problem of a handler's database, if it has one. Doesn't check the table in which
+/// `deduplicate` records handled messages, because that check may create the table.
 async fn check_database(handler: String, url: Secret, pool: Arc<dyn Database>) -> Option<Note> {
     let (kind, problem) = match timeout(DATABASE_TIMEOUT, pool.check(false)).await {
         Ok(Ok(())) => return None,

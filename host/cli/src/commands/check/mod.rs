@@ -41,7 +41,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
     };
     findings.retain(|finding| !rehearsal.disproves(finding));
     if arguments.connect {
-        // A rehearsal runs with the host's secrets, so one that is missing here is missing there.
+        // `--connect` is meant to run with the host's secrets, so a secret that can't be read here
+        // would be missing on the host too.
         findings.promote_to_errors(Code::Unreadable);
     }
     let exit = if findings.errors() == 0 { rehearsal.exit() } else { Exit::Configuration };
@@ -71,7 +72,8 @@ pub(crate) fn check(arguments: &Check) -> Result<Exit> {
         }
     }
 
-    // A server's limit must allow this for each host, so the operator needs the number.
+    // Show each TCP grant with its maximum number of connections. The operator must make sure that
+    // the server accepts that many from each host.
     for (name, handler) in config.iter().flat_map(|config| &config.handlers) {
         handler.grants.tcp.iter().for_each(|rule| print(format!("{name} connects to {rule}")));
     }

@@ -1,5 +1,5 @@
 //! `pumphouse check --connect`: checks the host's state and secrets and the handlers' grants, and
-//! asks the brokers about each subscription.
+//! asks the brokers about each subscription. The code calls this a *rehearsal* of the host's start.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use crate::exit::Exit;
 use crate::output::render::{escape, size};
 use crate::store;
 
-/// Empty without `--connect`.
+/// The results of `--connect`. Empty without that flag.
 #[derive(Default)]
 pub(super) struct Rehearsal {
-    /// About `[host]` and the handlers' grants.
+    /// The problems of `[host]` and of the handlers' grants.
     state: Vec<Note>,
     subscriptions: BTreeMap<String, Inspection>,
 }
@@ -38,7 +38,8 @@ impl Rehearsal {
         Ok(Self { state, subscriptions: names.zip(inspections).collect() })
     }
 
-    /// Tells a mistake from an outage, so that a pipeline knows whether to try again.
+    /// The exit code. It differs between a mistake in the configuration and an unreachable server,
+    /// so that a CI pipeline knows whether to try again.
     pub(super) fn exit(&self) -> Exit {
         if self.errors() > 0 {
             Exit::Configuration
@@ -66,7 +67,8 @@ impl Rehearsal {
         notes.chain(&self.state).filter(|note| note.kind == kind).count()
     }
 
-    /// Whether a finding says that rejected messages are discarded, although the broker moves them.
+    /// Whether a warning about the configuration has turned out to be wrong: it says that rejected
+    /// messages are discarded, but the broker has reported that it moves them to another queue.
     pub(super) fn disproves(&self, finding: &Diagnostic) -> bool {
         if finding.code != Code::Rule(Rule::F5) {
             return false;
@@ -112,7 +114,7 @@ async fn check_state(config: &Config) -> Vec<Note> {
     if let Err(error) = refuse_newer_state(&config.host.state) {
         notes.push(Note { kind: NoteKind::Error, text: error.to_string() });
     }
-    // The findings have the other secrets that are missing.
+    // The check of the configuration has already reported the other secrets that can't be read.
     for (key, secret) in [
         ("host.admin.token", &config.host.admin_token),
         ("host.secrets_key", &config.host.secrets_key),

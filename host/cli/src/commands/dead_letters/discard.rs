@@ -1,5 +1,6 @@
-//! `pumphouse dead-letters discard`. After saving or confirming dead letters, it discards them by
-//! their ids, so that it never removes any others.
+//! `pumphouse dead-letters discard`. If the command first saves the selected dead letters, or asks
+//! the user to confirm them, it then discards exactly their ids. So it never removes a dead letter
+//! that has arrived in between.
 
 use std::collections::{BTreeSet, HashSet};
 use std::fs::{File, TryLockError};
@@ -83,8 +84,11 @@ impl Selected<'_> {
         Ok(exit)
     }
 
-    /// Works in rounds, because an ordered destination shows a message only after the one before it
-    /// is gone, and because the host may not have room for all messages.
+    /// Saves the selected dead letters in a file, and then discards them.
+    ///
+    /// One pass may not reach them all, so this works in rounds. An ordered destination reveals a
+    /// message only after the one before it is gone. And the host *withholds* the messages that it
+    /// has no room to store, so they can't be saved yet.
     fn save_and_discard(&self, path: &Path) -> Result<Exit> {
         let cannot_save = || format!("can't save dead letters in {}", path.display());
         let mut file = open_for_saving(path).with_context(cannot_save)?;
@@ -99,7 +103,8 @@ impl Selected<'_> {
                 self.check_ids(&entries)?;
             }
             entries.retain(|it| !withheld.contains_key(&it.id) && saved.insert(it.id.clone()));
-            // Later rounds ignore new rejections, which may never stop.
+            // Later rounds ignore messages that are rejected from now on. Otherwise, a steady flow
+            // of rejections would keep the loop running forever.
             round.filter.until.get_or_insert_with(|| SystemClock::new().wall());
 
             self.save(&entries, &mut file).with_context(cannot_save)?;
@@ -124,8 +129,9 @@ impl Selected<'_> {
         Ok(exit)
     }
 
-    /// Returns false if a job was interrupted or lost its broker. The failure of a single dead
-    /// letter doesn't stop the others: each of them is saved or confirmed.
+    /// Discards these ids in one or more jobs. Returns false if a job was interrupted or lost its
+    /// broker. If a single dead letter fails, it is safe to go on, because the user has saved or
+    /// confirmed all of them.
     fn discard_ids(
         &self,
         ids: Vec<String>,
@@ -148,7 +154,8 @@ impl Selected<'_> {
         Ok(true)
     }
 
-    /// Returns when the messages are on the disk.
+    /// Appends the messages of these dead letters to the file, and returns when they are on the
+    /// disk.
     fn save(&self, entries: &[Entry], file: &mut File) -> Result<()> {
         for entry in entries {
             let line = serde_json::to_string(&self.letter(&entry.id)?.message)? + "\n";
@@ -158,7 +165,8 @@ impl Selected<'_> {
     }
 }
 
-/// Appends, so that repeating the command keeps the messages that it has already discarded.
+/// Opens and locks the file of `--save`. Opens it for appending, because it may hold the only
+/// copies of messages that an earlier run has discarded.
 fn open_for_saving(path: &Path) -> io::Result<File> {
     let mut file = File::options().read(true).append(true).create(true).mode(0o600).open(path)?;
     if !file.metadata()?.is_file() {
@@ -174,15 +182,16 @@ fn open_for_saving(path: &Path) -> io::Result<File> {
     }
     end_last_line(&mut file)?;
 
-    // The file's name must survive a power failure, too.
+    // Sync the directory too, or a power failure could lose a newly created file.
     if let Some(directory) = path.canonicalize()?.parent() {
         File::open(directory)?.sync_all()?;
     }
     Ok(file)
 }
 
-/// An earlier command may have ended in the middle of a message. It hasn't discarded that one, so
-/// the part can go.
+/// Makes the file end with a complete line. If an earlier run was killed while it wrote a message,
+/// removes the partial line. That is safe, because a message is discarded only after it is saved
+/// completely.
 fn end_last_line(file: &mut File) -> io::Result<()> {
     let (mut reader, mut line, mut start) = (BufReader::new(&*file), Vec::new(), 0);
     while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {

@@ -17,7 +17,8 @@ static IS_LISTENING: AtomicBool = AtomicBool::new(false);
 static HAS_JOB: AtomicBool = AtomicBool::new(false);
 static IS_REQUESTED: AtomicBool = AtomicBool::new(false);
 
-/// While it exists, a signal only sets [`is_requested`]. A second Ctrl-C still ends the program.
+/// While this guard exists, a signal doesn't end the program, and only makes [`is_requested`]
+/// return true. A second Ctrl-C still ends the program.
 pub(super) struct SignalGuard(());
 
 impl SignalGuard {
@@ -76,12 +77,12 @@ fn on_signal(kind: SignalKind) {
         note(MAY_CONTINUE);
     }
 
-    // A shell reports the same code for a program that the signal has ended.
+    // Exit with the code that a shell reports for a program that this signal has killed.
     std::process::exit(128 + kind.as_raw_value());
 }
 
-/// Whether SIGHUP is ignored, as under `nohup`. A signal handler would undo that. Always false
-/// without Linux's `/proc`.
+/// Whether SIGHUP is ignored, as under `nohup`. The command must then install no handler for it, or
+/// closing the terminal would cancel the job. Always false without Linux's `/proc`.
 fn is_hangup_ignored() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

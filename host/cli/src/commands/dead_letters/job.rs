@@ -1,4 +1,4 @@
-//! Runs a job on the host, and shows its progress.
+//! Runs a job (a scan, redrive or discard of dead letters) on the host, and shows its progress.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -19,7 +19,8 @@ use super::show;
 use crate::exit::{self, Exit, note, print, try_print};
 use crate::remote::client::{Client, encode};
 
-/// How often the progress is updated.
+/// The query parameter that makes the host answer within 250 ms, so that the progress is updated
+/// that often.
 const WAIT: &str = "wait_ms=250";
 /// How often the command checks whether it must cancel its job.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(20);
@@ -41,7 +42,7 @@ impl Ending {
         self.status.errors.is_empty() && !self.was_interrupted
     }
 
-    /// Prints the job's errors.
+    /// Prints the job's errors, and returns the command's exit code.
     pub(super) fn report(&self) -> Exit {
         self.status.errors.iter().for_each(|error| note(format!("error: {}", Escaped(error))));
         if self.is_success() { Exit::Done } else { Exit::Failed }

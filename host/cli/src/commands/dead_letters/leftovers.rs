@@ -1,18 +1,21 @@
-//! Remembers the dead letters that `discard` has discarded by their ids, but couldn't remove.
+//! Remembers the *leftovers* of `discard`: dead letters that the host has recorded as discarded,
+//! but couldn't remove from their destination.
 //!
-//! Usually an earlier one with the same key blocks them, and a later round of `--save` removes both.
+//! Usually a leftover is stuck behind an earlier dead letter with the same ordering key. With
+//! `--save`, the command works in rounds, and a later round removes both.
 
 use std::collections::BTreeMap;
 
 use pumphouse_contract::DeadLetterResult;
 use pumphouse_store::dead_letters::DeadLetterReport;
 
-/// The first `not-removed` report of each, by id.
+/// The first `not-removed` report of each leftover, by id.
 #[derive(Default)]
 pub(super) struct Leftovers(BTreeMap<String, DeadLetterReport>);
 
 impl Leftovers {
-    /// Takes a job's report. Returns the one to print, unless the result may still change.
+    /// Takes a job's report about one dead letter, and returns the report to print. `None` if the
+    /// dead letter is a leftover, whose result a later round may still change.
     pub(super) fn add(&mut self, report: DeadLetterReport) -> Option<DeadLetterReport> {
         let is_leftover = self.0.contains_key(&report.id);
         match report.result {
@@ -22,8 +25,8 @@ impl Leftovers {
             }
             _ if !is_leftover => Some(report),
             DeadLetterResult::NotRemoved | DeadLetterResult::Failed => None,
-            // The host forgets a leftover only when it's gone. So after `not-found`, another job
-            // has removed it, such as this round's scan.
+            // The leftover is gone. That is also true after `not-found`: the host forgets a
+            // leftover only when a job has removed it, such as this round's scan.
             _ => {
                 self.0.remove(&report.id);
                 let detail = "in a later try".to_owned();
@@ -44,7 +47,7 @@ impl Leftovers {
         self.0.is_empty()
     }
 
-    /// The reports of those that are still there.
+    /// The reports of the leftovers that no round has removed.
     pub(super) fn into_reports(self) -> impl Iterator<Item = DeadLetterReport> {
         self.0.into_values()
     }

@@ -1,4 +1,9 @@
 //! `pumphouse dead-letters`: shows, redrives and discards the dead letters of a running host.
+//!
+//! Dead letters are kept in *destinations*, which are queues or topics on a broker. The host lists
+//! them from its *index*, which may be incomplete. A *scan* reads the destinations and updates the
+//! index. The host *withholds* a dead letter's message if it has no room for it, or if it can't
+//! trust which subscription or handler the message names.
 
 mod discard;
 mod interrupt;
@@ -66,15 +71,17 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
     };
     let scan = if must_scan { Some(selected.scan()?.report()) } else { None };
 
-    // Asks for the broker's count first, so that a list has at least the dead letters that it
-    // includes.
+    // The summary has the brokers' counts of dead letters. Fetch it before any list, so that a dead
+    // letter that arrives in between can't be counted without being listed.
     let summary = selected.summary()?;
+    // Complete: there is no sign of dead letters that the index lacks.
     let is_complete = match scan {
         Some(exit) => exit == Exit::Done,
         None => {
             selected.is_exact() || !summary.destinations.iter().any(DestinationCount::has_unknown)
         }
     };
+    // Certain: a scan or the brokers' counts also confirm that the index lacks none.
     let is_known = |it: &DestinationCount| !it.is_configured || it.depth == Some(it.indexed);
     let is_certain = is_complete && (must_scan || summary.destinations.iter().all(is_known));
     match &arguments.command {
@@ -91,7 +98,8 @@ pub(crate) fn dead_letters(arguments: &DeadLetters) -> Result<Exit> {
         })?,
     }
     selected.print_hints(&summary, must_scan);
-    // After a filter, the whole group would be more than the user has seen.
+    // Suggest commands for the first group, but not after a filter: `--group` would then select
+    // more dead letters than the summary has shown.
     if let (None, false, Some(group)) = (&arguments.command, arguments.json, summary.groups.first())
         && selected.filter == Filter::default()
     {
@@ -118,19 +126,20 @@ fn check_withheld(withheld: &BTreeMap<String, String>) -> Result<()> {
 struct Selected<'a> {
     client: &'a Client,
     filter: Filter,
-    /// Whether the filter may be empty.
+    /// `--all`, which allows a filter without any condition.
     all: bool,
     as_json: bool,
 }
 
 impl Selected<'_> {
-    /// Whether messages that the host doesn't know can't change the selection.
+    /// Whether the filter selects by id or with `--missing`. It then doesn't matter if a
+    /// destination has other dead letters that the index lacks.
     fn is_exact(&self) -> bool {
         self.filter.ids.is_some() || self.filter.missing
     }
 
-    /// Says what the host can't verify about the queues. If the host doesn't answer, the next
-    /// request reports that.
+    /// Prints the host's warnings about risky or unverified settings of the queues. Ignores a host
+    /// that doesn't answer, because the command's next request reports that.
     fn warn_before_reading(&self) {
         let Ok(mut status) = self.client.local_status() else { return };
         if let Some(name) = &self.filter.subscription {
@@ -139,7 +148,8 @@ impl Selected<'_> {
         describe_warnings(&status.subscriptions).into_iter().for_each(note);
     }
 
-    /// Fails after a signal, because that must also stop what follows the scan.
+    /// Runs a scan. Fails if a signal interrupted it, so that the command doesn't go on with its
+    /// next step.
     fn scan(&self) -> Result<Ending> {
         let request = ScanRequest { filter: self.filter.clone() };
         let scan = job::run(self.client, "scan", &request, drop)?;
@@ -180,7 +190,8 @@ impl Selected<'_> {
 
     fn list(&self, max: usize, is_certain: bool) -> Result<()> {
         let Page { entries, next, mut withheld } = self.entries(max)?;
-        // A list needs no messages, so it skips only what the host has omitted.
+        // A list shows no messages, so it can show a dead letter whose message is withheld. Report
+        // as skipped only the dead letters that the host has left off the page.
         for entry in &entries {
             withheld.remove(&entry.id);
         }
@@ -261,7 +272,7 @@ impl Selected<'_> {
     }
 
     fn print_totals(&self, results: &Results, exit: Exit) {
-        // The job's results stand, even if the host doesn't answer any more.
+        // The hints are optional. Print the job's totals even if the host no longer answers.
         if !self.is_exact()
             && let Ok(summary) = self.summary()
         {

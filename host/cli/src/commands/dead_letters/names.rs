@@ -10,8 +10,9 @@ use crate::commands::status::find_subscription;
 use crate::remote::handler_name::find_handler;
 
 impl Selected<'_> {
-    /// Completes a handler's short name. Fails if neither the configuration nor the index has one of
-    /// the filter's names. A removed subscription or handler may still have dead letters.
+    /// Adds the tenant to the filter's handler, and checks the filter's names. A name is valid if
+    /// the configuration or the host's index of dead letters has it. The index counts too, because
+    /// a removed subscription or handler may still have dead letters.
     pub(super) fn resolve_names(&mut self, may_scan: bool) -> Result<()> {
         let Filter { subscription, handler, group, .. } = self.filter.clone();
 
@@ -49,7 +50,8 @@ impl Selected<'_> {
         Ok(handlers.any(|handler| name == all_handlers(tenant_of(&handler.name))))
     }
 
-    /// Whether a waiting or missing dead letter matches.
+    /// Whether the index has a matching dead letter. That includes the `missing` ones, which their
+    /// destination no longer has.
     fn is_in_index(&self, filter: &Filter) -> Result<bool> {
         for missing in [false, true] {
             let selected = Selected { filter: Filter { missing, ..filter.clone() }, ..*self };

@@ -56,7 +56,7 @@ impl Selected<'_> {
     }
 }
 
-/// Only the user can read the file.
+/// Creates a new file that only the user can read, because the message may hold private data.
 fn create(path: &Path, text: &str) -> Result<()> {
     fs::create_dir_all(CASES_FOLDER).with_context(|| format!("can't create {CASES_FOLDER}"))?;
 
@@ -99,7 +99,8 @@ fn format_case(saved: &SavedMessage) -> String {
     lines.join("\n") + END
 }
 
-/// Always on one line, because Git and editors may change the line endings of a file.
+/// Formats a TOML string. Never uses a multi-line string, because Git and editors may change a
+/// file's line endings, and with them the message.
 fn quote(text: &str) -> String {
     let builder = TomlStringBuilder::new(text);
     if has_invisible(text) {

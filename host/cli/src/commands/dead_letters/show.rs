@@ -42,8 +42,8 @@ pub(super) fn summary(Summary { groups, total, .. }: &Summary) -> String {
     }
 }
 
-/// Says how the host's index differs from a destination. `was_read` means that a job has just
-/// checked that.
+/// Says how the host's index of dead letters differs from the real contents of a destination.
+/// `was_read` means that a job has just read the destination.
 pub(super) fn hints(destination: &DestinationCount, was_read: bool) -> Vec<String> {
     let DestinationCount { name, is_configured, indexed, missing, depth } = destination;
     if !is_configured {
@@ -127,7 +127,8 @@ fn body(bytes: &[u8], format: Option<BodyFormat>) -> String {
     text.lines().map(|line| Escaped(line).to_string()).collect::<Vec<_>>().join("\n")
 }
 
-/// Changes only the white space of valid JSON. A parser would round numbers and drop repeated keys.
+/// Indents valid JSON, and changes only its white space. Parsing and printing it instead would
+/// round numbers and drop repeated keys.
 fn indent_json(json: &str) -> String {
     let mut indented = String::new();
     let mut depth = 0_usize;
@@ -188,7 +189,7 @@ fn handler(name: Option<&str>, destination: &str) -> String {
     name.map_or_else(|| format!("unknown, in {destination}"), |name| Escaped(name).to_string())
 }
 
-/// Shortens the middle, because advice and the location come last.
+/// Shortens a long error by cutting out its middle. Its end often has the location and the advice.
 fn cause(text: &str) -> String {
     let half = MAX_CAUSE_BYTES / 2;
     let (start, end) = text.split_at(text.ceil_char_boundary(text.len().saturating_sub(half)));

@@ -1,5 +1,5 @@
-//! The port and the token of the admin API. All hosts of a session share them, so that the web UI
-//! stays signed in after a build.
+//! The port and the token of the admin API during `dev`. Each build starts a new host. All of them
+//! use the same port and token, so that the web UI stays signed in.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -14,16 +14,17 @@ use crate::remote::client::Client;
 use crate::remote::target::Target;
 
 pub(super) struct Admin {
-    /// Stays open between two hosts, so that no other program can take the port and get the token.
+    /// Stays open while one host replaces another. Otherwise, another program could take the port,
+    /// and the web UI would send it the token.
     listener: TcpListener,
     address: SocketAddr,
     token: String,
-    /// Only this user can read it.
+    /// The file from which each host reads the token. Only this user can read it.
     token_file: NamedTempFile,
 }
 
 impl Admin {
-    /// Takes any free port.
+    /// Listens on any free port, and generates a token.
     pub(super) fn bind() -> Result<Self> {
         let listener =
             TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("can't listen for the web UI")?;

@@ -1,4 +1,4 @@
-//! Follows each message from its publication to its outcome.
+//! Follows each message of `dev` from its publication to its outcome, and shows what happens to it.
 //!
 //! The host makes one call at a time. So the log lines between the start of a call and the
 //! host's decision belong to that call's messages.
@@ -24,16 +24,19 @@ use crate::output::render;
 
 pub(super) const QUEUE: &str = "dev";
 
-/// Shows the deliveries of one version. It's the handler and the observer of the binding.
+/// Shows the deliveries to one version of the handler. The host calls this wrapper in place of the
+/// handler, and also tells it, as an `Observer`, what it decides about each message.
 #[derive(Clone)]
 pub(super) struct Deliveries {
     version: Arc<dyn Version>,
     effects: LocalEffects,
-    /// The names in `grants.publish`, if the project has a configuration. Others only cause a hint.
+    /// The names in `grants.publish`, if the project has a configuration. The handler may publish
+    /// to other destinations too, but the user then gets a hint.
     granted: Option<Vec<String>>,
     progress: Arc<Mutex<Progress>>,
-    /// Makes a call wait until its message is in `Progress::open`. It can start before the
-    /// publication returns the id.
+    /// Locked while a message is published. The host may call the handler before the publication
+    /// has returned the message's id. That call waits for this lock, so that it finds its message
+    /// in `Progress::open`.
     publishing: Arc<tokio::sync::Mutex<()>>,
 }
 
@@ -47,7 +50,8 @@ struct Progress {
 
 struct Finished {
     report: CallReport,
-    /// Whether it has shared its call, so that its outcome must name it.
+    /// Whether the call had several messages. The line with the outcome must then say which message
+    /// it is about.
     is_shared: bool,
 }
 
@@ -150,7 +154,8 @@ fn describe(decision: &Decision, report: &CallReport) -> String {
     render::result(&CallResult { outcome: Some(JsonOutcome::from(&outcome)), ..report.into() })
 }
 
-/// Jitter makes delays such as 13s482ms.
+/// Rounds a delay of a second or more to whole seconds. Jitter produces delays such as 13s482ms,
+/// which are hard to read.
 fn round(delay: Duration) -> Duration {
     if delay.as_secs() == 0 { delay } else { Duration::from_secs_f64(delay.as_secs_f64().round()) }
 }

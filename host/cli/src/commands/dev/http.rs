@@ -24,7 +24,8 @@ use super::input::Input;
 const DEFAULT_PORT: u16 = 9190;
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// What `curl -d` claims to send, whatever the body is.
+/// The content type that `curl -d` sends by default, whatever the body is. The message doesn't get
+/// it.
 const CURL_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 
 type Refusal = (StatusCode, String);
@@ -72,7 +73,8 @@ async fn respond(
 }
 
 async fn send(request: Request<Incoming>, inputs: &Sender<Input>) -> Result<String, Refusal> {
-    // Any web page can make a browser post to this address, but not without this header.
+    // Any web page can make a browser post to this address. The browser then always adds `Origin`,
+    // so refuse requests that have it.
     if request.headers().contains_key(ORIGIN) {
         return Err((StatusCode::FORBIDDEN, "web pages can't send messages; use curl".to_owned()));
     }
@@ -82,7 +84,7 @@ async fn send(request: Request<Incoming>, inputs: &Sender<Input>) -> Result<Stri
 
     let message = read_message(request).await?;
     let (reply, mut replies) = mpsc::channel(1);
-    // If the session has ended, there is no reply either.
+    // If the session has ended, sending fails and drops `reply`. The code below reports that.
     let _ = inputs.send(Input::Message(Box::new(message), reply)).await;
 
     let no_reply = || Err(anyhow!("the handler was stopped before it answered"));

@@ -1,4 +1,4 @@
-//! What the user sends, with the keyboard or over HTTP.
+//! The messages and commands that the user gives to `dev`, with the keyboard or over HTTP.
 
 use pumphouse_contract::Outgoing;
 use tokio::sync::mpsc;
@@ -8,7 +8,7 @@ pub(super) type Reply = mpsc::Sender<anyhow::Result<String>>;
 
 pub(super) enum Input {
     Message(Box<Outgoing>, Reply),
-    /// The message with this number, or the last one.
+    /// Sends an earlier message again: the one with this number, or else the last one.
     Again(Option<u64>, Reply),
     OpenUi,
     End,

@@ -11,14 +11,15 @@ use super::screen;
 use crate::commands::publish;
 use crate::messages;
 
-/// Uses a thread, because a read from a terminal can't be cancelled.
+/// Starts reading on a separate thread, because a read from a terminal can't be cancelled.
 pub(super) fn start(inputs: mpsc::Sender<Input>) -> Result<()> {
     let thread = std::thread::Builder::new().name("pumphouse-keyboard".to_owned());
     thread.spawn(move || read(&inputs)).context("can't start a thread")?;
     Ok(())
 }
 
-/// Returns `None` if the session ends first.
+/// Passes on all lines of standard input, waits for the outcomes of their messages, and then ends
+/// the session. Returns `None` if the session has already ended.
 fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
     let (reply, mut replies) = mpsc::channel(1);
     for line in publish::lines(std::io::stdin().lock()).map_while(Result::ok) {
@@ -28,7 +29,8 @@ fn read(inputs: &mpsc::Sender<Input>) -> Option<()> {
         }
     }
 
-    // Each message keeps the channel open until it has an outcome.
+    // Each message holds a clone of `reply` until it has an outcome. So the channel closes when all
+    // of them have one.
     drop(reply);
     while replies.blocking_recv().is_some() {}
     inputs.blocking_send(Input::End).ok()
@@ -58,7 +60,7 @@ fn parse_number(text: &str) -> Result<Option<u64>> {
 }
 
 fn read_file(path: &str) -> Result<Vec<Outgoing>> {
-    // With the folder, `-` doesn't mean standard input.
+    // Prefix `./`, so that `-` names a file instead of standard input.
     let saved = messages::read(&Path::new(".").join(path)).map_err(|error| {
         let cause = error.root_cause();
         anyhow!(r#"can't read messages such as {{"body": "text"}} from {path}: {cause}"#)

@@ -1,7 +1,7 @@
 //! Builds the project, and runs that version on a host in memory.
 //!
-//! The host has a configuration of its own, which knows no broker but the embedded one. So nothing
-//! in the project's `pumphouse.toml` can make it use a real queue, a store or a port (ADR 50).
+//! The host gets a generated configuration that has only the embedded broker. So nothing in the
+//! project's `pumphouse.toml` can make it use a real queue, a store or a port (ADR 50).
 
 use std::path::Path;
 use std::process::Stdio;
@@ -33,7 +33,8 @@ use crate::remote::handler_name::{find_configured, folder_name, read_project_con
 pub(super) struct LocalHost {
     host: Host,
     deliveries: Deliveries,
-    /// Has the component and the state. A `pumphouse run` may use those in the project's folder.
+    /// A temporary folder for the component and the host's state. They can't go into the project's
+    /// folder, because a `pumphouse run` may be using the files there.
     _folder: TempDir,
 }
 
@@ -54,7 +55,8 @@ impl LocalHost {
         let mut config = local_config(folder.path(), &spec, subscription)?;
         admin.configure(&mut config.host);
 
-        // Never the one in `grants.database`, which may be the real one.
+        // Use only the database of `--database`. The one in `grants.database` may be the production
+        // database.
         let url = arguments.database.url_reader();
         let database = open_database(url, handler, spec.limits.deadline, true).await?;
         let effects = LocalEffects { destinations: None, database, commits: true };
@@ -91,7 +93,7 @@ impl LocalHost {
 }
 
 impl Drop for LocalHost {
-    /// A call that hangs must not go on next to the new version.
+    /// Aborts the running calls, so that one that hangs doesn't go on next to the new version.
     fn drop(&mut self) {
         self.host.abort();
     }
@@ -105,8 +107,9 @@ fn find_handler<'a>(config: &'a Config, arguments: &Dev) -> Result<&'a HandlerCo
     }
 }
 
-/// The grants are in the loaded handler. This takes only the limits, `batch` and the retry policy
-/// from the project. The handler gets every message, whatever its `when` says.
+/// Generates the configuration of the local host. It takes only the limits, `batch` and the retry
+/// policy from the project. It needs no grants, because the handler is loaded separately, with its
+/// grants. The handler gets every message, whatever its `when` says.
 fn local_config(
     folder: &Path,
     spec: &HandlerSpec,
@@ -137,7 +140,8 @@ fn local_config(
     Ok(config)
 }
 
-/// Runs `pumphouse build`, which prints its own errors. Unlike a thread, a process can be stopped.
+/// Runs `pumphouse build`, which prints its own errors. It runs as a child process, because a build
+/// on a thread couldn't be stopped.
 async fn build_component(output: &Path) -> Result<()> {
     let mut build = Command::new(host::worker_program().path);
     build.arg("build").arg("--output").arg(output);

@@ -18,7 +18,7 @@ pub(super) fn init() -> Result<()> {
     let filter = Targets::new()
         .with_default(Level::WARN)
         .with_target(GUEST, Level::DEBUG)
-        // Its lines would repeat the outcomes.
+        // The pump logs the outcomes of deliveries, which `dev` already shows.
         .with_target("pumphouse_pump", LevelFilter::OFF);
     Ok(tracing_subscriber::registry().with(ToScreen).with(filter).try_init()?)
 }

@@ -31,7 +31,7 @@ use crate::commands::run::StopSignals;
 use crate::commands::ui::Link;
 use crate::exit::Exit;
 
-/// How many messages can be sent again.
+/// How many of the last messages are kept, so that the user can send them again.
 const MAX_HISTORY: usize = 100;
 
 pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
@@ -43,7 +43,8 @@ pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
     let exit = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         tokio::select! {
-            // Ctrl-C also ends a running build, which must not be shown as an error.
+            // Check for the signal first. Ctrl-C also kills a running build, and that failure must
+            // not be shown as an error.
             biased;
             () = stop.recv() => Ok(Exit::Done),
             exit = run(arguments, sources) => exit,
@@ -53,7 +54,8 @@ pub(crate) fn dev(arguments: &Dev) -> Result<Exit> {
     exit
 }
 
-/// Inputs wait during a build, so a message that is sent after saving gets the new version.
+/// Runs the session until standard input ends. Inputs wait during a build, so a message that the
+/// user sends after saving a file reaches the new version.
 async fn run(arguments: &Dev, sources: Sources) -> Result<Exit> {
     let (sender, mut inputs) = mpsc::channel(1);
     let address = http::listen(arguments.port, sender.clone()).await?;
@@ -94,7 +96,8 @@ struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Replaces the handler, and sends the last message again. Returns whether that succeeded.
+    /// Builds the project, replaces the host, and sends the last message again. Returns whether the
+    /// new version runs.
     async fn rebuild(&mut self) -> bool {
         let started = Instant::now();
         match LocalHost::build(self.arguments, &self.admin).await {
@@ -151,7 +154,8 @@ impl Session<'_> {
     }
 
     async fn create_link(&self) -> Result<Link> {
-        // Without a host, nothing would answer.
+        // Fail early if no build has succeeded yet. The admin port is open, but no host would
+        // answer the request.
         self.host()?;
         self.admin.create_link().await
     }

@@ -1,4 +1,5 @@
-//! What the user sees. Escapes the text of handlers and senders.
+//! All output of `dev`. Escapes the text that comes from handlers and senders, so that it can't
+//! control the terminal.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -51,7 +52,8 @@ Type a line to send it as a message. Save a file to rebuild. Ctrl-C stops.
     }
 }
 
-/// A link ends with the next build, because the new host doesn't have the old one's codes.
+/// Prints a sign-in link for the web UI. The link stops working at the next build, because the new
+/// host doesn't know the old host's sign-in codes.
 pub(super) fn link(link: &Link) {
     let limits = format!("(works once, for {} or until you save)", link.lifetime());
     print(format!("  Web UI: {} {}", link.url, paint(Style::Dim, &limits)));
@@ -89,7 +91,8 @@ pub(super) fn start_of_call() {
     print("");
 }
 
-/// A call starts with one such line for each of its messages.
+/// Prints a message's number, followed by the start of its body or, for a retry, the number of the
+/// delivery. A call starts with one such line for each of its messages.
 pub(super) fn message(number: u64, count: Count, body: &[u8]) {
     let about = match count.deliveries() {
         1 => start_of(body),
@@ -106,7 +109,8 @@ fn start_of(body: &[u8]) -> String {
     Escaped(&shorten(&words.join(" "), MAX_BODY_BYTES)).to_string()
 }
 
-/// The messages of a call. `granted` has the destinations that a real host would accept.
+/// Prints the messages that a call has published. `granted` has the destinations that a real host
+/// would accept.
 pub(super) fn published(call: &LocalCall, granted: Option<&[String]>) {
     let line = |addressed: &AddressedMessage| {
         format!("{} {}", paint(Style::Cyan, &address(addressed)), start_of(&addressed.message.body))

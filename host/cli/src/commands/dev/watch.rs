@@ -9,11 +9,13 @@ use pumphouse_runtime::watch::{Scanner, Watch};
 
 const MIN_DELAY: Duration = Duration::from_millis(50);
 const MAX_DELAY: Duration = Duration::from_millis(250);
-/// A large project is scanned less often: the delay is this many times as long as the scan.
+/// The delay between two scans of the project's files is this many times the duration of a scan. So
+/// a large project is scanned less often.
 const DELAY_FACTOR: u32 = 20;
 
 pub(super) struct Watcher {
-    /// The files before the last build, so that a change during the build causes another one.
+    /// The state of the files when the last build started. Comparing with it also catches a change
+    /// during that build.
     built: Snapshot,
     watch: Watch<Snapshot>,
     _scanner: Scanner,

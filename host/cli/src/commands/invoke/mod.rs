@@ -41,7 +41,8 @@ pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
         };
         let exit = call_each(arguments, config.as_ref(), connections.as_ref(), messages).await;
 
-        // Also after an error, because some clients have threads.
+        // Close the connections even after an error, because some brokers' clients run threads that
+        // must be stopped.
         if let Some(connections) = connections {
             connections.close().await;
         }
@@ -49,7 +50,8 @@ pub(crate) fn invoke(arguments: &Invoke) -> Result<Exit> {
     })
 }
 
-/// Publishes only if there are `connections`.
+/// Loads the handler, and calls it with each message. The messages that it publishes are really
+/// sent only if there are `connections`.
 async fn call_each(
     arguments: &Invoke,
     config: Option<&Config>,

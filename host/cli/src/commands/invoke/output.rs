@@ -1,4 +1,5 @@
-//! Shows a handler's answer, its messages, and what became of them and of its transaction.
+//! Shows the result of one call of `invoke`: the outcome, the messages that the handler has
+//! published, whether they were sent, and how its transaction ended.
 
 use pumphouse_admin::CallResult;
 use pumphouse_contract::CallReport;
@@ -45,7 +46,7 @@ fn describe_messages(call: &LocalCall, is_sent: Option<bool>) -> Option<String> 
         _ if !call.dropped.is_empty() => "dropped, because the outcome isn't ack",
         _ if call.published.is_empty() => return None,
         Some(true) => "published",
-        // The command's error says how many were.
+        // The command's error says which messages weren't published.
         Some(false) => return None,
         None => "not published; that needs --commit and --config",
     };

@@ -1,5 +1,5 @@
-//! The project templates by language. The SDKs are part of this program, so that a project matches
-//! the host that created it.
+//! The project templates by language. The SDKs are embedded in this program, so a new project gets
+//! the SDK that matches this version of the host.
 
 use pumphouse_build::guests::{C_SDK, GO_SDK, PYTHON_SDK, RUST_SDK, WIT};
 
@@ -154,7 +154,8 @@ mod tests {
         for language in ALL {
             for (_, sdk) in folders(language).into_iter().filter(|(folder, _)| !folder.is_empty()) {
                 for (path, text) in sdk {
-                    // With this name, the imports of Go's SQL driver stay the same too.
+                    // `fill` puts the project's name into the import paths of Go's SQL driver. They
+                    // already have the name `orders`, so nothing changes.
                     assert_eq!(fill(text, "orders"), *text, "{path}");
                 }
             }

@@ -23,7 +23,7 @@ pub(super) struct Case {
     /// The file's path in the folder of cases, without `.toml`.
     pub(super) name: String,
     pub(super) path: PathBuf,
-    /// One, or those of `[[batch]]`.
+    /// The case's single message, or the messages of `[[batch]]`.
     pub(super) messages: Vec<CaseMessage>,
     pub(super) settings: BTreeMap<String, String>,
     pub(super) secrets: BTreeMap<String, String>,
@@ -42,14 +42,14 @@ pub(super) struct Expected {
     pub(super) outcome: &'static str,
     pub(super) reason: Option<Reason>,
     pub(super) error_contains: Option<String>,
-    /// `None` accepts any messages.
+    /// The messages that the handler must publish. `None` if the case doesn't check them.
     pub(super) published: Option<Vec<ExpectedMessage>>,
 }
 
 /// `[[expect.published]]`. A field that is `None` accepts any value.
 pub(super) struct ExpectedMessage {
     pub(super) destination: String,
-    /// The message may have other headers too.
+    /// The headers that the message must have. It may have others too.
     pub(super) headers: Vec<(String, String)>,
     pub(super) body: Option<Bytes>,
     pub(super) content_type: Option<String>,
@@ -62,14 +62,15 @@ pub(super) struct ExpectedMessage {
 pub(super) struct Exchange {
     pub(super) method: Method,
     pub(super) url: Uri,
-    /// The request may have other headers too.
+    /// The headers that the request must have. It may have others too.
     pub(super) headers: HeaderMap,
     /// `None` accepts any body.
     pub(super) body: Option<Bytes>,
     pub(super) response: Response<Bytes>,
 }
 
-/// Reads at least one case, in the order of their names. Reports the mistakes of all files together.
+/// Reads the cases in the order of their names, and fails if there are none. Reports the mistakes
+/// of all files together.
 pub(super) fn read_all(folder: &Path, filter: Option<&str>) -> Result<Vec<Case>> {
     let mut files = list(folder)?;
     ensure!(
@@ -110,7 +111,7 @@ fn list(folder: &Path) -> Result<BTreeMap<String, PathBuf>> {
         return Ok(files);
     }
 
-    // Editors keep hidden copies of open files.
+    // Skip hidden files, because editors keep hidden copies of open files.
     for entry in
         WalkBuilder::new(folder).standard_filters(false).hidden(true).follow_links(true).build()
     {
@@ -159,7 +160,8 @@ fn read_messages(root: &Table<'_>) -> Option<Vec<CaseMessage>> {
     messages.into_iter().collect()
 }
 
-/// `number` is for the default id.
+/// Reads `[message]`. `number` is the message's position in the case, and gives it the default id
+/// `test-NUMBER`.
 fn read_message(table: &Table<'_>, number: usize) -> SavedMessage {
     if table.has("file") {
         return read_message_file(table).unwrap_or_default();
@@ -287,7 +289,7 @@ fn read_body(table: &Table<'_>) -> Option<Bytes> {
     text.map(String::into_bytes).or(binary).map(Bytes::from)
 }
 
-/// A list stands for a header that is repeated.
+/// Reads `headers`. A list of values means that the header occurs several times.
 fn read_headers(table: &Table<'_>) -> Vec<(String, String)> {
     let values = Parser::new("a string, or a list of strings", |value| match value.as_array() {
         Some(items) => items.iter().map(as_text).collect(),
@@ -313,7 +315,7 @@ fn read_http_headers(table: &Table<'_>) -> HeaderMap {
     headers
 }
 
-/// Unlike the values of a configuration, these may be empty.
+/// A parser for any string. Unlike the parser `string`, it accepts an empty one.
 fn any_text() -> Parser<String> {
     Parser::new("a string", as_text)
 }

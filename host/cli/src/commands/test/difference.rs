@@ -48,7 +48,9 @@ pub(super) fn of_outcome(expected: &Expected, call: &CallReport) -> Option<Strin
     ))
 }
 
-/// A host would handle such messages, but call the handler twice for each.
+/// Describes a batch that failed although each of its messages succeeds in a separate call. A host
+/// would get these messages handled, but only by calling the handler twice for each, so the case
+/// fails.
 pub(super) fn of_failed_batch(fault: &Fault) -> String {
     let call = CallReport::fault(fault.clone());
     let (result, backtrace) = (render::result(&(&call).into()), render::backtrace(&call));
@@ -134,7 +136,8 @@ fn quote(value: &HeaderValue) -> String {
     format!("{:?}", String::from_utf8_lossy(value.as_bytes()))
 }
 
-/// In JSON, spaces and the order of keys don't count, because they differ between libraries.
+/// A diff of two bodies, or `None` if they are equal. If both are JSON, spaces and the order of
+/// keys don't count, because they differ between libraries.
 fn of_body(expected: &[u8], actual: &[u8]) -> Option<String> {
     let (expected, actual) = match (normalize_json(expected), normalize_json(actual)) {
         (Some(expected), Some(actual)) => (expected, actual),
@@ -160,7 +163,8 @@ fn normalize_json(body: &[u8]) -> Option<String> {
     Some(format!("{json:#}\n"))
 }
 
-/// Different bytes always give different texts.
+/// Turns a body into text for a diff. Escapes invalid UTF-8, carriage returns and backslashes, so
+/// that different bodies always give different texts.
 fn escape_lines(body: &[u8]) -> String {
     let mut text = String::new();
     for chunk in body.utf8_chunks() {

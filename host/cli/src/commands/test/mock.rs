@@ -1,4 +1,5 @@
-//! Takes the place of the network: of the servers that a handler calls, and of its clouds.
+//! Replaces the network while test cases run. Answers the handler's HTTP requests with the case's
+//! prepared responses, and gives it fake credentials for AWS and Google.
 
 use std::time::{Duration, SystemTime};
 
@@ -14,7 +15,8 @@ use pumphouse_sandbox::HttpMock;
 use super::case::Exchange;
 use super::difference;
 
-/// A handler may send requests in a loop until its deadline.
+/// The most problems that are reported for one case. A handler may send wrong requests in a loop
+/// until its deadline.
 const MAX_PROBLEMS: usize = 20;
 
 /// Answers with the responses of the current case, each of them once.
@@ -48,7 +50,8 @@ impl HttpMock for PreparedResponses {
         let mut state = self.0.lock();
         let name = format!("{} {}", request.method(), request.uri());
 
-        // Concurrent requests arrive in any order, so this takes the first that fits best.
+        // Concurrent requests arrive in any order. So of the unused responses for this method and
+        // URL, take the one whose expected headers and body differ least from the request.
         let candidates = state.unused.iter().enumerate().filter(|(_, it)| is_for(it, request));
         let candidates = candidates.map(|(index, it)| (index, difference::of_request(it, request)));
         let Some((index, differences)) = candidates.min_by_key(|(_, it)| it.len()) else {
@@ -83,7 +86,8 @@ impl CurrentCase {
     }
 }
 
-/// A URL without a query stands for any query.
+/// Whether the request has the exchange's method and URL. An expected URL without a query matches
+/// any query.
 fn is_for(exchange: &Exchange, request: &Request<Bytes>) -> bool {
     let (expected, actual) = (&exchange.url, request.uri());
     exchange.method == request.method()
@@ -98,7 +102,8 @@ fn origin(url: &Uri) -> (Option<&str>, Option<String>, u16) {
     (url.scheme_str(), host, url.port_u16().unwrap_or(default_port))
 }
 
-/// Google's libraries read an ID token's expiry. This one's is in the year 2100.
+/// A fake ID token. It must be a well-formed JWT, because Google's libraries read its expiry, which
+/// is in the year 2100.
 const EXAMPLE_ID_TOKEN: &str = "eyJhbGciOiJSUzI1NiJ9.eyJleHAiOjQxMDI0NDQ4MDB9.ZXhhbXBsZQ";
 
 /// Gives every role and service account useless credentials, so that SDKs can send their requests.

@@ -22,7 +22,7 @@ use crate::exit::{Exit, print};
 
 pub(crate) fn test(arguments: &Test) -> Result<Exit> {
     let results = run_cases(arguments);
-    // Also after an error, so that the report of an earlier run doesn't stay.
+    // Write the report even after an error, so that the report of an earlier run doesn't stay.
     let written = arguments.junit.as_ref().map(|path| report::write_junit(path, &results));
     let results = results?;
 
@@ -33,7 +33,7 @@ pub(crate) fn test(arguments: &Test) -> Result<Exit> {
 }
 
 fn run_cases(arguments: &Test) -> Result<Vec<CaseResult>> {
-    // Before the build, which may take long.
+    // Read the cases first, so that their mistakes are reported without waiting for the build.
     let cases = case::read_all(CASES_FOLDER.as_ref(), arguments.filter.as_deref())?;
 
     let component = match &arguments.component {

@@ -15,11 +15,12 @@ use super::case::Case;
 pub(super) struct CaseResult {
     name: String,
     path: PathBuf,
-    /// Each may have several lines.
+    /// Why the case failed. Each problem may have several lines.
     problems: Vec<String>,
-    /// What the handler was denied. That fails no case, because a case may be about it.
+    /// The requests that the handler had no grant for. They don't fail the case, because it may be
+    /// testing how the handler copes with a denial.
     warnings: Vec<String>,
-    /// The handler's last lines. The sandbox has escaped them.
+    /// The handler's last log lines. The sandbox has escaped them.
     log: Vec<String>,
     duration: Duration,
 }
@@ -86,7 +87,7 @@ impl fmt::Display for CaseResult {
     }
 }
 
-/// An error that stopped the run appears as the case `setup`.
+/// Writes the results as JUnit XML. An error that stopped the run appears as a case named `setup`.
 pub(super) fn write_junit(path: &Path, results: &Result<Vec<CaseResult>>) -> Result<()> {
     let mut suite = TestSuite::new(CASES_FOLDER);
     match results {

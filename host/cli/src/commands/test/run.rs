@@ -42,7 +42,8 @@ impl Runner {
             None => HandlerSpec::new(HANDLER, &component),
         };
 
-        // Never the one in `grants.database`, which may be the real one.
+        // Use only the database of `--database`. The one in `grants.database` may be the production
+        // database.
         let url = arguments.database.url_reader();
         let database = local::open_database(url, handler, spec.limits.deadline, false).await?;
         let destinations = handler.map(local::unconnected);
@@ -53,7 +54,9 @@ impl Runner {
         let settings = SandboxSettings {
             sts: Some(Arc::new(ExampleKeys)),
             google_iam: Some(Arc::new(ExampleKeys)),
-            // The mock is in this process. Building the project has already run its code.
+            // Run the handler in this process instead of a confined worker, because the HTTP mock
+            // is here. Confinement would add little: building the project has already run its code
+            // without any.
             workers: None,
             ..sandbox_settings(host)
         };
@@ -61,7 +64,8 @@ impl Runner {
         Ok(Self { sandbox, component, spec, is_configured: handler.is_some(), responses, effects })
     }
 
-    /// Each case gets a new handler, so that it doesn't depend on the cases before it.
+    /// Loads the handler with the case's settings and secrets. Each case gets a newly loaded
+    /// handler, so that it doesn't depend on the cases before it.
     pub(super) async fn load(&self, case: &Case) -> Result<Arc<LoadedHandler>> {
         let mut spec = self.spec.clone();
         if !self.is_configured
@@ -93,7 +97,8 @@ impl Runner {
 
         let version = handler.version();
         let (report, mut calls) = self.effects.call_batch(&*version, batch.clone()).await?;
-        // As on a host, the messages of a failed batch run alone, and only those calls decide (B-3).
+        // As on a host, each message of a failed batch gets a separate call, and only those calls
+        // decide the outcomes (B-3).
         let batch_fault = if batch.size() > 1 { report.result.as_ref().err() } else { None };
         if batch_fault.is_some() {
             calls.clear();
@@ -101,10 +106,12 @@ impl Runner {
                 calls.push(self.effects.call(&*version, invocation.clone()).await?);
             }
         }
-        // The case also expects the requests that follow the answer.
+        // A handler may still send requests after it has returned its outcome. Wait for those,
+        // because the case may expect them.
         self.sandbox.finish_background_work().await;
 
-        // A wrong request often causes a wrong outcome, so it comes first.
+        // List the problems of requests first, because a wrong request often causes a wrong
+        // outcome.
         let mut problems = self.responses.finish_case();
         for ((message, call), number) in case.messages.iter().zip(&calls).zip(1..) {
             let prefix = match (calls.len(), batch_fault) {
@@ -137,7 +144,8 @@ fn compare(expected: &Expected, call: &LocalCall) -> Vec<String> {
     }
 }
 
-/// Leaves out the values in variables and files, so that a case passes on any machine.
+/// The handler without the settings and secrets that come from environment variables or files, so
+/// that a case gives the same result on any machine.
 fn without_references(handler: &HandlerConfig) -> HandlerConfig {
     let mut handler = handler.clone();
     handler.grants.secrets.clear();

@@ -1,4 +1,5 @@
-//! Waits for the verdict on a canary. The hosts reach it without this command.
+//! Waits until a canary is promoted or rolled back. A *canary* is a new version that gets a share
+//! of the messages on trial. The hosts decide about it, and this command only watches.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -46,7 +47,8 @@ pub(super) fn wait_for_verdict(
     }
 }
 
-/// Shows the canary's progress. The timeout begins after its minimum time.
+/// Shows the canary's progress until it ends. `number` is its entry in the history. `--timeout`
+/// starts to count after the canary's minimum time.
 fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy) -> Result<()> {
     let continues = format!(
         "The canary continues; `{}` shows it, and `{}` ends it.",
@@ -100,11 +102,13 @@ fn wait_for_end(client: &Client, handler: &str, number: u64, arguments: &Deploy)
     }
 }
 
-/// Watches a handler's counts. They include no failures of its canary.
+/// Notices if the active version handles no more messages. It watches the handler's counts in the
+/// status, which don't include the canary's failures.
 #[derive(Default)]
 struct ActiveVersion {
     handled: Option<u64>,
-    /// The other deliveries at the time when `handled` last changed.
+    /// The number of failed, deferred and rejected deliveries at the time when `handled` last
+    /// changed.
     unhandled_before: u64,
 }
 

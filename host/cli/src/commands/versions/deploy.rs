@@ -36,7 +36,7 @@ pub(crate) fn deploy(arguments: &Deploy) -> Result<Exit> {
 
     note(format!("deploying {handler} to {}", client.url()));
     let (file, commit) = match &arguments.file {
-        // The file may have been built from any commit.
+        // Record no Git commit, because the file may have been built from any commit.
         Some(file) => (file.clone(), None),
         None => {
             refuse_other_entry(arguments.handler.host.config.path())?;
@@ -92,8 +92,9 @@ fn suggest_first_steps(client: &Client, arguments: &Deploy, handler: &str) {
     suggest(publish.into_iter().chain([status, logs]));
 }
 
-/// The handler's subscription, if the project runs it on the embedded broker of its own host. A
-/// made-up message could do harm elsewhere.
+/// The subscription to which we suggest publishing the example message. `None` unless it is in the
+/// project's own configuration and reads the embedded broker. In a real queue, a made-up message
+/// could do harm.
 fn local_subscription(client: &Client, options: &HostOptions, handler: &str) -> Option<String> {
     if !client.is_configured() || options.config.is_given() || !Path::new(EXAMPLE_MESSAGE).exists()
     {
@@ -122,7 +123,8 @@ fn query(
 
 pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     let (client, handler) = connect(&arguments.handler)?;
-    // Only the warning below needs this, so a failure must not prevent the rollback.
+    // Only the warning `ALREADY_ACTIVE` needs the history, so a failure to read it must not prevent
+    // the rollback.
     let before: Option<History> = client.get(&format!("/v1/handlers/{handler}/versions")).ok();
     let path = format!("/v1/handlers/{handler}/rollback");
     let request = RollbackRequest {
@@ -160,7 +162,8 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     for warning in &warnings {
         note(format!("warning: {}", Escaped(warning)));
     }
-    // Not an error, so that the command is safe to repeat.
+    // Rolling back to the active version gets only a warning, so that the command is safe to
+    // repeat.
     if let Some(before) = before
         && before.desired.canary.is_none()
         && before.desired.active.as_ref() == Some(&entry.digest)
@@ -175,7 +178,7 @@ pub(crate) fn rollback(arguments: &Rollback) -> Result<Exit> {
     Ok(exit)
 }
 
-/// Shows how much of a component has been read.
+/// The body of an upload. Shows how much of the component the HTTP client has read from it.
 struct Progress<'a> {
     rest: &'a [u8],
     size: usize,

@@ -7,7 +7,8 @@ use std::process::Command;
 use anyhow::{Result, bail};
 use pumphouse_store::versions::GitCommit;
 
-/// Git has no separate exit code for this. For a broken repository, the text continues differently.
+/// A part of Git's error for a folder outside any repository, which has no separate exit code. The
+/// end, "(or any", keeps it from matching the error for a broken repository.
 const NO_REPOSITORY: &str = "not a git repository (or any";
 
 /// Runs `build`, and returns its result with the commit of the project in `folder`. There is no
@@ -35,7 +36,8 @@ struct Checkout {
 }
 
 fn read_checkout(folder: &Path) -> Result<Option<Checkout>> {
-    // The project may be inside an unrelated repository, such as a home folder.
+    // Check that Git tracks files in this folder. The project may merely be inside an unrelated
+    // repository, such as one for a home folder.
     if git(folder, &["ls-tree", "HEAD"])?.is_empty() {
         return Ok(None);
     }
@@ -48,13 +50,14 @@ fn read_checkout(folder: &Path) -> Result<Option<Checkout>> {
     Ok(Some(Checkout { hash, is_dirty }))
 }
 
-/// The output is empty if Git isn't installed, or if there is no repository.
+/// Runs Git, and returns its output. The output is empty if Git isn't installed, or if there is no
+/// repository.
 fn git(folder: &Path, arguments: &[&str]) -> Result<String> {
     let mut command = Command::new("git");
     command.arg("--no-optional-locks").args(arguments).current_dir(folder);
     // In a Git hook, these may name another repository.
     command.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
-    // Git would translate its errors.
+    // Keep Git's errors in English, so that `NO_REPOSITORY` matches.
     command.env("LC_ALL", "C");
 
     let output = match command.output() {

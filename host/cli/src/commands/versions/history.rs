@@ -33,7 +33,8 @@ pub(crate) fn history(arguments: &versions::History) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// Newest first. A change of a setting has no number, because a rollback can't return to it.
+/// The rows for versions and for changes of settings, newest first. A change of a setting has no
+/// number, because a rollback can't return to it.
 fn rows(history: &History) -> Vec<Vec<String>> {
     let versions = history.entries.iter().map(|it| (it.number, version_row(it, history)));
     let settings = history.setting_changes.iter().map(|it| (it.after_entry, setting_row(it)));

@@ -17,15 +17,18 @@ use crate::remote::client::Client;
 use crate::remote::hosts::describe_unconfirmed;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Long enough for a load balancer to drop a dead host.
+/// How long a failing request is repeated. That is long enough for a load balancer to drop a dead
+/// host.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 
 const STAYS_ACTIVE: &str = "The version stays active; `pumphouse history` lists the earlier ones.";
 
-/// Fails if a host can't load the version, if another one replaces it, or after `timeout`.
+/// Waits until every host runs the version. Fails if a host can't load it, if another version
+/// replaces it, or after `timeout`.
 ///
-/// A rollback also fails if a host is silent, because that may still run the bad version. A
-/// deployment only warns, so that a crashed host doesn't fail every pipeline.
+/// A rollback also fails if a host has stopped sending heartbeats, because that host may still run
+/// the bad version. A deployment only warns then, so that a crashed host doesn't fail every CI
+/// pipeline.
 pub(super) fn wait_for_hosts(
     client: &Client,
     handler: &str,
@@ -76,7 +79,7 @@ pub(super) fn wait_for_hosts(
     }
 }
 
-/// Repeats a request that fails.
+/// Sends a GET request, and repeats it after errors for up to `MAX_SILENCE`.
 pub(super) fn get_patiently<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T> {
     let started = Instant::now();
     loop {
