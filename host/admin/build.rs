@@ -1,4 +1,4 @@
-//! Compresses the files in `ui/public`, and lists them for `src/ui.rs`.
+//! Compresses the files in `ui/public`, and lists them for `src/http/ui.rs`.
 
 use std::fmt::Write as _;
 use std::hash::{DefaultHasher, Hasher};

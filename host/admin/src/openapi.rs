@@ -56,7 +56,7 @@ fn add_path_parameters(path: &str, operation: &mut Value) {
     }
 }
 
-/// Integers in queries are unsigned and have 64 bits, unless they name a maximum.
+/// Declares each integer parameter as a `u64`, unless it already has a maximum.
 fn add_integer_limits(operation: &mut Value) {
     let parameters = operation.get_mut("parameters").and_then(Value::as_array_mut);
     for parameter in parameters.into_iter().flatten() {

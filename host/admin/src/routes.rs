@@ -83,7 +83,7 @@ pub(crate) fn router(ports: AdminPorts) -> Router {
         .layer(middleware::map_response(ui::add_security_headers))
 }
 
-/// Only what monitoring needs, without a token.
+/// The routes of the separate metrics listener: health checks and metrics. They need no token.
 pub(crate) fn metrics_router(metrics: Metrics, readiness: ReadinessCheck) -> Router {
     Router::new()
         .route("/healthz", get(status::health))

@@ -26,7 +26,8 @@ use crate::http::{CONNECTION_TIMEOUT, DEPLOYMENT_TIMEOUT, HEADER_TIMEOUT, SHUTDO
 use crate::ports::{AdminPorts, Metrics, ReadinessCheck};
 use crate::routes;
 
-/// Maximum number of open connections: the sum of all stages, and some that are closing.
+/// Maximum number of open connections. It is the sum of the limits in `http/stages.rs`, plus room
+/// for some connections that are closing.
 const MAX_CONNECTIONS: usize = 512;
 
 /// How long to wait after the system refused to accept a connection.
@@ -179,7 +180,8 @@ async fn handshake(stream: TcpStream, tls: Option<Tls>, tracker: &StageTracker) 
     result.inspect_err(|error| tracing::debug!(%error, "admin handshake failed")).ok()
 }
 
-/// Makes closing a slow client's connection discard the data that the system would still send.
+/// Prepares to close a slow client's connection: makes the system discard the unsent data, instead
+/// of keeping it in memory for that client.
 fn abort(stream: &Stream) {
     tracing::debug!("slow admin connection closed");
     let _ = tls::socket(stream).set_zero_linger();

@@ -23,7 +23,7 @@ function App() {
   const isRedeeming = useSignInCode();
 
   if (isRedeeming) return html`<${Connecting} />`;
-  // The key drops all data of the previous token.
+  // A new token changes the `key`, so Preact discards all data that the previous token loaded.
   return token ? html`<${Session} key=${token} />` : html`<${SignIn} reason=${reason} />`;
 }
 
@@ -47,7 +47,8 @@ function useSignInCode() {
       .then(
         ({ token }) => signIn(token),
         (error) => {
-          // A bad link must not end a session, because any site can open one.
+          // Show the error only if nobody is signed in. Any website can open a link with a bad
+          // code, and that must not end a session.
           if (!currentToken()) signOut(describe(error));
         },
       )

@@ -1,7 +1,8 @@
-//! Who sent a request, and which parts of the host they may reach.
+//! The sender of a request, and the parts of the host that the sender may reach.
 //!
-//! The router has no state. An endpoint gets the ports only from its [`Caller`], and must name a
-//! role for that. So it can forget neither the role nor the tenant.
+//! The *ports* are the traits through which endpoints reach the host. An endpoint can get them only
+//! from its [`Caller`], by naming the role that it needs. A tenant's caller returns ports that hide
+//! the other tenants. So an endpoint can't forget to check the role or the tenant.
 
 use std::sync::Arc;
 
@@ -19,7 +20,8 @@ use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::Problem;
 use crate::ports::{AdminPorts, Author};
 
-/// The name of the operator's token. It can't be a tenant's, because it has no slash.
+/// The name of the operator's token. No tenant's token can have this name, because theirs contain a
+/// slash.
 const OPERATOR: &str = "operator";
 
 /// The sender of a request with a valid token.
@@ -27,12 +29,13 @@ const OPERATOR: &str = "operator";
 pub(crate) struct Caller {
     /// The name of the token: `tenant/name`, or `operator`.
     pub(crate) name: String,
-    /// For the audit log: the `From` header, which nobody checks, the address and the token's name.
+    /// The caller as the audit log shows it: the unverified name in the `From` header, the IP
+    /// address, and the token's name.
     pub(crate) description: String,
     /// `None` for the operator.
     pub(crate) tenant: Option<String>,
     role: Role,
-    /// Shows a tenant only what it owns.
+    /// The ports for this caller. For a tenant, they show only what the tenant owns.
     ports: Arc<AdminPorts>,
 }
 
@@ -86,8 +89,9 @@ impl Caller {
         Ok(&self.ports)
     }
 
-    /// Like [`ports`](Self::ports), with the full name of the handler in a request's path. Another
-    /// tenant's handler gives the same error as one that doesn't exist.
+    /// Like [`ports`](Self::ports), but also checks the handler that a request's path names, and
+    /// returns its full name. Another tenant's handler gives the same error as one that doesn't
+    /// exist.
     pub(crate) fn handler(
         &self,
         needed: Role,

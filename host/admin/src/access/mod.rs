@@ -34,7 +34,8 @@ use crate::ports::AdminPorts;
 pub(crate) const TOKEN_PREFIX: &str = "ph_";
 const PUBLIC_PATHS: [&str; 3] = ["/healthz", "/readyz", "/v1/sign-in"];
 const MAX_NAME_BYTES: usize = 128;
-/// Limits the work that one tenant can queue in the store.
+/// The most concurrent requests of one tenant. This limits the work that a tenant can queue in the
+/// store.
 const MAX_REQUESTS_PER_TENANT: usize = 16;
 /// Minimum time between two log lines about refused requests.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -42,7 +43,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 pub(crate) struct Access {
     ports: Arc<AdminPorts>,
     tokens: TokenCache,
-    /// By tenant.
+    /// Each tenant's permits for concurrent requests.
     request_limits: Mutex<HashMap<String, Arc<Semaphore>>>,
     refusals: Arc<RefusalLog>,
 }
@@ -160,7 +161,8 @@ async fn respond(connection: &StageTracker, request: Request, next: Next) -> Api
     let response = next.run(request).await;
 
     let bytes = response.body().size_hint().lower().try_into().unwrap_or(usize::MAX);
-    // The client must learn the result of a change. Such a response is never large.
+    // Never refuse the response to a change for lack of memory, because the client must learn the
+    // result. Such a response is never large.
     connection.reserve_body(if is_read_only { bytes } else { 0 })?;
     Ok(response)
 }
@@ -184,8 +186,8 @@ fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
     std::str::from_utf8(headers.get(name)?.as_bytes()).ok()
 }
 
-/// Logs the first refused request immediately, and later ones as a sum for each interval.
-/// Holds `None` while no interval is running.
+/// Logs the first refused request immediately, and then at most one line per `LOG_INTERVAL`, with
+/// the number of refusals since the previous line. Holds `None` while no task is logging.
 #[derive(Default)]
 struct RefusalLog(Mutex<Option<Refusals>>);
 
@@ -219,7 +221,8 @@ impl RefusalLog {
         });
     }
 
-    /// Takes the refusals for the next line. Ends the interval if there are none.
+    /// Takes the refusals for the next line. If there are none, returns `None`, which ends the
+    /// logging task. The next refusal then starts a new one.
     fn take(&self) -> Option<Refusals> {
         let mut pending = self.0.lock();
         let refusals = pending.take().filter(|refusals| refusals.requests > 0)?;

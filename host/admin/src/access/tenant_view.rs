@@ -19,7 +19,9 @@ use pumphouse_store::dead_letters::{
 use crate::hosts::{Hosts, Reports};
 use crate::ports::{AdminPorts, TimelineChart, TimelinePort};
 
-/// It names every port, so that a new one can't be added without a decision.
+/// The ports (the traits through which endpoints reach the host) for a tenant's request. This lists
+/// every field of `AdminPorts`, so that a new port doesn't compile until somebody decides what
+/// tenants may see of it.
 pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
     let view = Arc::new(TenantView { tenant: tenant.to_owned(), all: all.clone() });
 
@@ -33,14 +35,16 @@ pub(crate) fn ports(tenant: &str, all: &Arc<AdminPorts>) -> AdminPorts {
         hosts: view,
         readiness: all.readiness.clone(),
 
-        // These take a name, which endpoints get from the ports above or from `Caller::handler`.
+        // These ports aren't filtered. Their methods take a name, and endpoints must first check
+        // that name with the filtered ports above or with `Caller::handler`.
         limits: all.limits.clone(),
         values: all.values.clone(),
         logs: all.logs.clone(),
         deployments: all.deployments.clone(),
         test_messages: all.test_messages.clone(),
 
-        // Only for `Caller::operator_ports`.
+        // A tenant's requests never reach these ports. Endpoints use them only through
+        // `Caller::operator_ports`.
         metrics: Arc::new(String::new),
         queues: None,
         tenant_lifecycle: all.tenant_lifecycle.clone(),
@@ -76,7 +80,8 @@ impl Subscriptions for TenantView {
         subscriptions
     }
 
-    /// The errors quote the operator's file.
+    /// A tenant doesn't learn why a configuration was rejected, because the errors quote the
+    /// operator's file.
     fn rejected_configuration(&self) -> Option<String> {
         None
     }

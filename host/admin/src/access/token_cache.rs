@@ -1,7 +1,7 @@
 //! Finds a tenant's token by its secret, without asking the store for each request.
 //!
-//! A host reads all tokens at once, and only if a request needs them. So guessing tokens can't
-//! overload the store.
+//! The host reads all tokens in one query, and only when a request finds the cached list too old.
+//! So an attacker who guesses tokens can't overload the store.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,9 +11,11 @@ use parking_lot::Mutex;
 use pumphouse_store::tokens::{self, Token, Tokens};
 use tokio::time::{Instant, timeout};
 
-/// A revoked token can start requests for at most this long. Open requests can last twice as long.
+/// How long the cached tokens are used. A revoked token can therefore start requests for this long.
+/// A request that is already open checks its token at this interval, so it can last twice as long.
 pub(crate) const MAX_AGE: Duration = Duration::from_secs(1);
-/// A new token is refused for at most this long.
+/// An unknown token makes the host read the tokens again if they are older than this. So a newly
+/// created token is refused for at most this long.
 const MAX_AGE_FOR_UNKNOWN: Duration = Duration::from_millis(20);
 pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -25,13 +27,13 @@ type Answer = Result<Option<Token>, StoreUnavailable>;
 pub(crate) struct TokenCache {
     store: Arc<dyn Tokens>,
     snapshot: Mutex<Option<Snapshot>>,
-    /// Locked while the store is read. Requests with a known token don't wait for it, because
-    /// anybody can keep it locked with wrong ones.
+    /// Locked while the store is read. A request whose token is in a fresh snapshot doesn't wait
+    /// for this lock, because anybody can keep it busy by sending wrong tokens.
     reading: tokio::sync::Mutex<()>,
 }
 
 struct Snapshot {
-    /// By hash. `None` if the store didn't answer.
+    /// All tokens, by the hash of their secret. `None` if the store didn't answer.
     tokens: Option<HashMap<Vec<u8>, Token>>,
     read_at: Instant,
 }

@@ -1,4 +1,5 @@
-//! Shows the dead letters in the host's index.
+//! Shows the dead letters in the host's *index*, its own record of the dead letters that it has
+//! seen in the brokers' queues and topics.
 
 use std::time::Duration;
 
@@ -136,7 +137,8 @@ pub(crate) async fn get_dead_letter(caller: Caller, Path(id): Path<String>) -> A
     Ok(json_response(StatusCode::OK, JsonDeadLetter { entry, message }))
 }
 
-/// Fails before the connection is closed, so that the client learns why.
+/// Waits for the store, but gives up a second before the server would close the connection. The
+/// client then gets an error that says why.
 async fn in_time<T>(request: StoreResult<'_, T>) -> ApiResult<T> {
     let limit = CONNECTION_TIMEOUT - Duration::from_secs(1);
     let Ok(result) = timeout(limit, request).await else {

@@ -43,7 +43,8 @@ pub(crate) async fn read_deliveries(
         let Some(next) = after else {
             return Err(ApiError(StatusCode::NOT_FOUND, format!("no subscription {name:?}")));
         };
-        // A reload removes a subscription before it starts it again.
+        // The client has polled before, so the subscription did exist. A reload removes a
+        // subscription briefly while it restarts it, so return an empty page instead of an error.
         return Ok(json_response(StatusCode::OK, DeliveryList { next, ..DeliveryList::default() }));
     }
 
@@ -53,7 +54,8 @@ pub(crate) async fn read_deliveries(
     Ok(json_response(StatusCode::OK, body))
 }
 
-/// Reading all subscriptions would record the deliveries of every tenant.
+/// The tenant's only subscription. A tenant with several must name one: a read of all subscriptions
+/// would make the host record the deliveries of every tenant.
 fn only_subscription(ports: &AdminPorts) -> ApiResult<String> {
     match ports.subscriptions.list().as_slice() {
         [only] => Ok(only.name.clone()),

@@ -20,7 +20,8 @@ use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::{DiscardRequest, JobList, Problem, RedriveRequest, RunningJob, ScanRequest};
 use crate::ports::AdminPorts;
 
-/// The server closes a connection after 10 s.
+/// The longest that a request waits for a job. It must answer well before the server closes the
+/// connection, after 10 s.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Deserialize, IntoParams)]
@@ -88,7 +89,8 @@ pub(crate) async fn redrive(
         return Err(invalid("a corrected body needs exactly one id".into()));
     }
 
-    // A job's errors would show whether another tenant has a subscription with this name.
+    // Check a tenant's `to` here. If the job checked it, its errors would reveal whether another
+    // tenant has a subscription with this name.
     if let Some(name) = &to
         && !caller.is_operator()
         && !ports.subscriptions.list().iter().any(|status| status.name == *name)
@@ -116,8 +118,9 @@ pub(crate) async fn redrive(
     start(ports, job_request(&caller, operation, filter, dry_run), query?.0).await
 }
 
-/// A redrive ignores pauses, so a tenant could use it to run a handler that the operator has stopped.
-/// Without a `target`, it may reach any of the tenant's subscriptions.
+/// Refuses a tenant's redrive to a subscription that the operator has paused. A redrive ignores
+/// pauses, so the tenant could use it to run a handler that the operator has stopped. Without a
+/// `target`, the redrive may reach any of the tenant's subscriptions, so none may be paused.
 fn refuse_paused_targets(ports: &AdminPorts, target: Option<&String>) -> ApiResult<()> {
     for SubscriptionStatus { name, .. } in ports.subscriptions.list() {
         if target.is_none_or(|target| *target == name)

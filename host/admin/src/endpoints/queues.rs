@@ -15,7 +15,7 @@ use crate::json::{JsonMessage, MessageId, MessageList, Problem};
 use crate::ports::AdminPorts;
 
 const MAX_PEEKED_MESSAGES: usize = 100;
-/// Each peek keeps every body in memory twice, raw and encoded.
+/// Limits memory: each peek keeps every body in memory twice, raw and encoded.
 const MAX_CONCURRENT_PEEKS: usize = 4;
 
 static PEEK_PERMITS: Semaphore = Semaphore::const_new(MAX_CONCURRENT_PEEKS);

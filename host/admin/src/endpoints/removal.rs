@@ -27,7 +27,8 @@ pub(crate) async fn erase_tenant(
     Path(name): Path<String>,
 ) -> ApiResult<StatusCode> {
     let ports = caller.operator_ports()?;
-    // The stores select by the prefix `NAME/`, and PostgreSQL refuses a text with a zero byte.
+    // The stores erase everything with the prefix `NAME/`, so a name with a slash could select a
+    // part of a tenant's data. PostgreSQL refuses a text with a zero byte.
     if name.is_empty() || name.contains(['/', '\0']) {
         return Err(RemovalError::NoData.into());
     }

@@ -134,7 +134,9 @@ async fn set_paused(caller: &Caller, subscription: &str, is_paused: bool) -> Api
         );
         return Err(ApiError(StatusCode::CONFLICT, error));
     }
-    // Only the store can tell whether a tenant may resume.
+    // If the store has failed, the change normally still applies on this host. A tenant's resume is
+    // the exception, because only the store knows whether the operator has paused the subscription.
+    // So fail before logging it.
     if by == Actor::Tenant && !is_paused {
         result.clone()?;
     }

@@ -10,7 +10,8 @@ use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::{JsonMessage, Problem};
 use crate::ports::{Published, TestMessageError};
 
-/// Enough for a body of 256 KiB in base64, and its headers.
+/// The size limit of a tenant's request. It is enough for a message of 256 KiB in base64, and its
+/// headers.
 const MAX_TENANT_BYTES: usize = 384 << 10;
 
 impl From<TestMessageError> for ApiError {

@@ -1,4 +1,5 @@
-//! Serves the timeline, for charts. Its path and its schemas call it "activity".
+//! Serves the timeline: each subscription's outcomes in the last hour, minute by minute. The API's
+//! path and schemas call it "activity".
 
 use std::collections::BTreeSet;
 

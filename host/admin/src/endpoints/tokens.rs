@@ -127,7 +127,7 @@ pub(crate) async fn revoke_token(
 ) -> ApiResult<StatusCode> {
     let ports = caller.operator_ports()?;
     let token = format!("{tenant}/{name}");
-    // PostgreSQL refuses a text with a zero byte.
+    // PostgreSQL would refuse a name with a zero byte, so treat it as unknown without asking.
     if token.contains('\0') || !ports.tokens.remove(&token).await? {
         let error = format!("unknown token {token:?}; `pumphouse tokens list` shows them");
         return Err(ApiError(StatusCode::NOT_FOUND, error));

@@ -132,7 +132,8 @@ async fn list(caller: &Caller, kind: ValueKind, Path(path): HandlerPath) -> ApiR
     Ok(json_response(StatusCode::OK, ValueList { values }))
 }
 
-/// Without a body, the request unsets the value.
+/// Checks the caller's role, and reads the change that the request asks for. Without a `body`, the
+/// change unsets the value.
 async fn read_change(
     caller: &Caller,
     kind: ValueKind,
@@ -152,7 +153,7 @@ async fn apply(caller: &Caller, change: ValueChange) -> ApiResult<StatusCode> {
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// The parser's own error may quote the value.
+/// Replaces the JSON parser's error, which may quote the value of a secret.
 fn hide_value(ApiError(status, _): ApiError) -> ApiError {
     ApiError(
         status,

@@ -10,7 +10,8 @@ use utoipa::ToSchema;
 use crate::hosts::report::HostReport;
 use crate::hosts::reports::Hosts;
 
-/// A host needs two heartbeats. The answer must leave before the connection's timeout.
+/// How long to wait for the other hosts. Each needs two heartbeats: one to learn of the change, and
+/// one to report it. The response must still be sent before the connection times out.
 const MAX_WAIT: Duration = Duration::from_secs(6);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -21,13 +22,15 @@ pub struct UnconfirmedPause {
     pub unconfirmed_hosts: BTreeSet<String>,
 }
 
-/// Returns `None` if every host with the subscription has reported the change.
+/// Waits until every host that has the subscription reports the change, and then returns `None`.
+/// Otherwise returns the hosts that haven't reported it.
 pub(crate) async fn wait_for_hosts(
     hosts: &dyn Hosts,
     subscription: &str,
     is_paused: bool,
 ) -> Option<UnconfirmedPause> {
     let deadline = Instant::now() + MAX_WAIT;
+    // A host that is joining doesn't list its subscriptions yet, so it may have this one.
     let is_behind = |host: &&HostReport| {
         host.subscriptions.get(subscription).map_or(host.is_joining, |it| it.is_paused != is_paused)
     };
@@ -40,6 +43,7 @@ pub(crate) async fn wait_for_hosts(
             return None;
         }
 
+        // Waiting is pointless if only hosts that send no more heartbeats are behind.
         let are_all_silent = reports.is_complete() && !reports.living().iter().any(is_behind);
         if are_all_silent || Instant::now() >= deadline {
             return Some(UnconfirmedPause { unconfirmed_hosts });

@@ -1,4 +1,5 @@
-//! What a host tells the other hosts about itself, with each heartbeat.
+//! The report about itself that a host writes to the shared store with each heartbeat. The other
+//! hosts read it to show the status of all hosts.
 //!
 //! Hosts of different versions read each other's reports during an upgrade. So every field is
 //! optional, unknown ones are ignored, and a field must never change its type. An idle host's
@@ -17,14 +18,16 @@ use crate::json::{
     BindingCounts, CanaryStatus, FailedRequest, LastError, WorkerReport, last_error,
 };
 
-/// A handler chooses the text of its errors, so it could make the report very large.
+/// Longer errors are truncated. A handler chooses the text of its errors, so it could otherwise
+/// make the report very large.
 const MAX_TEXT_BYTES: usize = 500;
 
 /// The status of one host, as the other hosts see it.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostReport {
-    /// Must stay the first field, because the store reads it.
+    /// The host's name. It must stay the first field, because the store looks for it at the start
+    /// of the JSON.
     pub(crate) name: String,
     pub(crate) version: String,
     pub(crate) configuration_digest: String,
@@ -51,7 +54,8 @@ pub struct SubscriptionReport {
     pub(crate) handler: String,
     pub(crate) condition: String,
     pub(crate) healthy: bool,
-    /// Also true if the condition says something else, because the subscription hasn't started.
+    /// Whether the subscription is paused. This can be true while `condition` isn't `paused`,
+    /// because the subscription hasn't started yet.
     #[serde(skip_serializing_if = "is_default")]
     pub is_paused: bool,
     #[serde(skip_serializing_if = "is_default")]
@@ -64,7 +68,8 @@ pub struct SubscriptionReport {
     pub(crate) failed: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) rejected: u64,
-    /// A heartbeat omits them if one handler gets all messages. See [`Self::bindings`].
+    /// The counts of each handler. A heartbeat omits them if one handler gets all messages, because
+    /// they would repeat the counts above. See [`Self::bindings`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) bindings: Vec<BindingCounts>,
     #[serde(skip_serializing_if = "is_default")]
@@ -74,14 +79,16 @@ pub struct SubscriptionReport {
     pub messages_per_second: f64,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) in_flight: usize,
-    /// Whether its messages have recently waited for a free slot while processors were idle.
+    /// Whether its messages have recently waited because of a concurrency limit, while processors
+    /// were idle.
     #[serde(skip_serializing_if = "is_default")]
     pub needs_more_concurrency: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_in_progress_seconds: Option<f64>,
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) oldest_unfinished: Option<UnfinishedMessage>,
-    /// The messages in its source, if that is embedded. No other host can count them.
+    /// The number of messages in its source, if that is a queue of the embedded broker. No other
+    /// host can count them.
     #[serde(skip_serializing_if = "is_default")]
     pub embedded_depth: Option<u64>,
 }
@@ -98,10 +105,12 @@ pub struct HandlerReport {
     pub(crate) last_error: Option<LastError>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) failed_requests: Vec<FailedRequest>,
-    /// The number of the last change in the handler's history that the host couldn't follow.
+    /// The number of the last entry in the handler's history that this host failed to apply, for
+    /// example because it couldn't load the version.
     #[serde(skip_serializing_if = "is_default")]
     pub failed_change: Option<u64>,
-    /// The number of the latest change that the host has finished.
+    /// The number of the latest entry in the handler's history that this host has finished
+    /// applying.
     #[serde(skip_serializing_if = "is_default")]
     pub finished_change: u64,
     /// Whether the host runs a file from its configuration, and so ignores the history.
@@ -110,13 +119,15 @@ pub struct HandlerReport {
     /// The canary that the host runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<CanaryStatus>,
-    /// Why the latest change has rolled a canary back. Every host reads that from the store.
+    /// Why the canary was rolled back, if that is the latest change. It isn't sent, because every
+    /// host reads it from the store.
     #[serde(skip)]
     pub canary_error: Option<String>,
 }
 
 impl HostReport {
-    /// Describes this host, as far as these ports know it. The host fills in the public fields.
+    /// Describes this host from what these traits report. The caller then sets the remaining public
+    /// fields, such as `tenants`.
     pub fn new(
         name: &str,
         version: &str,
@@ -127,7 +138,8 @@ impl HostReport {
     ) -> Self {
         let statuses = subscriptions.list();
         let mut last_errors = last_error::by_handler(&statuses);
-        // All subscriptions of a handler have the same list.
+        // All subscriptions of a handler report the same failed requests, so keep one list for each
+        // handler.
         let bindings = statuses.iter().flat_map(|status| &status.bindings);
         let mut requests: BTreeMap<_, Vec<_>> = bindings
             .filter(|it| !it.activity.failed_requests.is_empty())
@@ -213,7 +225,8 @@ impl SubscriptionReport {
         }
     }
 
-    /// The counts of each handler. Those of a single handler are the subscription's.
+    /// The counts of each handler. If one handler gets all messages, its counts are those of the
+    /// subscription.
     pub(crate) fn bindings(&self) -> Vec<BindingCounts> {
         if is_all_handlers(&self.handler) {
             return self.bindings.clone();

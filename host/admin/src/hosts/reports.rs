@@ -1,4 +1,6 @@
-//! The hosts that share a store, with the problems of each.
+//! Collects the reports of the hosts that share a store, and finds the problems of each host.
+//!
+//! A host is *living* if its last heartbeat is at most `HOST_TIMEOUT` old, and *silent* otherwise.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,12 +14,14 @@ use tokio::time::timeout;
 use crate::hosts::report::{HostReport, SubscriptionReport};
 use crate::json::{Host, HostProblem};
 
-/// Shorter than the store's own timeout, because operators need the status most during an outage.
+/// How long to wait for the other hosts' reports. This is shorter than the store's own timeout,
+/// because operators need a quick status most of all while the store is down.
 const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// This host and the others that share its store, for the admin API.
 pub trait Hosts: Send + Sync {
-    /// Their current reports. With `is_local`, doesn't ask the store for those of the others.
+    /// The current reports of all hosts. With `is_local`, returns only this host's, without asking
+    /// the store.
     fn reports(&self, is_local: bool) -> BoxFuture<'_, Reports>;
 }
 
@@ -26,7 +30,8 @@ pub trait Hosts: Send + Sync {
 pub struct Reports {
     pub(crate) own: HostReport,
     pub(crate) is_store_shared: bool,
-    /// With the age of each. `None` if it can't be read.
+    /// The other hosts' reports, each with the age of its heartbeat. A report is `None` if it can't
+    /// be parsed.
     others: Vec<(Option<HostReport>, Duration)>,
     /// Why the store can't be used. There are no other reports then.
     pub(crate) store_problem: Option<String>,
@@ -42,8 +47,9 @@ impl Reports {
         Self { own, ..Self::default() }
     }
 
-    /// For a host that shares its store. Waits for the `request` for the others' heartbeats, unless
-    /// this host's last one has failed with `store_error`.
+    /// For a host that shares its store. Awaits `request`, which reads the other hosts' heartbeats.
+    /// Skips it if there is a `store_error`, which means that this host's own last heartbeat has
+    /// failed. Without a `request`, there are no other reports.
     pub async fn collect(
         own: impl FnOnce() -> HostReport,
         store_error: Option<StoreError>,
@@ -91,7 +97,7 @@ impl Reports {
         self.living().into_iter().find(has_tenant).map(|report| report.name.as_str())
     }
 
-    /// Whether no living host can be missing from these reports.
+    /// Whether these reports certainly include every living host.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.is_readable() && !self.had_outage
@@ -189,8 +195,9 @@ pub(crate) fn is_paused(subscription: &SubscriptionReport) -> bool {
     subscription.condition == Condition::Paused.label()
 }
 
-/// If a host's digest isn't the most common one, returns the name of a host that has that one, and
-/// the digest. In a tie, the host that answers counts as right. Empty digests are ignored.
+/// Compares a host's digest with the most common one among the living hosts. If they differ,
+/// returns the name of a host that has the common digest, and that digest. In a tie, the host that
+/// comes first in `living` wins, so this host's digest is preferred. Empty digests are ignored.
 fn differs<'a>(
     host: &'a HostReport,
     living: &[&'a HostReport],

@@ -1,4 +1,4 @@
-//! How far each host is with a handler's latest change.
+//! Shows which hosts have applied a handler's latest deployment or rollback.
 
 use std::collections::BTreeSet;
 
@@ -85,7 +85,8 @@ impl HostRollout {
         let has_version = desired.active.as_ref().is_some_and(|it| it.short() == report.digest);
         let wanted_canary = desired.canary.as_ref().map(|_| desired.number);
         let has_right_canary = report.canary.as_ref().map(|canary| canary.number) == wanted_canary;
-        // After a quick rollback, a host may report the right version while it loads the wrong one.
+        // The right digest isn't enough. If a rollback quickly follows a deployment, a host may
+        // still run the old version while it is loading the bad one.
         let has_finished = report.finished_change == desired.number;
 
         let state = if has_version && has_right_canary && has_finished {

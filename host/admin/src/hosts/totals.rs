@@ -13,7 +13,8 @@ use crate::json::{
     failed_requests, last_error,
 };
 
-/// The subscriptions of all hosts. `depths` and `concurrency` are this host's.
+/// The subscriptions of all living hosts, with their counts added up. `depths` (the number of
+/// messages in each source) and `concurrency` come from this host.
 pub(crate) fn subscriptions(
     all: &Reports,
     depths: &BTreeMap<String, u64>,
@@ -26,7 +27,8 @@ pub(crate) fn subscriptions(
         let mut total =
             subscription(name, &reports, depths.get(name).copied(), concurrency.get(name))?;
         if !all.is_store_shared {
-            // Unlike a heartbeat, a host's own report has the counts of a single handler too.
+            // With a single host, use the exact counts of each handler. `bindings()` derives a lone
+            // handler's counts from the subscription's, because heartbeats omit them.
             total.bindings.clone_from(&reports.first()?.bindings);
         }
         Some(total)
@@ -45,13 +47,15 @@ fn subscription(
     let in_flight: usize = reports.iter().map(|it| it.in_flight).sum();
     let rate: f64 = reports.iter().map(|it| it.messages_per_second).sum();
 
-    // Each host has its own embedded queues. All other sources are the same for every host.
+    // Each host has its own embedded queues, so add up their depths. Any other source is shared by
+    // all hosts, so this host's measurement already covers it.
     let embedded_depth = reports.iter().filter_map(|it| it.embedded_depth).reduce(|a, b| a + b);
     let depth = depth.map(|depth| embedded_depth.unwrap_or(depth));
     let waiting = depth.map(|all| all.saturating_sub(in_flight as u64));
     let ages = reports.iter().filter_map(|it| it.oldest_in_progress_seconds);
 
-    // While a list of handlers rolls out, some hosts still have a single one.
+    // If a new configuration gives the subscription several handlers, some hosts may still have
+    // one. Show `TENANT/*` as soon as any host reports it.
     let with_list = reports.iter().find(|it| is_all_handlers(&it.handler));
 
     Some(Subscription {
@@ -80,8 +84,9 @@ fn subscription(
     })
 }
 
-/// The host with the lowest rank decides a subscription's condition. So no problem is hidden, a
-/// host that starts or stops changes nothing, and `paused` means on all hosts.
+/// Orders the hosts' reports of one subscription. The status shows the condition from the report
+/// with the lowest rank. So a problem on any host is shown, one host that starts or stops doesn't
+/// hide `running`, and `paused` appears only if all hosts have paused.
 fn rank(report: &SubscriptionReport) -> u8 {
     if report.problem.is_some() {
         0

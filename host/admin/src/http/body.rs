@@ -1,8 +1,10 @@
 //! Reads JSON requests, and limits the memory that they take.
 //!
 //! Axum's extractors read a body before the endpoint can check the caller's role, so the router
-//! disables them. A request's type must not contain a `serde_json::Value` that takes any JSON: that
-//! can be over a hundred times as large as its text.
+//! disables them.
+//!
+//! Don't deserialize arbitrary JSON from a request into a `serde_json::Value`. The result can take
+//! over a hundred times as much memory as the text.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -24,7 +26,8 @@ use crate::json::strict::Object;
 const MAX_BYTES: usize = 64 << 10;
 /// Enough for a message of 4 MiB in base64, or for the ids of a job.
 pub(crate) const MAX_LARGE_BYTES: usize = 6 << 20;
-/// The most items in all lists and objects of a request. Even an empty one takes memory.
+/// The most items in all lists and objects of a request. The size limit isn't enough, because even
+/// an item such as `""` takes memory when it is parsed.
 const MAX_ITEMS: usize = MAX_IDS_PER_JOB + 1_000;
 
 /// A body that hasn't been read yet. Check the caller's role first.
@@ -69,7 +72,8 @@ impl JsonBody {
     }
 }
 
-/// Copies each chunk. Axum's `to_bytes` keeps them all, at over 32 bytes for a chunk of one byte.
+/// Reads the whole body into one buffer, and reserves memory for it as it grows. Axum's `to_bytes`
+/// would keep each chunk separately, which costs over 32 bytes even for a chunk of one byte.
 async fn collect(
     mut body: Body,
     max_bytes: usize,
@@ -83,7 +87,8 @@ async fn collect(
         if expected > reserved
             && let Some(connection) = connection
         {
-            // Reserves in steps, because a chunk may have only one byte.
+            // Reserve in large steps, so that a body in chunks of one byte doesn't need a
+            // reservation for each.
             reserved = expected.next_multiple_of(MAX_SMALL_BODY_BYTES);
             connection.reserve_body(reserved)?;
         }
@@ -102,7 +107,8 @@ async fn collect(
     Err(ApiError(StatusCode::PAYLOAD_TOO_LARGE, error))
 }
 
-/// Counts without parsing: each item follows an opening bracket or a comma.
+/// Whether the JSON has more than `max_items` items in its lists and objects. Counts them without
+/// parsing: each item follows an opening bracket or a comma.
 fn has_more_items(json: &[u8], max_items: usize) -> bool {
     let (mut items, mut is_in_string) = (0, false);
     let mut bytes = json.iter();

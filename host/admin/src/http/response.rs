@@ -12,7 +12,7 @@ use crate::json::{InvalidMessage, PROBLEM_JSON, Problem};
 
 const DEFAULT_PAGE_SIZE: usize = 100;
 const MAX_PAGE_SIZE: usize = 1_000;
-/// An error may quote the request.
+/// Longer errors are shortened. An error may quote the request, which can be very large.
 const MAX_DETAIL_BYTES: usize = 32 << 10;
 
 /// A JSON response that must not be cached.

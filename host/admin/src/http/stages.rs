@@ -1,7 +1,8 @@
 //! Limits the connections at each stage of a request. If a stage is full, the client with the most
 //! connections there loses its oldest one.
 //!
-//! So a slow or greedy client evicts only itself, and fast requests are served.
+//! So a slow or greedy client loses only its own connections, and the requests of others are still
+//! served.
 //!
 //! Also limits the memory of large bodies. See [`StageTracker::reserve_body`].
 
@@ -35,8 +36,8 @@ pub(crate) enum Stage {
 impl Stage {
     const fn max_connections(self) -> usize {
         match self {
-            // Tokio accepts up to 128 connections in a row. A new one needs time to send its
-            // request.
+            // Tokio may accept 128 connections in a row before it runs any of them. A lower limit
+            // could evict a connection before its request has been read.
             Self::Request => 256,
             // Each may use 4 MiB for a message.
             Self::Handling => 128,
@@ -48,7 +49,7 @@ impl Stage {
     }
 }
 
-/// Who has opened a connection.
+/// The client that a connection counts towards.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Client {
     /// Everybody whose token hasn't been accepted yet.
@@ -83,13 +84,15 @@ fn find_excess(all: &[TrackedConnection], stage: Stage) -> Option<usize> {
     all.iter().position(|it| it.stage == stage && counts.get(&it.client) == most)
 }
 
-/// Whether a client may have another body of this size. It may hold as much as it leaves free.
+/// Whether a client may have another body of this size in memory. Including that body, a client may
+/// hold at most as much memory as then remains free for others.
 fn has_room(all: &[TrackedConnection], client: &Client, bytes: usize) -> bool {
     let total: usize = all.iter().map(|it| it.body_bytes).sum();
     let own: usize = all.iter().filter(|it| it.client == *client).map(|it| it.body_bytes).sum();
 
-    // One body at a time may be larger, or the largest messages could never be read. The operator
-    // always gets one, so that tenants can't block the metrics.
+    // A client's only large body may break that rule, or the largest messages could never be read.
+    // A tenant gets this exception while less than half of the memory is in use. The operator
+    // always gets it, so that tenants can't block the metrics.
     let may_exceed = own == 0 && (total < MAX_BODY_MEMORY / 2 || *client == Client::Operator);
     may_exceed || own + bytes <= MAX_BODY_MEMORY.saturating_sub(total + bytes)
 }
@@ -122,7 +125,8 @@ impl StageTracker {
         }
     }
 
-    /// Protects the connection from other clients. Call this when its token has been accepted.
+    /// Counts the connection towards this client, so that a flood from other clients can't evict
+    /// it. Call this when the request's token has been accepted.
     pub(crate) fn set_client(&self, client: Client) {
         if let Some(own) = self.stages.0.lock().iter_mut().find(|it| self.tracks(it)) {
             own.client = client;
@@ -132,7 +136,8 @@ impl StageTracker {
     /// Reserves memory for a body until the connection closes. Replaces the earlier reservation.
     pub(crate) fn reserve_body(&self, bytes: usize) -> ApiResult<()> {
         let mut all = self.stages.0.lock();
-        // An evicted connection is about to close.
+        // An evicted connection is no longer in the list. It is about to close, and needs no
+        // reservation.
         let Some(own) = all.iter_mut().find(|it| self.tracks(it)) else { return Ok(()) };
         own.body_bytes = 0;
         if bytes <= MAX_SMALL_BODY_BYTES {
@@ -145,7 +150,7 @@ impl StageTracker {
             return Err(ApiError(StatusCode::TOO_MANY_REQUESTS, error.into()));
         }
         if let Some(own) = all.iter_mut().find(|it| self.tracks(it)) {
-            // Even a huge body must leave room for other clients.
+            // Count a huge body as only half of the memory, so that other clients still get some.
             own.body_bytes = bytes.min(MAX_BODY_MEMORY / 2);
         }
         Ok(())

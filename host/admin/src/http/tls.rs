@@ -34,7 +34,8 @@ pub(crate) type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 #[error("{0}")]
 pub struct TlsError(String);
 
-/// The certificate of a listener. It follows its files, so renewing it needs no restart.
+/// The certificate of a listener. Its files are read again every few seconds, so renewing it needs
+/// no restart.
 #[derive(Clone)]
 pub struct Tls(TlsAcceptor);
 
@@ -55,8 +56,9 @@ impl Tls {
         Ok(Self(Arc::new(config).into()))
     }
 
-    /// Clients on the same machine may use plain HTTP. They connect by an address that the
-    /// certificate rarely has, and their data never crosses a network.
+    /// Performs the TLS handshake, or accepts plain HTTP from a client on the same machine. Such a
+    /// client connects by an address that the certificate rarely covers, and its data never crosses
+    /// a network. Plain HTTP from another machine gets an error.
     pub(crate) async fn accept(&self, mut stream: TcpStream) -> io::Result<Stream> {
         let mut first = [0];
         stream.peek(&mut first).await?;
@@ -71,7 +73,8 @@ impl Tls {
 
         stream.write_all(USE_HTTPS).await?;
         stream.shutdown().await?;
-        // Closing with unread data would discard the answer.
+        // Read the rest of the request first. Closing a socket with unread data resets the
+        // connection, and the client would lose the error.
         tokio::io::copy(&mut stream.take(1 << 20), &mut tokio::io::sink()).await?;
         Err(io::Error::other("plain HTTP from another machine"))
     }
@@ -112,7 +115,8 @@ fn read_file(path: &Path) -> Result<Vec<u8>, TlsError> {
     std::fs::read(path).map_err(|error| TlsError(format!("can't read {}: {error}", path.display())))
 }
 
-/// Keeps the certificate while the files are unusable, for example if only one is replaced yet.
+/// Reads the files periodically, and replaces the certificate if they have changed. Keeps the old
+/// one while the files are unusable, for example if only one of them has been replaced so far.
 async fn poll_files(current: Weak<Current>, cert_file: PathBuf, key_file: PathBuf) {
     let mut has_warned = false;
     loop {

@@ -46,7 +46,8 @@ pub(crate) fn is_public(path: &str) -> bool {
     path == "/" || prefixes.iter().any(|prefix| path.starts_with(prefix))
 }
 
-/// Also forbids caching, unless the response has its own rule.
+/// Adds the security headers. Also forbids caching, unless the response has its own
+/// `Cache-Control`.
 pub(crate) async fn add_security_headers(mut response: Response) -> Response {
     let headers = response.headers_mut();
     for (name, value) in SECURITY_HEADERS {
@@ -80,7 +81,8 @@ fn respond(name: &str, request: &HeaderMap) -> ApiResult {
     Ok((caching, encoding, [(header::CONTENT_TYPE, media_type(name))], body).into_response())
 }
 
-/// Ignores `gzip;q=…`, because `q=0` forbids gzip. Such a client gets the plain file.
+/// Whether the client lists `gzip` without a weight. This doesn't parse weights, and `gzip;q=0`
+/// forbids gzip, so a client that sends any weight gets the plain file.
 fn accepts_gzip(request: &HeaderMap) -> bool {
     list_items(request, header::ACCEPT_ENCODING).any(|encoding| encoding == "gzip")
 }

@@ -1,4 +1,5 @@
-//! The counts of each handler of a subscription.
+//! The counts of each handler of a subscription. A *binding* is one handler within one
+//! subscription.
 
 use pumphouse_contract::outcome::Counts;
 use pumphouse_contract::ports::BindingStatus;

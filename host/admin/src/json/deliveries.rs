@@ -10,7 +10,7 @@ pub struct DeliveryList {
     pub deliveries: Vec<Delivery>,
     /// The value of `after` for the next request.
     pub next: u64,
-    /// How many were dropped before they were read.
+    /// The number of deliveries whose records the host dropped before the client read them.
     pub skipped: u64,
 }
 
@@ -46,15 +46,16 @@ pub struct PublishedMessage {
     pub body_bytes: usize,
 }
 
-/// A call has an outcome or a fault. A delivery may have both: its outcome is then what the host
-/// did about the fault.
+/// The result of a call or a delivery. A call has either an outcome or a fault. A delivery may have
+/// both: its outcome is then what the host did about the fault.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct CallResult {
     #[serde(flatten)]
     pub outcome: Option<JsonOutcome>,
     #[serde(flatten)]
     pub fault: Option<JsonFault>,
-    /// How long the handler has asked its subscription to start no call.
+    /// The length of the *hold* that the handler has asked for: its subscription starts no new
+    /// calls for this long.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hold_ms: Option<u64>,
 }

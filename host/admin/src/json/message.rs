@@ -13,7 +13,8 @@ use utoipa::ToSchema;
 
 use crate::json::strict::whole_number;
 
-/// JSON takes six bytes for most control characters, so a body with more of them uses base64.
+/// A body with more control characters than this is written as base64, because JSON needs six bytes
+/// for most control characters.
 const MAX_CONTROL_CHARACTERS: usize = 1_000;
 
 /// The messages in a queue.
@@ -140,7 +141,8 @@ fn as_text(body: &[u8]) -> Option<&str> {
     std::str::from_utf8(body).ok()
 }
 
-/// Refuses lists and objects before they take memory.
+/// Reads `published_at`, which may be a string, a number or null. Deserializing a plain `Value`
+/// would also accept a huge list or object, and allocate memory for it.
 fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Value>, D::Error> {
     from.deserialize_any(TimeVisitor)
 }

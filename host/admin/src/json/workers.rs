@@ -1,4 +1,6 @@
-//! What the status says about workers: which have failed, who waits, and which protection is missing.
+//! The part of the status about *workers*, the confined processes that run each tenant's handlers.
+//! It lists the workers that have failed, the tenants that wait for a scarce resource, and the
+//! missing parts of the confinement.
 
 use pumphouse_contract::isolation::{Isolation, IsolationStatus, Shortage};
 use pumphouse_contract::ports::{TenantStatus, Tenants};

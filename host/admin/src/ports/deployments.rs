@@ -1,4 +1,5 @@
-//! What the endpoints about versions need from a running host.
+//! The trait through which the endpoints deploy handlers and roll them back. The host implements
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +57,7 @@ pub struct RollbackResult {
     pub warnings: Vec<String>,
 }
 
-/// Who asks for a change.
+/// The caller who asks for a change.
 #[derive(Debug, Clone)]
 pub struct Author {
     /// The name of the token, for the history.
@@ -73,40 +74,46 @@ pub enum DeploymentError {
         "the handler takes no uploads, because it runs a file on the host; the operator can remove `component` from its configuration"
     )]
     HasFile,
-    /// Nothing would keep the messages that a failed canary has committed but not published.
+    /// The handler has a database and publishes, but the named subscription has no `deduplicate`.
+    /// If the canary committed and then failed to publish, its messages would be lost, because only
+    /// the records of `deduplicate` (the *marks*) keep them.
     #[error(
         "a canary with a database could lose messages that it publishes; deploy without --canary, or let the operator set `deduplicate` for subscription {0}"
     )]
     CanaryWithoutMarks(String),
-    /// The active version would repeat what a failed canary has committed.
+    /// The handler has manual transactions. A failed canary's commits would stay, and the active
+    /// version would then repeat that work for the same message.
     #[error(
         "a failed canary's commits would stay, because the handler has manual transactions; deploy without --canary"
     )]
     CanaryWithManualTransactions,
-    /// The tenant has this many in progress on this host.
+    /// The tenant already has this many deployments in progress on this host.
     #[error("the tenant already has {0} deployments in progress; try again when one has ended")]
     TooManyInProgress(usize),
-    /// The tenant has started this many on this host in the last minute.
+    /// The tenant has started this many deployments on this host in the last minute.
     #[error("the tenant has started {0} deployments in the last minute; try again later")]
     TooFrequent(usize),
     /// The component didn't arrive.
     #[error(transparent)]
     Upload(#[from] UploadError),
-    /// The component can't run. The text continues "the component".
+    /// The component can't run. The text is the rest of a sentence that starts with "the
+    /// component".
     #[error("the version was refused, and nothing has changed: the component {0}")]
     Refused(String),
-    /// The version in use starts, but wouldn't with the new settings. The text continues "the
-    /// component".
+    /// The version in use starts, but wouldn't with the new settings. The text is the rest of a
+    /// sentence that starts with "the component".
     #[error(
         "nothing has changed (--force overrides this), because after the change the component {0}"
     )]
     SettingRefused(String),
-    /// This host runs another version than the active one, so its check would prove nothing.
+    /// A setting can't be checked, because this host doesn't run the active version. Starting
+    /// another version with the setting would prove nothing.
     #[error(
         "nothing has changed, because this host can't check the setting until it runs the active version; try again later, or add --force"
     )]
     SettingUnchecked,
-    /// The host is to blame. The text continues "the component".
+    /// The check failed because of the host, not the component. The text is the rest of a sentence
+    /// that starts with "the component".
     #[error("nothing has changed; try again later: the component {0}")]
     Unavailable(String),
     /// The store failed in the last step, perhaps after it made the change.

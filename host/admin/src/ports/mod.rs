@@ -39,7 +39,7 @@ pub type ReadinessCheck = Arc<dyn Fn() -> Readiness + Send + Sync>;
 pub struct AdminPorts {
     /// The subscriptions, and why the configuration file isn't in use, if so.
     pub subscriptions: Arc<dyn Subscriptions>,
-    /// The last measured depths and the last hour.
+    /// The last measured number of messages in each source, and the outcomes of the last hour.
     pub timeline: Arc<dyn TimelinePort>,
     /// The latest deliveries.
     pub deliveries: Arc<dyn Deliveries>,

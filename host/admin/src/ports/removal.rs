@@ -1,4 +1,4 @@
-//! What the host must do to reset, restore or erase a tenant.
+//! The trait through which the endpoints reset, restore or erase a tenant. The host implements it.
 
 use pumphouse_contract::ports::{BoxFuture, StoreError};
 
@@ -8,7 +8,9 @@ pub type RemovalResult<'a> = BoxFuture<'a, Result<(), RemovalError>>;
 /// Resets, restores and erases tenants. Each change is safe to repeat after an error or a
 /// cancellation. `caller` is for the audit log.
 pub trait TenantLifecycle: Send + Sync {
-    /// Whether the tokens and data under this name may belong to an earlier tenant.
+    /// Whether the tenant is *suspended*: the store has tokens or data of a removed tenant with the
+    /// same name. The operator must then restore or erase them, because the name may now belong to
+    /// another team.
     fn is_suspended(&self, tenant: &str) -> bool;
 
     /// Ends a tenant's suspension, if it has one.
@@ -21,7 +23,7 @@ pub trait TenantLifecycle: Send + Sync {
     fn erase<'a>(&'a self, tenant: &'a str, caller: &'a str) -> RemovalResult<'a>;
 }
 
-/// The tenant with this name can't be used.
+/// The error for a request about the suspended tenant with this name.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "tenant {0} is suspended, because the store has data of a removed tenant with this name; to use that data, run `pumphouse tenants restore {0}`; otherwise remove the tenant again, and run `pumphouse tenants erase {0}`"
@@ -31,10 +33,11 @@ pub struct TenantSuspended<'a>(pub &'a str);
 /// Why a tenant wasn't reset, restored or erased.
 #[derive(Debug, thiserror::Error)]
 pub enum RemovalError {
-    /// The host with this name has the tenant.
+    /// The host with this name still has the tenant in its configuration.
     #[error("host {0} still has the tenant; remove it from the configuration of every host first")]
     StillConfigured(String),
-    /// The store fails, or has just failed.
+    /// The other hosts' configurations are unknown, because the store is unavailable or was so a
+    /// moment ago.
     #[error(
         "can't tell whether another host still has the tenant; try again when the store has worked for ten seconds"
     )]

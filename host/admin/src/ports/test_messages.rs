@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 /// Publishes to the sources of subscriptions.
 pub trait TestMessages: Send + Sync {
-    /// Publishes for this tenant, or without one for the operator.
+    /// Publishes a message on behalf of `tenant`, or of the operator if that is `None`.
     fn publish<'a>(
         &'a self,
         tenant: Option<&'a str>,
@@ -33,12 +33,12 @@ pub enum TestMessageError {
     /// The subscription doesn't exist, or belongs to another tenant.
     #[error("unknown subscription {0:?}; `pumphouse status` lists them")]
     Unknown(String),
-    /// The operator hasn't allowed it for this subscription.
+    /// The operator hasn't allowed test messages for this subscription.
     #[error(
         "subscription {0} takes no test messages; ask the operator to set `allow_test_messages = true` for it"
     )]
     NotAllowed(String),
-    /// Others could get the message, or the subscription couldn't read it.
+    /// Other readers of the source could get the message, or the subscription couldn't decode it.
     #[error(
         "the source takes no test messages, because {0}; ask the operator for a second subscription with a separate queue"
     )]

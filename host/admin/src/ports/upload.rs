@@ -10,7 +10,8 @@ use axum::http::StatusCode;
 use pumphouse_store::versions::{Digest, GitCommit, Hasher};
 use tokio::time::{Instant, timeout};
 
-/// The client must send [`STEP_BYTES`] within this time, again and again.
+/// An upload must keep a minimum speed: the client has this much time for every [`STEP_BYTES`] that
+/// it sends.
 const STEP_TIMEOUT: Duration = Duration::from_secs(15);
 const STEP_BYTES: usize = 256 * 1024;
 
@@ -21,7 +22,8 @@ pub struct Upload {
     body: Body,
     hasher: Hasher,
     step_bytes: usize,
-    /// Counts only the waits for the client, because a slow disk isn't its fault.
+    /// The time used for the current step. It counts only the waits for the client, so that a slow
+    /// disk on the host doesn't fail the upload.
     step_time: Duration,
 }
 
@@ -101,7 +103,8 @@ impl Upload {
         }
     }
 
-    /// Waits for the next bytes. Returns `None` once, at the end of a body that has the digest.
+    /// Waits for the next bytes. Returns `None` at the end of the body, if it has the announced
+    /// digest. Don't call this again after that.
     ///
     /// # Errors
     /// The body is too slow, incomplete or damaged.

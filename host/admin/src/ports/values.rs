@@ -12,8 +12,8 @@ pub trait ValuesPort: Send + Sync {
     /// A handler's values of one kind, sorted by name.
     fn list<'a>(&'a self, handler: &'a str, kind: ValueKind) -> ValueResult<'a, Vec<ValueInfo>>;
 
-    /// Adds, replaces or removes a value. A secret always changes. A setting doesn't if the
-    /// handler's version would then no longer start.
+    /// Adds, replaces or removes a value. A change of a setting is refused if the handler's version
+    /// would then no longer start. A change of a secret isn't checked in that way.
     fn change(&self, change: ValueChange) -> ValueResult<'_, ()>;
 }
 
@@ -23,10 +23,10 @@ pub type ValueResult<'a, T> = BoxFuture<'a, Result<T, ValueError>>;
 /// Why a value can't be read or changed. The texts never quote a value.
 #[derive(Debug, thiserror::Error)]
 pub enum ValueError {
-    /// No handler could have this name or this value.
+    /// The name or the value is invalid, whichever handler it is for.
     #[error("{0}")]
     Invalid(String),
-    /// The handler's grants, its other values or the host's key don't allow the change.
+    /// The handler's grants, its other values or the host's `secrets_key` don't allow the change.
     #[error("{0}")]
     Conflict(String),
     /// The handler or the value doesn't exist.

@@ -20,10 +20,11 @@ use serde_json::{Value, json};
 
 use crate::{Admin, FakeHost};
 
-/// This host is `a`. It has handled 10 messages, and has 2 in flight.
+/// The reports of all hosts. The host that answers is named `a`. It has handled 10 messages, and
+/// has 2 in flight.
 #[derive(Default)]
 struct FakeHosts {
-    /// `None` if the store doesn't answer.
+    /// The other hosts' heartbeats. `None` if the store never answers.
     others: Option<Vec<Heartbeat>>,
     error: Option<StoreError>,
     embedded_depths: BTreeMap<String, u64>,
@@ -71,7 +72,7 @@ fn fake_host(problem: Option<String>) -> FakeHost {
     FakeHost { tenants: 1, subscriptions: vec![orders].into(), ..FakeHost::default() }
 }
 
-/// Another host like `a`, after a change of its report.
+/// The heartbeat of another host. Its report is a copy of `a`'s, edited by `change`.
 fn other(name: &str, change: impl FnOnce(&mut Value)) -> Heartbeat {
     let own = FakeHosts::default().own_report().encode();
     let mut report: Value = serde_json::from_str(&own).unwrap();
@@ -90,7 +91,8 @@ async fn status_with(others: impl Into<Vec<Heartbeat>>) -> Value {
     get_status(hosts, "waiting=true").await
 }
 
-/// Each problem with the name of its host, except that of the handler that is broken everywhere.
+/// Each problem, with the name of its host. Omits the handler `t0000/b`, which `FakeHost` reports
+/// as broken on every host.
 fn problems(status: &Value) -> Vec<String> {
     let mut all = Vec::new();
     for host in status["hosts"].as_array().unwrap() {
@@ -109,6 +111,7 @@ async fn the_totals_include_only_living_hosts() {
 
     let orders = &status["subscriptions"][0];
     assert_eq!([&orders["handled"], &orders["in_flight"]], [20, 4]);
+    // `FakeHost` reports 12 messages in the source, and 4 of them are in flight.
     assert_eq!(orders["waiting"], 12 - 4);
     assert_eq!(orders["concurrency"], 8, "for each host");
 
@@ -141,6 +144,8 @@ async fn rates_add_up_and_a_shared_source_has_its_last_measured_depth() {
 
     let orders = &get_status(hosts, "").await["subscriptions"][0];
     assert_eq!(orders["messages_per_second"], 0.3);
+    // Without `waiting=true`, the depth is `FakeHost`'s last measurement, 9. Hosts `a` and `b` have
+    // 2 messages in flight each.
     assert_eq!([&orders["handled"], &orders["waiting"]], [21, 9 - 4]);
 }
 

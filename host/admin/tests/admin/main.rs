@@ -43,14 +43,14 @@ use tokio::task::JoinHandle;
 
 const TOKEN: &str = "the-token-of-the-tests";
 
-/// A host whose state the test sets.
+/// A host whose state the test sets. The methods that these tests don't need never return.
 #[derive(Default)]
 struct FakeHost {
     token: Mutex<Option<Token>>,
     /// The number of tenants. They are named `t0000`, `t0001` and so on, and have three handlers
     /// each.
     tenants: usize,
-    /// Of each tenant.
+    /// The status of the workers. Every tenant reports the same.
     workers: WorkerStatus,
     /// `None` if the confinement is complete.
     isolation: Option<IsolationStatus>,
@@ -101,7 +101,7 @@ impl Subscriptions for FakeHost {
     }
 }
 
-/// The end-to-end tests use a real last hour.
+/// `chart` is a stub. The end-to-end tests cover it.
 impl TimelinePort for FakeHost {
     fn last_depths(&self) -> BTreeMap<String, u64> {
         [("orders".to_owned(), 9)].into()
@@ -122,7 +122,7 @@ impl Deliveries for FakeHost {
     }
 }
 
-/// The end-to-end tests use real dead letters.
+/// A stub. The end-to-end tests cover dead letters.
 impl DeadLetters for FakeHost {
     fn owner(&self, tenant: &str) -> Owner {
         Owner { tenant: tenant.to_owned(), destinations: Vec::new() }
@@ -244,7 +244,8 @@ impl EffectiveLimits for FakeHost {
     }
 }
 
-/// Answers once if the test has given it a token, and is silent otherwise.
+/// `list` returns the test's token once, if there is one. After that it never returns, like a store
+/// that doesn't answer.
 impl Tokens for FakeHost {
     fn list(&self) -> StoreResult<'_, Vec<Token>> {
         let Some(token) = self.token.lock().unwrap().take() else { return Box::pin(pending()) };
@@ -260,7 +261,7 @@ impl Tokens for FakeHost {
     }
 }
 
-/// The end-to-end tests use real values.
+/// A stub. The end-to-end tests cover settings and secrets.
 impl ValuesPort for FakeHost {
     fn list<'a>(&'a self, _: &'a str, _: ValueKind) -> ValueResult<'a, Vec<ValueInfo>> {
         Box::pin(pending())
@@ -271,7 +272,7 @@ impl ValuesPort for FakeHost {
     }
 }
 
-/// The end-to-end tests use real log lines.
+/// A stub. The end-to-end tests cover logs.
 impl Logs for FakeHost {
     fn append(&self, _: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()> {
         Box::pin(pending())
@@ -286,7 +287,7 @@ impl Logs for FakeHost {
     }
 }
 
-/// The end-to-end tests erase real data.
+/// A stub. The end-to-end tests cover resetting, restoring and erasing tenants.
 impl TenantLifecycle for FakeHost {
     fn is_suspended(&self, _: &str) -> bool {
         false
@@ -316,7 +317,7 @@ impl TestMessages for FakeHost {
     }
 }
 
-/// The end-to-end tests deploy real components.
+/// A stub. The end-to-end tests cover deployments.
 impl Deployments for FakeHost {
     fn history<'a>(&'a self, _: &'a str) -> DeploymentResult<'a, History> {
         Box::pin(pending())

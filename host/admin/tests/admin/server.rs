@@ -16,9 +16,11 @@ use tokio::task::JoinSet;
 
 use crate::{Admin, Response, head};
 
-/// Stops Tokio's clock, so that no timer can help `future` to finish. Fails after a real minute.
+/// Runs `future` with Tokio's clock stopped, which proves that it finishes without waiting for any
+/// timeout. Fails after a real minute.
 async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
-    // Tokio doesn't advance a paused clock while a blocking task runs.
+    // Tokio advances a paused clock whenever it is idle, but not while a blocking task runs. So
+    // keep one running.
     let (_running, finished) = std::sync::mpsc::channel::<()>();
     let guard = tokio::task::spawn_blocking(move || finished.recv_timeout(Duration::from_secs(60)));
 
@@ -238,7 +240,8 @@ async fn slow_clients_do_not_delay_health_checks() {
                 stream.write_all(request.as_bytes()).await.unwrap();
                 slow.push(stream);
             }
-            // Unread responses use up the memory for their caller's large responses.
+            // Unread metrics use up the operator's memory for large responses, so another request
+            // for `/metrics` would be refused. Ask for the small `/status` then.
             let other = if request.starts_with("GET /metrics") { "/status" } else { "/metrics" };
             for path in ["/healthz", "/readyz", other] {
                 assert_eq!(admin.get(path).await.status, 200, "{path} during {request:?}");
@@ -281,13 +284,15 @@ async fn a_flood_of_wrong_tokens_neither_ends_nor_delays_the_requests_of_others(
 
     with_stopped_clock(async {
         assert_eq!(admin.send(with_token("ph_right").as_bytes()).await.status, 200);
-        // From now on, an unknown token waits for the silent store.
+        // After this time, an unknown token makes the host read the tokens again. The fake store
+        // never answers that, so such requests pile up.
         tokio::time::advance(Duration::from_millis(100)).await;
 
         let mut open = admin.connect().await;
         let request = head("POST", "/v1/queues/orders/messages")
             + "content-type: application/json\r\ncontent-length: 1\r\nexpect: 100-continue\r\n\r\n";
         open.write_all(request.as_bytes()).await.unwrap();
+        // Read `HTTP/1.1 100 Continue`. The operator's request now waits for its body.
         open.read_exact(&mut [0; 25]).await.unwrap();
 
         let mut flood = JoinSet::new();
@@ -296,9 +301,12 @@ async fn a_flood_of_wrong_tokens_neither_ends_nor_delays_the_requests_of_others(
             stream.write_all(with_token("ph_wrong").as_bytes()).await.unwrap();
             flood.spawn(async move { stream.read_u8().await });
         }
+        // The flood exceeds the limit of concurrent requests, so the server closes one of its
+        // connections.
         assert!(flood.join_next().await.unwrap().unwrap().is_err(), "the stage wasn't full");
 
         assert_eq!(admin.send(with_token("ph_right").as_bytes()).await.status, 200);
+        // The operator's request has survived. Its body isn't JSON, so the answer is 400.
         open.write_all(b"x").await.unwrap();
         assert_eq!(Response::read(&mut open).await.status, 400);
     })

@@ -77,7 +77,7 @@ async function send(method, address, { token, body, signal, timeoutMs = TIMEOUT_
   }
 }
 
-/** A proxy may answer with a page instead of JSON. */
+/** Returns null if the text isn't JSON. A proxy may answer with an HTML page instead. */
 function parse(text) {
   try {
     return JSON.parse(text);

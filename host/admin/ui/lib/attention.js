@@ -1,5 +1,6 @@
-// Decides what needs attention. An item has a `key`, a `level`, a `subject` and a `text`, maybe a
-// `detail`, and one action: a `link`, a `command`, or a subscription to `resume`.
+// Decides which problems the overview lists as needing attention. Each is an *item*, with a `key`,
+// a `level`, a `subject` and a `text`, maybe a `detail`, and one action: a `link`, a `command`, or
+// a subscription to `resume`.
 
 import { handlersOf, isAllHandlers, tenantOf } from "./bindings.js";
 import { command } from "./commands.js";
@@ -15,13 +16,13 @@ const GROWTH_MINUTES = 3;
 /** Older failures of workers don't count. */
 const WORKER_MINUTES = 15;
 
-/** Older failures of a handler's servers are only on its page. */
+/** Older failures of a handler's outgoing requests appear only on the handler's page. */
 const REQUEST_MINUTES = 2;
 
 /** A message that has been retried for this long needs attention. */
 const UNFINISHED_MINUTES = 3;
 
-/** The limit of `GET /v1/activity`. */
+/** The most subscriptions that one `GET /v1/activity` may name. */
 const MAX_SERIES = 100;
 
 const EXPLANATIONS = new Map([
@@ -31,7 +32,10 @@ const EXPLANATIONS = new Map([
   ["draining", "it finishes its last messages"],
 ]);
 
-/** The items, errors first. `summary` and `activity` may be missing. */
+/**
+ * Returns the items, errors first. The arguments are the host's status, its summary of dead
+ * letters, and its counts for the last hour. The last two may be missing.
+ */
 export function findAttention(status, summary, activity) {
   const handlers = new Map(status.handlers.map((handler) => [handler.name, handler]));
   const each = (list, findItems) => (list ?? []).flatMap((entry) => [...findItems(entry)]);
@@ -75,7 +79,10 @@ export function queueWarnings(subscriptions) {
   return [...names].map(([text, names]) => `${names.join(", ")}: ${text}`);
 }
 
-/** A subscription may have a name such as `constructor`. */
+/**
+ * A subscription's counts for the last hour, or null. Checks for an own property, because a
+ * subscription may have a name such as `constructor`.
+ */
 export function seriesOf(activity, name) {
   return activity && Object.hasOwn(activity.subscriptions, name)
     ? activity.subscriptions[name]
@@ -159,7 +166,8 @@ function* handlerItems({ name, problem, canary_error, failed_requests = [] }) {
     yield item("warning", "canary", name, text, { detail: canary_error, link });
   }
 
-  // A denial is a problem of the handler's subscriptions, which have their own items.
+  // Skip the requests that lacked a grant. The host reports those as a problem of the handler's
+  // subscriptions, which have their own items.
   const request = failed_requests.find((it) => !it.is_denied && isRecent(it.at, REQUEST_MINUTES));
   if (request) {
     const text = `had ${count(request.times, "request")} that failed`;
@@ -181,7 +189,11 @@ function* shortageItems({ tenant, host, waits_for, advice }) {
   yield item("warning", "shortage", subject, text, { detail: advice, command: command("tenants") });
 }
 
-/** One item for each handler. The summary has only the largest groups, and those come first. */
+/**
+ * One item for each handler that has dead letters. The summary groups them by handler and cause. It
+ * has only the largest groups, in descending order, so a handler's first group has its most
+ * frequent cause.
+ */
 function* groupItems({ groups, total }) {
   const others = total - sum(groups.map((group) => group.count));
 
@@ -271,7 +283,10 @@ function* backlogItems(subscription, series) {
   }
 }
 
-/** The summary covers the queues that are destinations. */
+/**
+ * An item for an embedded queue that has messages but no reader. Skips the destinations of dead
+ * letters, because `groupItems` reports those.
+ */
 function* queueItems({ name, waiting, is_destination }) {
   if (!is_destination) {
     const text = `has ${count(waiting, "message")}, but no subscription reads this queue`;

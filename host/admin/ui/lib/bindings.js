@@ -1,8 +1,8 @@
 // The handlers of a subscription.
 
 /**
- * Whether a name is `TENANT/*`. A subscription has it unless one handler gets all its messages, and
- * a dead letter has it if no handler got the message.
+ * Whether a handler's name is the placeholder `TENANT/*`. A subscription reports it unless a single
+ * handler gets all its messages. A dead letter has it if no handler got the message.
  */
 export function isAllHandlers(name) {
   return name.endsWith("/*");

@@ -1,4 +1,4 @@
-// The bodies of messages, and characters that a reader can't see.
+// Decodes and formats the bodies of messages, and escapes invisible characters.
 
 const BYTES_PER_LINE = 16;
 
@@ -62,7 +62,10 @@ export function isJson(text) {
   }
 }
 
-/** Changes only whitespace. `JSON.stringify` would round large numbers and drop repeated keys. */
+/**
+ * Indents JSON, and changes only its whitespace. Parsing it and calling `JSON.stringify` would
+ * round large numbers and drop repeated keys.
+ */
 export function indentJson(text) {
   let depth = 0;
   const newLine = (change) => `\n${"  ".repeat(Math.min((depth += change), MAX_INDENT))}`;
@@ -75,7 +78,10 @@ export function indentJson(text) {
   });
 }
 
-/** Saves a file. Its type keeps the browser from showing it as a page of this site. */
+/**
+ * Saves a file. The binary media type keeps the browser from showing the file as a page of this
+ * site, where its scripts could read the token.
+ */
 export function download(name, parts) {
   const href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
   Object.assign(document.createElement("a"), { href, download: name }).click();

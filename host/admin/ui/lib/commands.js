@@ -1,5 +1,5 @@
-// The commands that do the same as the page. People paste them into a shell, and a link can
-// choose their values, so every value is quoted.
+// Builds the command lines that the page shows next to its actions. People paste them into a shell,
+// and an attacker can choose their values with a crafted link, so every value is quoted.
 
 import { hexByte, INVISIBLE, utf8 } from "./bytes.js";
 
@@ -22,7 +22,10 @@ export function deadLetterCommand(name, { ids, ...filter }, options = {}) {
   return command(`dead-letters ${name}`, { ...filter, all, ...options }, ids);
 }
 
-/** Whether a filter has no condition. `missing` isn't one: it switches to the index's copies. */
+/**
+ * Whether a filter has no condition. `missing` doesn't count as one. It only switches to the dead
+ * letters that the host still has copies of, although the broker no longer has them.
+ */
 export function selectsAll(filter) {
   return Object.keys(filter).every((name) => name === "missing");
 }
@@ -37,11 +40,13 @@ function flag([name, value]) {
 function quote(text) {
   if (/^[\w./:-]+$/.test(text)) return text;
 
-  // A terminal acts on pasted control characters, even between quotes.
+  // A terminal acts on pasted control characters, even between quotes, so write every byte as an
+  // escape.
   if (INVISIBLE.test(text) || /[\n\t]/.test(text)) {
     return `$'${Array.from(utf8(text), (byte) => `\\x${hexByte(byte)}`).join("")}'`;
   }
 
-  // Backslashes go outside the quotes too, because fish reads them inside.
+  // Escape backslashes outside the quotes, like single quotes, because the fish shell treats them
+  // as escapes even inside.
   return `'${text.replace(/['\\]/g, "'\\$&'")}'`;
 }

@@ -1,4 +1,4 @@
-// The filter of dead letters: as the address has it, and as the API needs it.
+// Reads the filter for dead letters from the page's URL, and converts it for the API.
 
 const NAMES = ["group", "handler", "subscription", "reason", "text", "since", "missing"];
 
@@ -21,7 +21,7 @@ export function readFilter(query) {
   return filter;
 }
 
-/** Turns the period into a time. */
+/** Replaces the period in `since`, such as "24h", by the time at which that period began. */
 export function toApiFilter(filter) {
   if (!filter.since) return filter;
 

@@ -58,7 +58,7 @@ export function parseSize(text) {
   return digits * 1024 ** SIZE_UNITS.indexOf(unit);
 }
 
-/** Shortens the middle, because advice and the location come last. */
+/** Shortens a long text by cutting out its middle. An error's location and advice come last. */
 export function shorten(text, maxLength) {
   if (text.length <= maxLength) return text;
 

@@ -33,7 +33,10 @@ export function cancelJob(id) {
   return request("DELETE", path`v1/jobs/${id}`);
 }
 
-/** Starts a job and follows it. Never repeats the start, which may have had its effect. */
+/**
+ * Starts a job and follows it. Never retries the start, because a request that failed may still
+ * have started a job.
+ */
 export async function runJob(operation, body, task) {
   const job = await request("POST", `v1/dead-letters/${operation}?wait_ms=0`, { body });
   return followJob(job, task);
@@ -63,7 +66,10 @@ export async function followJob(job, task) {
   return progress;
 }
 
-/** Lists what a save would include. Reads only the index, so the role `read` is enough. */
+/**
+ * Lists the dead letters that "Save" would download. It starts no job on the host, so the role
+ * `read` is enough.
+ */
 export async function listIds(filter, task) {
   const progress = newProgress();
   const withheld = new Map();

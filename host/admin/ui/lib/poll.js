@@ -82,7 +82,7 @@ export function useClock() {
   }, []);
 }
 
-/** Has at most one open request, because all tokens of a tenant together may have only 16. */
+/** Repeats one request. Never has two open, because the host allows a tenant only 16 in total. */
 class Poller {
   #timer;
   #controller;

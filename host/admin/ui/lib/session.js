@@ -3,7 +3,10 @@
 import { createContext } from "preact";
 import { useContext, useLayoutEffect, useState } from "preact/hooks";
 
-/** Hosts behind one proxy share the storage, and must not get each other's tokens. */
+/**
+ * The token's key in `sessionStorage`. It includes the path, because hosts behind one proxy share
+ * that storage, and must not get each other's tokens.
+ */
 const KEY = `pumphouse-token:${location.pathname}`;
 
 /** Each role includes those before it. */
@@ -29,7 +32,10 @@ export function signOut(reason) {
   onChange((session = { reason }));
 }
 
-/** Returns the token, or else the reason why the last session ended. For the root only. */
+/**
+ * Returns `{ token }`, or else `{ reason }` with why the last session ended. Only the root
+ * component may call this, because there is only one `onChange`.
+ */
 export function useSession() {
   const [state, setState] = useState(session);
   useLayoutEffect(() => {
@@ -38,7 +44,7 @@ export function useSession() {
   return state;
 }
 
-/** Returns the reason if the caller lacks this role, and otherwise undefined. */
+/** If the caller lacks this role, returns a text that says so. Otherwise returns undefined. */
 export function useDenial(role) {
   const caller = useContext(Caller);
   if (role && ROLES.indexOf(caller.role) < ROLES.indexOf(role)) {
@@ -46,7 +52,10 @@ export function useDenial(role) {
   }
 }
 
-/** If the browser blocks the storage, the session lasts until a reload. */
+/**
+ * Calls `use` with `sessionStorage`. Returns null if the browser blocks the storage, and the
+ * session then lasts only until a reload.
+ */
 function withStorage(use) {
   try {
     return use(sessionStorage);

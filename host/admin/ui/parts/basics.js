@@ -40,7 +40,7 @@ export function Count({ value }) {
   return html`<span class=${value === 0 ? "muted" : ""}>${number(value)}</span>`;
 }
 
-/** In the browser's time zone. The tooltip has UTC, as in the commands and logs. */
+/** A time in the browser's time zone. The tooltip has UTC, as in the commands and logs. */
 export function Time({ value }) {
   const time = Date.parse(value);
   const text = Number.isNaN(time) ? value : dateTime(time);
@@ -58,7 +58,10 @@ export function HandlerLink({ name }) {
   return html`<a href=${links.handler(name)}><${Text} value=${name} max=${140} /></a>`;
 }
 
-/** `needs` is a role. A disabled button stays focusable, so disabling it doesn't move the focus. */
+/**
+ * A button. It is disabled if the caller lacks the role in `needs`. A disabled button stays
+ * focusable, so disabling it doesn't move the focus.
+ */
 export function Button({
   kind = "",
   needs,

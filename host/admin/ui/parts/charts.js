@@ -6,7 +6,7 @@ import { compact, count, number, sum, timeOfDay } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { HandlerLink, Version } from "./basics.js";
 
-/** From the bottom of a bar to its top. Each has a color with its name in the styles. */
+/** The outcomes, from the bottom of a bar to its top. Each has a CSS color of the same name. */
 export const OUTCOMES = ["handled", "deferred", "failed", "rejected"];
 
 const HEIGHT = 170;
@@ -37,7 +37,7 @@ export function ActivityChart({ start, series }) {
   </div>`;
 }
 
-/** A table has many of these, so it is a plain picture without axes. */
+/** A tiny chart of the last hour. A table has many of them, so it is plain SVG without axes. */
 export function Sparkline({ series }) {
   if (!series) return html`<svg class="sparkline" aria-hidden="true" />`;
 
@@ -69,8 +69,9 @@ function describe(series) {
 }
 
 /**
- * For each outcome, the height of its top in each minute. It is null if the outcome has no messages,
- * because its color would show at the edges of the bars that cover it.
+ * Stacks the outcomes. For each outcome and minute, returns the height at which that outcome's part
+ * of the bar ends. Each part is drawn from the bottom, and the lower parts cover it. A height is
+ * null if the outcome has no messages, because its color would otherwise show at the edges.
  */
 function stack(series) {
   const heights = series.handled.map(() => 0);

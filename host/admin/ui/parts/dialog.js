@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { focusHeading } from "../lib/focus.js";
 import { html } from "../lib/html.js";
 
-/** It is open as long as it is rendered. */
+/** The dialog is open as long as it is rendered. */
 export function Dialog({ title, onClose, children }) {
   const dialog = useRef();
 
@@ -13,12 +13,13 @@ export function Dialog({ title, onClose, children }) {
     dialog.current.showModal();
     focusHeading();
 
-    // The rest of the page can't get the focus until the dialog is removed.
+    // Restore the focus in a microtask, because the rest of the page can't get it until the dialog
+    // is removed.
     return () => queueMicrotask(() => (opener.isConnected ? opener.focus() : focusHeading()));
   }, []);
 
-  // The event `close` comes a frame after Escape, when the next dialog may already be open.
-  // `cancel` comes immediately, but browsers sometimes omit it.
+  // Listen to both events. `close` comes a frame after Escape, when the next dialog may already be
+  // open. `cancel` comes immediately, but browsers sometimes omit it.
   const close = (event) => {
     if (event.target === dialog.current) onClose();
   };

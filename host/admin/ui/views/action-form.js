@@ -1,4 +1,5 @@
-// Asks for what a redrive needs before its preview: a corrected body, or who gets it.
+// The form before a redrive's preview. It asks for a corrected body, or for the subscription and
+// handlers that get dead letters which don't name their own.
 
 import { useState } from "preact/hooks";
 import { handlersOf } from "../lib/bindings.js";
@@ -68,7 +69,8 @@ function TargetFields({ subscriptions }) {
 function BodyField({ original }) {
   const [text, setText] = useState(original);
 
-  // A text area would change every carriage return, also in lines that nobody edits.
+  // Ask for a file if the body can't be edited exactly. A text area would change every carriage
+  // return, even in lines that nobody edits.
   if (original == null || original.length > MAX_EDITED_LENGTH || original.includes("\r")) {
     return html`
       <p>

@@ -30,7 +30,7 @@ export function Progress({ label, progress }) {
   </div>`;
 }
 
-/** Has no value until the job has selected something. */
+/** A progress bar. It is indeterminate until the job has selected some dead letters. */
 export function ProgressBar({ label, finished, selected }) {
   if (selected === 0) return html`<progress key="unknown" aria-label=${label} />`;
   return html`<progress aria-label=${label} max=${selected} value=${finished} />`;

@@ -1,5 +1,6 @@
-// The dialog of an action on dead letters. Its steps are form, preview, progress and result.
-// An action gets the ids that its preview planned, so it never touches any others.
+// The dialog of an action on dead letters. Its steps are form, preview, progress and result. The
+// preview lists the ids of the matching dead letters, and the action then runs on exactly those
+// ids. So it never touches a dead letter that arrived after the preview.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { command, deadLetterCommand, selectsAll } from "../lib/commands.js";
@@ -40,8 +41,8 @@ const ACTIONS = {
 };
 
 /**
- * An action has a `name` and a `filter`. `needsTarget` asks for a subscription, `message` is the
- * one to correct, and `jobId` follows a job that already runs.
+ * An `action` has a `name` and a `filter`, and maybe more: `needsTarget` makes the dialog ask for a
+ * subscription, `message` is the message to correct, and `jobId` names a running job to follow.
  */
 export function ActionDialog({ action, status, onClose }) {
   const needsForm = action.name === "correct" || (action.name === "redrive" && action.needsTarget);

@@ -82,7 +82,10 @@ function Pages({ filter, summary, onAction }) {
   `;
 }
 
-/** The host omits dead letters whose owner is in doubt. */
+/**
+ * A notice about the dead letters that the host has left off the page. It does that if their sender
+ * may have forged the subscription or handler that they name.
+ */
 function Omitted({ entries, withheld }) {
   const omitted = Object.entries(withheld).filter(([id]) => entries.every((it) => it.id !== id));
   if (omitted.length === 0) return null;

@@ -30,7 +30,10 @@ const PART_LENGTH = 16 * 1024;
 
 const MAX_JSON_BYTES = 1024 * 1024;
 
-/** The host adds these headers at a rejection. The details already show what they say. */
+/**
+ * The host adds these headers when it rejects a message. The list of headers omits them, because
+ * the card "Details" already shows what they say.
+ */
 const METADATA = [
   "originalTopic",
   "originalMessageType",
@@ -47,7 +50,8 @@ const METADATA = [
 ];
 
 export function DeadLetter({ id, filter, jobs, onAction }) {
-  // Other values, such as `summary` or `..`, would reach a different API path.
+  // Request only what looks like an id. A value such as `summary` or `..` would reach another path
+  // of the API.
   const isId = /^[\da-f-]+$/.test(id);
 
   // The audit log records each read of a body, so this doesn't poll.

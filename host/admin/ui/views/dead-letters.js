@@ -1,5 +1,6 @@
-// The frame of the three views of dead letters. It owns the dialog, which must outlive the rows
-// that its action removes.
+// The frame of the three views of dead letters: groups, list and single dead letter. It owns the
+// dialog for actions, which must stay open even after its action has removed the rows that opened
+// it.
 
 import { useEffect, useState } from "preact/hooks";
 import { readFilter, toApiFilter } from "../lib/filter.js";
@@ -15,7 +16,8 @@ export function DeadLetters({ page, query, status }) {
   const filter = readFilter(query);
   useEffect(() => () => setAction(null), [query.toString()]);
 
-  // The period becomes a time here, so that the preview and the action have the same filter.
+  // Convert a period such as "24h" to a fixed time once, so that the preview and the action use the
+  // same filter.
   const onAction = (action) => setAction({ ...action, filter: toApiFilter(action.filter ?? {}) });
   const jobs = html`<${RunningJobs} onAction=${onAction} />`;
   const View = !page ? Groups : page === "list" ? DeadLetterList : DeadLetter;

@@ -19,7 +19,7 @@ import {
 } from "../parts/basics.js";
 import { Table } from "../parts/table.js";
 
-/** As many as the host keeps. */
+/** The page keeps as many log lines as the host does. */
 const MAX_LINES = 1_000;
 
 const MAX_SHOWN_LINES = 200;
@@ -75,7 +75,10 @@ async function loadLines(address, signal, previous = { lines: [], total: 0 }) {
   return { lines, next: page.next, total: previous.total + added.length };
 }
 
-/** The faults in the log, newest first. The status may know more about the latest one. */
+/**
+ * The faults in the log, newest first. `lastError` comes from the host's status. It replaces the
+ * log's entry for the same error, unless the log has counted more occurrences.
+ */
 function lastErrors(lines, lastError) {
   const errors = new Map();
   for (const { fault, text, at } of lines.filter((line) => line.fault)) {
@@ -122,7 +125,8 @@ function Lines({ lines, query }) {
       .map((it) => html`<${Line} key=${it.key} line=${it} />`);
   }, [lines, query]);
 
-  // New lines don't scroll away what somebody is reading.
+  // Scroll to new lines only if the view is at the end, so that it doesn't move while somebody
+  // reads earlier lines.
   useLayoutEffect(() => {
     if (isAtEnd.current) element.current?.scrollTo(0, element.current.scrollHeight);
   }, [rows]);

@@ -91,7 +91,10 @@ function Headline({ total, level, sources, isCertain }) {
   </div>`;
 }
 
-/** Finding nothing is good news only if every source has just answered. */
+/**
+ * Chooses the headline's level and text. An empty list of problems is good news only if each of the
+ * polled `sources` has answered recently.
+ */
 function decide(total, level, sources, isCertain) {
   if (total > 0) return { level, text: `${count(total, "thing needs", "things need")} attention` };
   if (sources.every(isFresh)) {
@@ -109,7 +112,10 @@ function Uncounted({ names }) {
   </p>`;
 }
 
-/** Doesn't count as needing attention, because it may be intended and never goes away. */
+/**
+ * A warning that handlers aren't fully confined. It doesn't count as needing attention, because the
+ * operator may intend it, and it never goes away.
+ */
 function IsolationWarning({ text }) {
   return html`<p><${Text} value=${capitalize(text)} max=${300} />.</p>`;
 }
@@ -145,7 +151,10 @@ function Item({ item: { level, subject, text, detail, link, command, resume } })
   </li>`;
 }
 
-/** They don't count as needing attention, because a queue's owner may intend its settings. */
+/**
+ * Warnings about the settings of queues. They don't count as needing attention, because a queue's
+ * owner may intend those settings.
+ */
 function QueueWarnings({ warnings }) {
   const { rows, pager } = usePages(warnings, "warnings");
   const row = (text) =>

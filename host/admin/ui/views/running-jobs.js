@@ -1,4 +1,5 @@
-// The jobs of all hosts, including those that a command or another tab has started.
+// The scans, redrives and discards of dead letters on all hosts, including those that a command or
+// another tab has started.
 
 import { useState } from "preact/hooks";
 import { get } from "../lib/api.js";
@@ -31,7 +32,10 @@ export function RunningJobs({ onAction }) {
   `;
 }
 
-/** The host lists only running jobs. Those that end stay here, so that their failures are seen. */
+/**
+ * Loads the running jobs. The host lists only those, so this keeps the last few that have ended,
+ * and the user can still open their results.
+ */
 async function loadJobs(signal, previous = []) {
   const { jobs } = await get("v1/jobs", signal);
   const ended = previous.filter((old) => !old.dry_run && jobs.every((job) => job.id !== old.id));

@@ -1,4 +1,6 @@
-// What the groups and the list share: the filters, the buttons, and notices about the index.
+// The parts that the two views of dead letters (groups and list) share: filters, buttons and
+// notices. The *index* is the host's record of dead letters. It can differ from the brokers' real
+// queues (the *destinations*) until a *scan* reads those.
 
 import { useEffect, useState } from "preact/hooks";
 import { get, withQuery } from "../lib/api.js";
@@ -34,7 +36,8 @@ export function Filters({ filter, link, status }) {
     return () => clearTimeout(timer);
   }, [text, link(filter)]);
 
-  // A removed subscription may still have dead letters.
+  // Always offer the filter's current value. It may name a removed subscription that still has dead
+  // letters.
   const choices = (name, values) => [...new Set([...values, filter[name]])].filter(Boolean);
   const select = (name, label, any, values, describe = (value) => value) =>
     html`<select

@@ -31,7 +31,7 @@ const ACTIVATIONS = ["deploy", "rollback", "canary-promoted"];
 const ENTRIES_PER_PAGE = 10;
 const SHORT_COMMIT_LENGTH = 7;
 
-/** The host may have to compile the version again. */
+/** A rollback can take minutes, because the host may have to compile the version again. */
 const ROLLBACK_TIMEOUT_MS = 600_000;
 
 export function Versions({ name }) {
@@ -72,12 +72,15 @@ function lastActivation(entries) {
   return entries.findLast((entry) => ACTIVATIONS.includes(entry.kind));
 }
 
-/** A version's state is that of its latest entry. */
+/** The latest entry of a version in the history. It has the version's current state. */
 function latestEntry(entries, digest) {
   return entries.findLast((entry) => entry.digest === digest);
 }
 
-/** The button says "Roll back" only if the version was active before, and wasn't rolled back. */
+/**
+ * The `label` of the button that activates a version, and maybe a `warning`. The label says "Roll
+ * back" only if the version was active before, and wasn't rolled back.
+ */
 function describeAction(entries, digest) {
   const latest = latestEntry(entries, digest);
   const version = shortDigest(digest);
@@ -235,10 +238,14 @@ function describeRestored(setting, value) {
   return `The setting ${setting} is back to "${value}".`;
 }
 
-/** The host refuses the request if the history has changed since the dialog opened. */
+/**
+ * Confirms and sends a rollback. The host refuses it if the history has changed since the dialog
+ * opened.
+ */
 function RollbackDialog({ name, digest, history, onClose }) {
   const [{ isBusy, result, error }, setState] = useState({});
-  // The button must not change its meaning while the dialog is open.
+  // Keep the history from when the dialog opened, so that polling can't change what the button
+  // does.
   const [{ desired, entries }] = useState(history);
 
   const latest = latestEntry(entries, digest);

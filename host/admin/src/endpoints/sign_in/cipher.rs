@@ -3,10 +3,11 @@
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce};
 use ring::hkdf::{HKDF_SHA256, Salt};
 
-/// Makes the key independent of the code's hash, which the store has.
+/// The salt for deriving the key. The store keeps the code's hash next to the encrypted token, so
+/// the key must not be derivable from that hash.
 const SALT: &[u8] = b"pumphouse sign-in 1";
 
-/// Never call this twice with the same code: the nonce is constant.
+/// Encrypts the token. Never call this twice with the same code, because the nonce is constant.
 pub(super) fn encrypt(code: &str, token: &str) -> Option<Vec<u8>> {
     let mut bytes = token.as_bytes().to_vec();
     derive_key(code)?.seal_in_place_append_tag(nonce(), Aad::empty(), &mut bytes).ok()?;

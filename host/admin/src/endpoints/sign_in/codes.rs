@@ -1,4 +1,6 @@
-//! Keeps sign-in codes in the shared store, or in memory if there is none or it is unavailable.
+//! Keeps sign-in codes. A code works once, and the web UI exchanges it for the token that created
+//! it. Codes are kept in the shared store, or in memory if there is no such store or it is
+//! unavailable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,9 +13,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::cipher;
 use crate::access::token_cache::{STORE_TIMEOUT, StoreUnavailable};
 
-/// The pause between two statements that take codes, so that guessing can't overload the store.
+/// The pause between two queries that look up and remove codes, so that guessing codes can't
+/// overload the store.
 const BATCH_INTERVAL: Duration = Duration::from_millis(20);
-/// Exceeds the listener's limit of concurrent requests, so a request waits for at most one batch.
+/// The most codes in one query. This exceeds the listener's limit of concurrent requests, so all
+/// waiting requests fit into the next batch.
 const MAX_BATCH_SIZE: usize = 256;
 
 type Answer = Result<Option<SignInCode>, StoreUnavailable>;
@@ -37,8 +41,8 @@ impl Codes {
             }
         }
 
-        // Generate a new code: the failed write may have reached the store, and its code would then
-        // work twice.
+        // Keep a new code in memory, not the one from above. The failed write may still have
+        // reached the store, and a code in both places would work twice.
         let (code, stored) = generate(token_name, secret)?;
         self.local.add(stored);
         Some(code)
@@ -112,7 +116,7 @@ impl SharedCodes {
         Self { store, requests }
     }
 
-    /// Returns whether the store has confirmed it.
+    /// Stores a code. Returns whether the store has confirmed the write.
     async fn add(&self, code: &SignInCode) -> bool {
         matches!(timeout(STORE_TIMEOUT, self.store.add(code)).await, Ok(Ok(())))
     }
@@ -132,7 +136,8 @@ async fn take_in_batches(store: Arc<dyn SignInCodes>, mut requests: mpsc::Receiv
         let mut found = timeout(STORE_TIMEOUT, store.take(hashes)).await.ok().and_then(Result::ok);
 
         for TakeRequest { hash, reply } in batch.drain(..) {
-            // Removes the code, because several requests in a batch may have the same one.
+            // Remove the code from `found`, so that only one request gets it, even if several in
+            // this batch have sent it.
             let code = found.as_mut().map(|all| all.extract_if(.., |it| it.hash == hash).next());
             // The client may have disconnected.
             let _ = reply.send(code.ok_or(StoreUnavailable));

@@ -1,4 +1,6 @@
-//! Passes a token from a command to the web UI, without putting it into an address (ADR 53).
+//! Passes a token from the command line to the web UI, without putting the token into a URL (ADR
+//! 53). The command asks for a short-lived *sign-in code*, and puts that into a link. The page then
+//! exchanges the code for the token.
 
 mod cipher;
 mod codes;
@@ -20,7 +22,7 @@ use crate::http::body::JsonBody;
 use crate::http::response::{ApiError, ApiResult, json_response};
 use crate::json::Problem;
 
-/// Anybody can send this request, so it must not take much memory.
+/// The size limit of a sign-in request. It is small, because the request needs no token.
 const MAX_REQUEST_BYTES: usize = 16 * 1024;
 
 /// A code that signs in to the web UI.
