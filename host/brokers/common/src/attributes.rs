@@ -2,7 +2,10 @@
 //!
 //! A broker whose attributes are plain text describes its limits as [`AttributeRules`]. An ordinary
 //! message is sent unchanged or refused. A dead letter must not be refused because of its headers
-//! (C-11), so those that the broker can't store are packed as JSON.
+//! (C-11), so the headers that the broker can't store are packed as JSON.
+//!
+//! A *copy* is a dead letter that the host sends: the rejected message plus the rejection metadata.
+//! A *bare copy* has no metadata, because there was no space for any.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -59,7 +62,7 @@ impl TotalLimit {
     }
 }
 
-/// What a broker accepts as attributes.
+/// A broker's rules and limits for attributes.
 #[derive(Debug, Clone, Copy)]
 pub struct AttributeRules {
     /// The limit for all attributes together.
@@ -67,12 +70,12 @@ pub struct AttributeRules {
     /// The maximum size of one value. Longer JSON continues in `pumphouse-2`, `pumphouse-3` and so
     /// on.
     pub max_value_bytes: Option<usize>,
-    /// Longer values of rejection metadata are shortened.
+    /// The maximum size of one value of the rejection metadata. Longer values are shortened.
     pub max_metadata_bytes: usize,
     /// Whether the broker drops attributes with empty values.
     pub drops_empty_values: bool,
-    /// Is sent instead of an empty body. `None` if the broker accepts an empty body that has
-    /// attributes.
+    /// The text that is sent instead of an empty body. `None` if the broker accepts an empty body
+    /// in a message that has attributes.
     pub empty_body_placeholder: Option<&'static str>,
     /// Headers to pack last, in addition to [`PACK_LAST`].
     pub pack_last: &'static [&'static str],
@@ -82,8 +85,8 @@ pub struct AttributeRules {
 
 impl AttributeRules {
     /// Returns the attributes and the body to send. The result starts with `attributes`, which
-    /// aren't checked. A copy also stores `original_key`, for sinks that had to replace the
-    /// ordering key.
+    /// aren't checked. If the caller had to replace a dead letter's ordering key, it passes the old
+    /// key as `original_key`, which is then packed into the JSON.
     ///
     /// # Errors
     /// Says why the broker would refuse the headers. Copies with metadata never fail.
@@ -100,7 +103,8 @@ impl AttributeRules {
         let Some(metadata) = metadata_to_send(message) else {
             for (name, value) in headers {
                 let is_duplicate = attributes.iter().any(|(other, _)| other == name);
-                // The original of a copy may be a copy too, with its own packed JSON.
+                // The rejected message may already have been a dead letter, with packed JSON. A
+                // bare copy keeps those attributes, although their names are reserved.
                 let is_earlier_json = message.is_bare_copy() && self.is_packed_name(name);
                 let text = match value {
                     HeaderValue::Text(text) if is_earlier_json && !is_duplicate => text,
@@ -227,7 +231,8 @@ impl AttributeRules {
         }
     }
 
-    /// Marks an empty body if the broker would refuse it.
+    /// Returns the body to send. If the broker would refuse an empty body, returns the placeholder,
+    /// if any, and adds an attribute that says that the body is empty.
     fn encode_body(&self, body: &Bytes, attributes: &mut Vec<Attribute>) -> Bytes {
         if body.is_empty() && (self.empty_body_placeholder.is_some() || attributes.is_empty()) {
             attributes.push((ENCODING.to_owned(), EMPTY.to_owned()));
@@ -257,7 +262,8 @@ impl AttributeRules {
     }
 }
 
-/// Moves the headers of a copy into the JSON until the rest fit.
+/// Moves the headers of a dead letter into the packed JSON, one by one, until the remaining headers
+/// fit into the broker's attributes.
 #[derive(Clone)]
 struct Packer<'a> {
     rules: &'a AttributeRules,
@@ -291,9 +297,10 @@ impl<'a> Packer<'a> {
         }
         let size = |(name, value): &Header| name.len() + value.len();
         match rules.total {
-            // Every packed header frees one attribute, and the smallest adds the least JSON.
+            // Pack the smallest header first. Each frees one attribute, and the smallest adds the
+            // least JSON.
             TotalLimit::Count(_) => plain.sort_by_key(|header| Reverse(size(header))),
-            // The largest header frees the most bytes.
+            // Pack the largest header first, because it frees the most bytes.
             TotalLimit::Bytes(_) => plain.sort_by_key(size),
         }
         plain.sort_by_key(|(name, _)| {
@@ -317,7 +324,8 @@ impl<'a> Packer<'a> {
         }
     }
 
-    /// Appends the JSON to the body.
+    /// Appends the JSON to the body. Returns the attributes: the headers that aren't packed, and a
+    /// marker with the length of the JSON.
     fn pack_into_trailer(mut self, body: &mut Bytes) -> Vec<Attribute> {
         let marker = |length| vec![(PACKED.to_owned(), trailer_marker(length))];
         let largest_marker = marker(usize::MAX);
@@ -333,12 +341,12 @@ impl<'a> Packer<'a> {
         plain.sum::<usize>() + total.total_cost(json_parts) <= self.available
     }
 
-    /// Returns `None` if all headers are already packed.
+    /// Packs one more header. Returns `None` if all headers are already packed.
     fn pack_next(&mut self) -> Option<()> {
         self.plain.pop().map(|header| self.packed.headers.push(header))
     }
 
-    /// Returns an empty string if no JSON is needed.
+    /// The packed JSON, or an empty string if no JSON is needed.
     fn build_json(&mut self) -> String {
         let numbers =
             self.plain.iter().filter(|(_, value)| matches!(value, HeaderValue::Number(_)));
@@ -359,8 +367,9 @@ pub fn metadata_to_send(message: &Outgoing) -> Option<&RejectionMetadata> {
     if message.is_bare_copy() { None } else { message.rejection.as_ref() }
 }
 
-/// Whether a redrive returns this message to its source. It may then have what only its sender may
-/// set. A handler can't forge the header (P-6).
+/// Whether this message is a dead letter that a redrive returns to its source. Such a message may
+/// keep properties that a handler may not set, because they came from its original sender. A
+/// handler can't forge the header that marks a redrive (P-6).
 #[must_use]
 pub fn is_redriven(message: &Outgoing) -> bool {
     message.rejection.is_none() && message.headers.get(names::REDRIVEN_FROM).is_some()
@@ -373,7 +382,7 @@ pub fn hash_key(key: &str) -> String {
     hex::encode(Sha256::digest(key))
 }
 
-/// `pumphouse`, `pumphouse-2` and so on.
+/// The name of the attribute for one part of the packed JSON: `pumphouse`, `pumphouse-2` and so on.
 fn packed_name(index: usize) -> String {
     if index == 0 { PACKED.to_owned() } else { format!("{PACKED}-{}", index + 1) }
 }

@@ -4,7 +4,8 @@
 //! messages until its batch is full, the earlier requests end, or a few milliseconds have passed.
 //!
 //! A separate task sends each batch, so a caller that stops waiting doesn't affect the others. The
-//! task ends when no caller waits for it. Memory is therefore bounded by the number of callers.
+//! task ends when no caller waits for it, so the number of waiting callers limits the memory that
+//! batches use.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ pub trait BatchSender: Send + Sync + 'static {
     /// The broker's type for error codes.
     type Status: Clone + Send + 'static;
 
-    /// The limits of its requests.
+    /// The limits of this sender's requests.
     const LIMITS: BatchLimits;
 
     /// The size of a message, as counted for [`BatchLimits::max_bytes`].
@@ -70,15 +71,17 @@ pub struct Batcher<S: BatchSender> {
 
 struct Shared<S: BatchSender> {
     sender: S,
-    /// By batch key. Has only keys with unfinished batches.
+    /// The state of each batch key that has unfinished batches.
     lanes: Mutex<HashMap<String, Lane<S>>>,
     requests: Semaphore,
 }
 
+/// The unfinished batches of one batch key.
 struct Lane<S: BatchSender> {
     /// The number of batches that are being filled or sent.
     unfinished: usize,
-    /// The newest batch. Dropping it tells its task to stop waiting for messages.
+    /// The newest batch, while it accepts more messages. Dropping it tells the batch's task to stop
+    /// waiting for messages.
     open: Option<OpenBatch<S>>,
 }
 
@@ -95,18 +98,20 @@ struct Entry<S: BatchSender> {
 
 enum Reply<S: BatchSender> {
     Done(SendResult<S::Status>),
-    /// The broker refused the whole batch, possibly because of another message.
+    /// The broker refused the whole batch, possibly because of another message. The caller gets its
+    /// message back, and sends it in a separate request.
     SendAlone(S::Message),
 }
 
 impl<S: BatchSender> Batcher<S> {
-    /// `timeout` limits each publish, including its wait for a request.
+    /// Creates a batcher. `timeout` limits each publish, including the time until its request can
+    /// start.
     pub fn new(sender: S, timeout: Duration) -> Self {
         let requests = Semaphore::new(S::LIMITS.max_requests);
         Self { shared: Arc::new(Shared { sender, lanes: Mutex::default(), requests }), timeout }
     }
 
-    /// The sender that it was created with.
+    /// The sender that was passed to `new`.
     pub fn sender(&self) -> &S {
         &self.shared.sender
     }
@@ -165,7 +170,7 @@ impl<S: BatchSender> OpenBatch<S> {
 }
 
 impl<S: BatchSender> Lane<S> {
-    /// Adds an entry to the open batch. Returns it if it needs a new batch.
+    /// Adds an entry to the open batch. Returns the entry as the error if it needs a new batch.
     fn add(&mut self, entry: Entry<S>, bytes: usize) -> Result<(), Entry<S>> {
         let fits = |batch: &OpenBatch<S>| batch.bytes + bytes <= S::LIMITS.max_bytes;
         let Some(mut batch) = self.open.take().filter(fits) else { return Err(entry) };
@@ -187,7 +192,8 @@ impl<S: BatchSender> Shared<S> {
     ) {
         let mut entries = vec![first];
         if is_idle {
-            // Tasks that are ready to run may add their messages.
+            // No request is in progress, so don't wait. Only let the tasks that are ready to run
+            // add their messages.
             tokio::task::yield_now().await;
         } else {
             let _ = tokio::time::timeout(MAX_WAIT, receive_all(&mut receiver, &mut entries)).await;

@@ -1,4 +1,4 @@
-//! A kind of broker, and the list of those in a program.
+//! The trait that each kind of broker implements, and the list of brokers that a program supports.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,8 +14,9 @@ use crate::{
 
 /// A kind of broker. It reads its keys of the configuration, and connects.
 ///
-/// The methods that read do no I/O. They are also called for tables that the file doesn't have,
-/// because errors list all keys. So read every key before you return.
+/// The `read_` methods do no I/O. They are also called for tables that the file doesn't have, so
+/// that the host learns which keys exist and can list them in errors. An implementation must
+/// therefore read every key before it returns.
 pub trait Broker: Send + Sync {
     /// Describes the broker.
     fn info(&self) -> BrokerInfo;
@@ -32,8 +33,9 @@ pub trait Broker: Send + Sync {
         connection: &Arc<ConnectionConfig>,
     ) -> Option<SourceConfig>;
 
-    /// Reads `dead_letter.KEY` or `invalid_message.KEY` of the subscription with this source, which
-    /// may be on another broker. By default, a destination has the keys of a source.
+    /// Reads `dead_letter.KEY` or `invalid_message.KEY` of a subscription. The last argument is
+    /// that subscription's source, which may be on another broker. By default, a destination has
+    /// the keys of a source.
     fn read_sink(
         &self,
         keys: &Table<'_>,
@@ -53,8 +55,9 @@ pub trait Broker: Send + Sync {
         Some(self.read_sink(keys, connection, None)?.endpoint)
     }
 
-    /// Reads `native`, and adds the policy to the source. `source` is `None` unless the table
-    /// exists and the source is on this broker. By default, the broker has no such policy.
+    /// Reads the table `native`, which describes the broker's own dead-letter policy, and adds the
+    /// policy to the source. `source` is `None` unless the table exists and the source is on this
+    /// broker. By default, the broker has no such policy.
     fn read_native(&self, native: &Table<'_>, source: Option<&mut SourceConfig>) {
         if source.is_some() {
             let message = format!("`{}` has no native dead-letter policy", self.info().key);
@@ -85,15 +88,17 @@ pub struct SubscriptionView<'a> {
     pub path: String,
     /// Its source.
     pub source: &'a mut SourceConfig,
-    /// Its destinations, each with its key.
+    /// Its destinations for rejected messages, each with its key in the file, such as
+    /// `dead_letter`.
     pub sinks: Vec<(&'static str, &'a SinkConfig)>,
     /// Where its handlers may publish, each with the path of its table.
     pub publishes_to: Vec<(String, &'a Endpoint)>,
     /// The maximum number of messages that are handled concurrently.
     pub concurrency: usize,
-    /// The lease that its handlers need if leases can be renewed. `None` if one is unknown.
+    /// The lease that its handlers need if leases can be renewed. `None` if the configuration
+    /// doesn't define one of the handlers.
     pub lease: Option<Duration>,
-    /// The number of deliveries after which the host or the broker stops.
+    /// The number of deliveries after which the host or the broker stops retrying a message.
     pub delivery_limit: Option<u32>,
     /// The number of its handlers.
     pub handlers: usize,

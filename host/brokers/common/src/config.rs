@@ -1,5 +1,8 @@
 //! Connections, sources and destinations as the configuration describes them. All of it is plain
-//! data, so the rules for a whole configuration needn't know any broker.
+//! data, so the code that checks a whole configuration needn't know any broker.
+//!
+//! A *sink* is the code's word for a destination: a queue or topic that the host sends to. `native`
+//! is the table in a subscription that describes the broker's own dead-letter policy.
 
 use std::any::Any;
 use std::fmt;
@@ -29,20 +32,24 @@ pub struct BrokerInfo {
     pub source_keys: &'static [&'static str],
     /// The required keys of a destination.
     pub sink_keys: &'static [&'static str],
-    /// Its keys in `native`. `None` if it has no dead-letter policy.
+    /// Its names for the keys of the table `native`. `None` if the broker has no dead-letter
+    /// policy.
     pub native_keys: Option<NativeKeys>,
-    /// What two subscriptions must not share if each should get all messages, such as `queue`.
+    /// A noun for error messages, such as `queue`. Two subscriptions that share one of these split
+    /// its messages, instead of each getting all of them.
     pub reader_noun: &'static str,
-    /// How to get a source that keeps the order of messages.
+    /// Advice for error messages: how to get a source that keeps the order of messages.
     pub ordering_advice: &'static str,
-    /// Why a source may have no delivery count, and what to do about it (F-3).
+    /// Advice for warnings: why a source may have no delivery count, and what to do about it (F-3).
     pub counting_advice: &'static str,
-    /// What lets the broker route a rejection that has no destination (C-12), such as `a
-    /// dead-letter exchange`.
+    /// A phrase for messages to the operator, such as `a dead-letter exchange`. It names the
+    /// broker's feature that takes a rejected message if the subscription has no destination for it
+    /// (C-12). `None` if the broker has no such feature.
     pub rejection_route: Option<&'static str>,
     /// Whether a delivery says when its message was first delivered (S-3).
     pub reports_first_delivery: bool,
-    /// Whether a queue's sink can count the messages that a reader would get.
+    /// Whether the broker reports how many messages wait in a source. The host asks for that number
+    /// through `Sink::depth` of the source's `publisher`.
     pub reports_depth: bool,
     /// Whether a removed message stays readable for other programs, because the broker is a log.
     pub keeps_removed_messages: bool,
@@ -92,8 +99,8 @@ pub struct NativeKeys {
 pub struct Section {
     /// The broker's own settings.
     pub settings: Settings,
-    /// The addresses of the broker. Connections that have one in common reach the same broker, and
-    /// so do connections that have none.
+    /// The addresses of the broker. Two connections reach the same broker if they share an address,
+    /// or if both lists are empty.
     pub servers: Vec<String>,
     /// Everything else that decides which queue a plain name means, such as a region and a profile.
     pub identity: Vec<Option<String>>,
@@ -121,7 +128,7 @@ pub struct ConnectionConfig {
     pub broker: BrokerInfo,
     /// `None` for the default connection, `[KEY]`.
     pub name: Option<String>,
-    /// What to do about its queues and topics at the start.
+    /// Whether the host creates, checks or trusts the connection's queues and topics at the start.
     pub provision: Provision,
     /// Its other keys.
     pub section: Section,
@@ -131,7 +138,7 @@ impl ConnectionConfig {
     /// The broker's own settings.
     ///
     /// # Errors
-    /// They have another type, because the connection belongs to another broker.
+    /// The settings aren't of type `T`, because the connection belongs to another broker.
     pub fn settings<T: Any>(&self) -> Result<&T, ProvisionError> {
         self.section.settings.get().ok_or_else(|| foreign_settings(self.broker.key))
     }
@@ -200,20 +207,22 @@ fn normalize_server(server: &str) -> String {
     format!("{host}:{port}")
 }
 
-/// What a name in the file says about a queue, topic or subscription. The host makes addresses
-/// from it, and stores them.
+/// The identity of a queue, topic or subscription at its broker, as far as its name in the
+/// configuration shows. The host builds the resource's address from these fields, and stores that
+/// address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resource {
     /// Separates kinds that can have the same name, such as `topics/`. Usually empty.
     pub prefix: &'static str,
     /// The name within its scope.
     pub name: String,
-    /// At most two parts, such as a region and an account. `None` if a part is unknown.
+    /// The scope in which the name is unique. It has at most two parts, such as a region and an
+    /// account. An unknown part is `None`.
     pub scope: Vec<Option<String>>,
 }
 
 impl Resource {
-    /// A resource that its name identifies.
+    /// A resource that has only a name, without a prefix or a scope.
     #[must_use]
     pub fn new(name: impl Into<String>) -> Self {
         Self { prefix: "", name: name.into(), scope: Vec::new() }
@@ -229,7 +238,7 @@ pub struct Endpoint {
     pub name: String,
     /// Its name in messages for people.
     pub short_name: String,
-    /// What the name means.
+    /// The resource that the name refers to.
     pub resource: Resource,
     /// Whether the host creates or checks it at the start.
     pub provision: Provision,
@@ -238,7 +247,8 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// For sentences: `the queue orders` on the embedded broker, and `Acme orders` on another.
+    /// The endpoint's name for use in a sentence: `the queue orders` on the embedded broker, and
+    /// for example `SQS orders` on another.
     #[must_use]
     pub fn label(&self) -> String {
         if self.connection.is_embedded() {
@@ -270,14 +280,15 @@ impl Endpoint {
     /// The broker's own settings.
     ///
     /// # Errors
-    /// They have another type, because the endpoint belongs to another broker.
+    /// The settings aren't of type `T`, because the endpoint belongs to another broker.
     pub fn settings<T: Any>(&self) -> Result<&T, ProvisionError> {
         self.settings.get().ok_or_else(|| foreign_settings(&self.name))
     }
 }
 
 impl fmt::Display for Endpoint {
-    /// `embedded orders`. On a named connection, `Acme orders@europe`.
+    /// The broker's name and the endpoint's, such as `SQS orders`. On a named connection,
+    /// `SQS orders@europe`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.broker().name, self.connection.qualify(&self.short_name))
     }
@@ -296,16 +307,18 @@ fn foreign_settings(name: &str) -> ProvisionError {
 /// Where a subscription's messages come from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceConfig {
-    /// What the host reads.
+    /// The queue, topic or subscription that the host reads.
     pub endpoint: Endpoint,
     /// Where messages for it are published: the same queue, or its topic. `None` if it's unknown.
     pub publisher: Option<Endpoint>,
-    /// A topic that copies its messages to the source, although `publisher` is the queue itself. The
-    /// check for loops follows it (F-5).
+    /// A topic that also feeds the source, such as the SNS topic that an SQS queue subscribes to.
+    /// In that case `publisher` is the queue, not the topic. The check for messages that go in a
+    /// circle needs both (F-5).
     pub fed_by: Option<Endpoint>,
-    /// Why it couldn't decode a message that the host publishes. `None` if it can.
+    /// Why the host must not publish to this source: the source expects a format that the host
+    /// doesn't write, such as an SNS envelope. `None` if the host may publish.
     pub cannot_publish_because: Option<&'static str>,
-    /// What it can do, as far as the configuration shows.
+    /// The source's capabilities, as far as the configuration shows them.
     pub capabilities: Capabilities,
     /// Its consumer group. Each group gets all messages of the endpoint.
     pub group: Option<String>,
@@ -354,7 +367,7 @@ pub struct SinkConfig {
     pub endpoint: Endpoint,
     /// How they are read again.
     pub reader: SourceConfig,
-    /// Whether `reader` differs from the default. If a file names a destination twice, such a
-    /// reader wins.
+    /// Whether `reader` differs from the default. If several subscriptions name the same
+    /// destination, the host reads it with the custom reader rather than the default one.
     pub has_custom_reader: bool,
 }

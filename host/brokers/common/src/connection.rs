@@ -12,21 +12,21 @@ use pumphouse_contract::ports::{BoxFuture, Queues, Sink, Source};
 
 use crate::{ConnectionConfig, Endpoint, ProvisionError, SourceConfig};
 
-/// What the host passes to `Broker::connect`.
+/// The parts of the host that `Broker::connect` may need.
 #[derive(Clone)]
 pub struct ConnectContext {
     /// The host's clock.
     pub clock: Arc<dyn Clock>,
-    /// `host.state`.
+    /// The host's state folder (the key `host.state`).
     pub state_directory: PathBuf,
-    /// Limits what the sources of all connections read ahead.
+    /// Limits the memory of the messages that sources read ahead, across all connections.
     pub message_memory: MessageMemory,
 }
 
 /// Opens the sources and destinations of one connection. All its subscriptions share it.
 ///
-/// A reload keeps a connection whose section is unchanged. It drops the others, while their sources
-/// and sinks may still be in use.
+/// A reload keeps a connection whose section is unchanged. It drops a changed connection, although
+/// the sources and sinks that came from it may still be in use.
 pub trait Connection: Send + Sync {
     /// Creates or checks a source as its `provision` says, and opens it.
     ///
@@ -37,7 +37,8 @@ pub trait Connection: Send + Sync {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>>;
 
-    /// Does the same for a destination, or for a source's `publisher`.
+    /// Creates or checks a destination as its `provision` says, and opens it. Also opens a source's
+    /// `publisher`.
     ///
     /// # Errors
     /// The same as [`open_source`](Self::open_source).
@@ -71,7 +72,7 @@ pub trait Connection: Send + Sync {
         Box::pin(ready(Ok(SourceInfo::default())))
     }
 
-    /// Does the same for a destination.
+    /// Checks a destination, as `validate_source` checks a source.
     ///
     /// # Errors
     /// Exactly those that would make [`open_sink`](Self::open_sink) fail.
@@ -106,8 +107,8 @@ pub trait Connection: Send + Sync {
         Box::pin(ready(Ok(None)))
     }
 
-    /// Whether the broker's own policy moves a source's messages to this destination, and leaves no
-    /// mark on them.
+    /// Whether the broker's own dead-letter policy moves a source's messages to this destination.
+    /// Such messages keep their senders' headers, so the host can't trust their rejection metadata.
     fn moves_messages<'a>(
         &'a self,
         _source: &'a SourceConfig,
@@ -176,20 +177,21 @@ pub struct SourceInfo {
     pub routes_rejections_to: Option<String>,
     /// What the source is, such as `quorum queue` or `topic with 4 partitions`.
     pub description: Option<String>,
-    /// What an operator should know, although the source can be used.
+    /// Problems that an operator should know about, although the source can be used.
     pub warnings: Vec<Warning>,
 }
 
 /// Where a host would start to read a source, and who reads it now.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Position {
-    /// The first message.
+    /// The message at which the host would start.
     pub start: StartingPoint,
-    /// The number of messages from there on, if the source's `publisher` doesn't report it.
+    /// The number of messages from `start` on. Only a broker without `BrokerInfo::reports_depth`
+    /// needs to set it, because the host asks the others for their depth.
     pub waiting: Option<u64>,
     /// The number of connected consumers, which includes running hosts. `None` if it's unknown.
     pub consumers: Option<usize>,
-    /// What an operator should know before the start.
+    /// Problems that an operator should know about before the host starts.
     pub warnings: Vec<Warning>,
 }
 
@@ -210,7 +212,7 @@ pub enum StartingPoint {
 pub struct SinkInfo {
     /// The size of the largest message, if it's known.
     pub max_message_bytes: Option<usize>,
-    /// What an operator should know, although the destination can be used.
+    /// Problems that an operator should know about, although the destination can be used.
     pub warnings: Vec<Warning>,
 }
 
@@ -221,14 +223,14 @@ pub struct SinkInfo {
 /// new text, so it should change only when a setting does.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Warning {
-    /// The broker has such a setting.
+    /// A setting at the broker can cause such a problem.
     #[error("{0}")]
     Setting(String),
-    /// The broker may have one, but doesn't show it to the host.
+    /// The broker may have such a setting, but doesn't show it to the host.
     #[error("{0}")]
     Unverified(String),
-    /// The host may not receive or publish. It starts and waits for the permission, but
-    /// `check --connect` fails.
+    /// The host lacks the permission to receive or publish. The host starts and waits for the
+    /// permission, but `check --connect` fails.
     #[error("{0}")]
     Denied(String),
 }

@@ -1,7 +1,9 @@
 //! Keeps deferred messages in the host until they are due, for brokers that can't delay a release.
 //!
-//! A source confirms the release to the pump immediately, which frees the message's slot. It leaves
-//! the message unsettled at the broker, so a crash only ends the delay early.
+//! To *release* a message is to return it to its source for another delivery. A source that uses
+//! this queue reports the release as done immediately, so the message no longer counts towards the
+//! subscription's concurrency. The broker hears nothing until the delay ends, so a crash of the
+//! host only ends the delay early.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,7 +29,8 @@ pub struct DelayQueue<T> {
 
 #[derive(Debug)]
 struct State<T> {
-    /// Each message with its size. The serial number keeps equal times in the order of insertion.
+    /// Each message with its size. The key is the time at which the message is due, and a serial
+    /// number that keeps messages with equal times in the order of insertion.
     messages: BTreeMap<(Instant, u64), (T, usize)>,
     last_serial: u64,
 }

@@ -26,7 +26,8 @@ pub fn variable(name: &str) -> Option<String> {
 #[error("environment variable {0} contains a line break or another control character: remove it")]
 pub struct InvalidVariable(pub &'static str);
 
-/// Checks variables that a client's library reads itself. Its own errors wouldn't name them.
+/// Checks variables that a client's library reads itself. The library's errors wouldn't say which
+/// variable is wrong.
 ///
 /// # Errors
 /// The first variable that contains a control character.
@@ -39,7 +40,7 @@ pub fn check_variables(names: &[&'static str]) -> Result<(), InvalidVariable> {
 }
 
 /// Notices when files with credentials are replaced. Compares their contents, because a replacement
-/// can keep the time and the size.
+/// can have the same modification time and size.
 #[derive(Debug)]
 pub struct WatchedFiles {
     paths: Vec<PathBuf>,

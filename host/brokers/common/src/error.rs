@@ -1,4 +1,5 @@
-//! Failed calls to a broker, and what they mean for the pump.
+//! Failed calls to a broker, and what they mean for the pump, which is the part of the host that
+//! receives messages, calls handlers and then settles (removes or releases) each message.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ pub enum ErrorKind {
     Missing,
     /// The credentials don't allow the request.
     Denied,
-    /// The receipt is no longer valid.
+    /// The receipt, which identifies a delivery, is no longer valid.
     Gone,
     /// The broker rejects this request.
     Refused,
@@ -80,8 +81,9 @@ impl<S> CallError<S> {
         variant(source.to_owned(), self.text)
     }
 
-    /// For a publish: keeps a refusal only if the broker's error code blames the message. Other
-    /// refusals, for example because of a disabled encryption key, concern every message.
+    /// For a publish: changes `Refused` to `Unavailable` if the broker's error code doesn't blame
+    /// the message. Such a refusal, for example because of a disabled encryption key, would hit
+    /// every message, so the host should wait rather than give up on this one.
     #[must_use]
     pub fn refused_only_if(mut self, blames_message: impl FnOnce(&S) -> bool) -> Self {
         if self.kind == ErrorKind::Refused && !self.status.as_ref().is_none_or(blames_message) {
@@ -259,7 +261,7 @@ impl Difference {
 }
 
 fn describe(resource: &str, differences: &[Difference]) -> String {
-    // A missing resource names itself.
+    // The text of a missing resource already has its name, so it needs no introduction.
     if let [only @ (Difference::Missing(_) | Difference::Deleted(_))] = differences {
         return only.to_string();
     }

@@ -105,7 +105,8 @@ pub use connection::{
 pub use error::{CallError, Difference, ErrorKind, ProvisionError, none_if_missing, with_timeout};
 pub use settings::Settings;
 
-/// What to do about queues, topics, subscriptions and consumer groups before using them.
+/// Whether the host creates or checks queues, topics, subscriptions and consumer groups before it
+/// uses them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Provision {
     /// Creates what is missing, and checks the rest like `Validate`. Never changes what exists.
@@ -135,7 +136,7 @@ pub struct Timeouts {
     pub connect: Duration,
     /// Receiving, in addition to the time spent waiting for messages.
     pub poll_margin: Duration,
-    /// Settling.
+    /// Settling, which means removing or releasing a message.
     pub settle: Duration,
     /// Publishing.
     pub publish: Duration,

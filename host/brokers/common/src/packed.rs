@@ -8,8 +8,9 @@
 //! - `numbers`: the names of attributes that are numbers
 //! - `orderingKey`
 //!
-//! It is stored in an attribute of the copy. If it is too long for that, it is appended to the body
-//! as a trailer, and the attribute is `{"behindBody": n}` with the trailer's length in bytes.
+//! The JSON is stored in an attribute of the dead letter. If it is too long for that, it is
+//! appended to the body as a trailer, and the attribute is `{"behindBody": n}` with the trailer's
+//! length in bytes.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,15 +24,15 @@ const NUMBERS: &str = "numbers";
 const ORDERING_KEY: &str = "orderingKey";
 const BEHIND_BODY: &str = "behindBody";
 
-/// The packed parts of a copy.
+/// The parts of a dead letter that are packed as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Packed {
     /// Headers that the broker can't store as attributes.
     pub headers: Vec<(String, HeaderValue)>,
     /// The names of headers that are stored as attributes and are numbers.
     pub numbers: Vec<String>,
-    /// The original's ordering key, if the copy has a different one. Empty if the original had
-    /// none.
+    /// The original's ordering key, if the dead letter has a different one. Empty if the original
+    /// had none.
     pub ordering_key: Option<String>,
 }
 
@@ -58,9 +59,10 @@ impl Packed {
         Value::Object(fields).to_string()
     }
 
-    /// Unpacks the text in a copy's attribute. If the text follows the body, removes it from there.
-    /// Returns `None` and doesn't change the body if the text is invalid. Ignores invalid headers
-    /// and headers with reserved names.
+    /// Unpacks the text of a dead letter's attribute. If that text is `{"behindBody": n}`, takes
+    /// the JSON from the end of the body instead, and shortens the body. Returns `None` and doesn't
+    /// change the body if the JSON is invalid. Ignores invalid headers and headers with reserved
+    /// names.
     #[must_use]
     pub fn take(text: &str, body: &mut Bytes) -> Option<Self> {
         let Some(length) = trailer_length(text) else { return Self::parse(text) };
@@ -81,7 +83,7 @@ impl Packed {
     }
 }
 
-/// The attribute of a copy whose packed text follows the body.
+/// The attribute's value for a dead letter whose JSON, of `length` bytes, follows the body.
 pub(crate) fn trailer_marker(length: usize) -> String {
     json!({ BEHIND_BODY: length }).to_string()
 }
@@ -153,7 +155,7 @@ mod tests {
         (Packed::take(text, &mut body), body)
     }
 
-    /// Brokers hold copies in this format, so it must not change.
+    /// Brokers hold dead letters in this format, so it must not change.
     #[test]
     fn c_11_the_format_is_stable() {
         let text = "{\"headers\":[[\"a\\u0001\",\"String\",\"b\\n\\\"ü\"],[\"\",\"Number\",\"1e3\"],[\"bytes\",\"Binary\",\"AP8=\"]],\"numbers\":[\"n\"],\"orderingKey\":\"key\"}";

@@ -1,4 +1,5 @@
-//! Helpers for the tables of settings. The tests of several brokers include this file.
+//! Helpers for table-driven tests of how the host reacts to a setting at the broker: it works,
+//! warns or refuses to start. The tests of several brokers include this file.
 
 use std::path::Path;
 
@@ -7,7 +8,7 @@ use pumphouse_broker_common::{
     SourceInfo, Warning,
 };
 
-/// What the host makes of a setting, with a part of its text.
+/// How the host reacts to a setting. In an expectation, `T` is a part of the warning or error.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Decision<T = &'static str> {
     Warns(T),
@@ -19,6 +20,7 @@ pub(crate) enum Decision<T = &'static str> {
 
 use Decision::{Missing, Refuses, Unverified, Warns};
 
+/// Expects no warning and no error.
 pub(crate) const WORKS: &[Decision] = &[];
 
 /// A subscription with a `dead_letter`, and its connection.
@@ -61,7 +63,9 @@ impl Subject {
         Ok((source, self.connection.validate_sink(&self.sink).await?))
     }
 
-    /// Also asserts that a start has the same result as the check.
+    /// Checks the source and the destination, and asserts that the warnings or errors match
+    /// `expected`. Also asserts that opening them, as a start does, has the same result. `row`
+    /// names the case in a failure.
     pub(crate) async fn assert_decides(&self, row: &str, expected: &[Decision]) {
         let checked = self.validate().await;
         let info = checked.as_ref().map(|(source, _)| source).map_err(ToString::to_string);
