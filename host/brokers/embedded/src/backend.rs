@@ -77,7 +77,8 @@ impl Backend {
         Ok(())
     }
 
-    /// Returns the message's id. For a duplicate, returns the id of the first message.
+    /// Adds a message to a queue, and returns its id. For a duplicate, returns the id of the first
+    /// message.
     pub(crate) async fn publish(
         &self,
         queue: Arc<Queue>,
@@ -102,7 +103,8 @@ impl Backend {
             if let Some(id) = &new.deduplication_id {
                 index.dedup.insert(id, &message_id, now, &self.quota.recent_ids);
             }
-            // The queue is locked here, so the numbers follow its order.
+            // The queue is locked here, so its messages are added in the order of their sequence
+            // numbers.
             let sequence = self.next_sequence.fetch_add(1, Ordering::Relaxed);
             let entry = Entry::new(new.message, new.published_at, quota);
             match new.delay {

@@ -1,4 +1,5 @@
-//! `[embedded]`, and the broker's queues as sources and destinations of a host.
+//! Adapts the embedded broker to a host: reads the section `[embedded]`, and opens queues as
+//! sources and destinations.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ use crate::disk::Disk;
 use crate::{CAPABILITIES, EmbeddedQueues, Limits};
 
 const MAX_QUEUE_LEN: usize = 120;
-/// Both stores have this limit.
+/// The size limit of a message. It is the same in memory and on the disk.
 const MAX_MESSAGE_BYTES: usize = Limits::MEMORY.message_bytes;
 
 /// The embedded broker as a [`Broker`]. By default, each host opens its own broker.

@@ -20,18 +20,20 @@ pub(crate) const MAX_PEEK_BYTES: usize = 8 << 20;
 
 const INDEX_BYTES_PER_MESSAGE: usize = 300;
 
-/// The limits of a broker. A queue and its dead letters may use a third of the messages and bytes
-/// that the other queues leave. The durable broker shares its disk in the same way.
+/// The limits of a broker. The limits on messages and bytes apply to all queues together. One queue
+/// and its dead letters may use a third of what the other queues leave free. The durable broker
+/// shares its disk in the same way.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum size of a message in bytes: body, headers, content type and ordering key together.
     /// The metadata of a dead letter may exceed it.
     pub message_bytes: usize,
-    /// Maximum number of messages. Each takes about 300 bytes of memory in addition to its body, in
-    /// both brokers.
+    /// Maximum number of messages. Each takes about 300 bytes of memory in addition to its body,
+    /// whether the broker is in memory or durable.
     pub messages: usize,
     /// Maximum number of message bytes in memory. A broker in memory refuses messages beyond it.
-    /// The durable broker keeps them only on the disk and reads them when they are received.
+    /// The durable broker keeps such messages only on the disk, and reads them when they are
+    /// received.
     pub memory_bytes: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Shares the broker's room between its queues.
+//! Shares the broker's room (its limits on messages, memory and disk space) between its queues.
 //!
 //! A queue accepts a new message only if twice as much room stays free as the queue uses. It
 //! therefore gets a third of what the other queues leave, and needs no configured share. Network
@@ -17,9 +17,10 @@ use pumphouse_contract::message_memory::MessageMemory;
 use crate::error::StorageError;
 use crate::limits::Limits;
 
-/// The bytes that each message counts in addition to its size, for the metadata of its rejection.
+/// Room that each message reserves for the metadata that it would get if it were rejected.
 const METADATA_BYTES: usize = 512;
-/// Even an empty header needs about this much memory. It counts if a message has very many.
+/// Even an empty header needs about this much memory. It is counted for each header beyond the
+/// first `UNCOUNTED_HEADERS`.
 const HEADER_OVERHEAD: usize = 64;
 const UNCOUNTED_HEADERS: usize = 32;
 /// Deduplication ids may take a quarter as much memory as the messages.
@@ -30,15 +31,16 @@ const RECENT_IDS_DIVISOR: usize = 4;
 pub(crate) enum Admission {
     /// A sender published it.
     New,
-    /// It replaces a rejected message, and has a long description. A handler must not fill the
-    /// broker with those.
+    /// It is a dead letter with a long description of its rejection. Unlike a `Replacement`, it
+    /// must leave room, so that a handler can't fill the broker with long descriptions.
     LongCopy,
-    /// It replaces a message that is removed next.
+    /// It is a dead letter or a redriven message, whose original is removed next.
     Replacement,
 }
 
 impl Admission {
-    /// The room that must stay free if the message's queue uses this much.
+    /// The room that must stay free in the broker after adding the message, if its queue then uses
+    /// `used`.
     pub(crate) fn min_free(self, used: usize) -> usize {
         match self {
             Self::New => used.saturating_mul(2),
@@ -48,13 +50,14 @@ impl Admission {
     }
 
     fn fits(self, used_by_queue: usize, used_by_all: usize, limit: usize) -> bool {
-        // The original still exists when its replacement is added.
+        // A replacement may exceed the limit by an eighth, because its original still takes room
+        // when the replacement is added.
         let margin = if self == Self::Replacement { limit / 8 } else { 0 };
         used_by_all.saturating_add(self.min_free(used_by_queue)) <= limit.saturating_add(margin)
     }
 }
 
-/// What one queue and its dead letters use, or all queues together.
+/// The messages and bytes of one queue and its dead letters, or of all queues together.
 #[derive(Debug, Default)]
 pub(crate) struct Usage {
     messages: AtomicUsize,
@@ -88,7 +91,8 @@ pub(crate) struct Quota {
     total: Usage,
     /// The message bytes that the durable broker also keeps in memory.
     cached_bytes: AtomicUsize,
-    /// For the deduplication ids of all queues, if the broker is in memory.
+    /// Limits the memory for the deduplication ids of all queues. The durable broker doesn't use
+    /// it.
     pub(crate) recent_ids: MessageMemory,
 }
 
@@ -98,7 +102,8 @@ impl Quota {
         Arc::new(Self { limits, total: Usage::default(), cached_bytes: 0.into(), recent_ids })
     }
 
-    /// Counts a message towards a queue's usage, even beyond the limits. The guard checks them.
+    /// Counts a message towards a queue's usage, even beyond the limits. The caller then checks the
+    /// limits with the returned guard.
     pub(crate) fn count(
         self: &Arc<Self>,
         queue: &Arc<Usage>,

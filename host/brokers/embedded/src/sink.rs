@@ -76,7 +76,8 @@ impl QueueSink {
 
         let (usage, admission) = match self.backend.queues.origin_of(&message.headers) {
             Some(origin) => (Arc::clone(&origin.usage), admission),
-            // The dead letter of another broker replaces nothing in this one.
+            // The dead letter came from another broker, so no original is removed from this one. It
+            // counts as a new message.
             None if is_copy => (Arc::clone(&queue.usage), Admission::New),
             None => (Arc::clone(&queue.usage), admission),
         };
@@ -94,7 +95,8 @@ impl QueueSink {
 }
 
 fn admission_of(outgoing: &Outgoing) -> Admission {
-    // A sender can set the header too, but not the deduplication id.
+    // Any sender could set the header of a redrive, to get into a full queue. So require a
+    // deduplication id too, which only the host can set.
     let is_redriven =
         outgoing.deduplication_id.is_some() && outgoing.headers.get(names::REDRIVEN_FROM).is_some();
     match &outgoing.rejection {

@@ -1,4 +1,5 @@
-//! Receives messages from a queue and settles them.
+//! Receives messages from a queue, and settles them: removes them, or releases them for another
+//! delivery.
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -86,7 +87,8 @@ impl QueueSource {
                 return Ok(Vec::new());
             }
 
-            // Listen before looking, so that no change goes unnoticed in between.
+            // Register for the signal before checking the queue, so that no change in between goes
+            // unnoticed.
             let mut changed = pin!(queue.changed());
             changed.as_mut().enable();
             let taken = self
@@ -127,13 +129,13 @@ impl QueueSource {
         }
     }
 
-    /// An error applies to the whole batch.
+    /// Returns the result of each settlement, or one error that applies to the whole batch.
     async fn try_settle(&self, batch: &[Settlement]) -> Result<Vec<SettleResult>, Failure> {
         self.backend.ensure_open()?;
         Ok(self.backend.settle(self.queue().ok_or_else(no_such_queue)?, batch).await?)
     }
 
-    /// Changes only memory, because no lease survives a restart.
+    /// Extends a lease. Writes nothing to the disk, because no lease survives a restart.
     fn try_extend(&self, receipt: &Receipt, lease: Duration) -> Result<(), Failure> {
         let queue = self.queue().ok_or_else(no_such_queue)?;
         let id = DeliveryId::from_receipt(receipt, self.backend.run_id)?;
@@ -179,7 +181,8 @@ impl Source for QueueSource {
         Box::pin(std::future::ready(extended))
     }
 
-    /// Only wakes the waiting receivers. No message can be half received.
+    /// Wakes the waiting receivers. Nothing needs to be cancelled, because no message is ever in
+    /// transit from this broker.
     fn interrupt(&self) {
         self.interrupted.cancel();
     }

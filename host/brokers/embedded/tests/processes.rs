@@ -1,6 +1,7 @@
-//! What survives if the host is killed, or if its disk is full, read-only or failing. Each test
-//! starts this program again in a role: as a process to kill, or with a separate mount namespace or
-//! resource limits.
+//! Tests which messages survive if the host is killed, or if its disk is full, read-only or
+//! failing. Each test starts this program again as a child process. An environment variable gives
+//! the child its *role*, which is the scenario that it runs. The test then kills the child, or
+//! gives it a separate mount namespace or resource limits.
 
 #![allow(
     clippy::unwrap_used,
@@ -63,7 +64,8 @@ fn trials() -> Vec<Trial> {
     ]
 }
 
-/// Ignored by default, because it needs Linux namespaces.
+/// A test that runs a role on a small disk. It is ignored by default, because it needs Linux
+/// namespaces.
 fn small_disk_trial(name: &str, role: &'static str) -> Trial {
     Trial::test(format!("namespaces::{name}"), || run_in_namespace(role)).with_ignored_flag(true)
 }
@@ -97,7 +99,9 @@ fn report(line: &str) {
     writeln!(out, "{line}").and_then(|()| out.flush()).unwrap();
 }
 
-/// Settles some messages, keeps others, and then publishes until it is killed.
+/// Acknowledges or releases some messages, keeps others leased, and then publishes until it is
+/// killed. Reports each confirmed step as a line `STATE ID NUMBER`. For a received message, the
+/// number is its delivery count.
 async fn work_until_killed(directory: &Path) {
     let queue = Arc::new(open(directory).await);
     for n in 0..40 {
@@ -157,7 +161,7 @@ impl ChildHost {
         Self { child, lines }
     }
 
-    /// The state, id and number in the next line.
+    /// The state, message id and number in the next line that `work_until_killed` has reported.
     fn next(&mut self) -> Option<(String, String, u32)> {
         let line = self.lines.next()?.unwrap();
         let mut words = line.split(' ').map(str::to_owned);
@@ -212,6 +216,8 @@ async fn compare(directory: &Path, reported: BTreeMap<String, (String, u32)>) {
     }
 }
 
+/// Receives and acknowledges all available messages. Records each message's key and delivery count
+/// in `found`, by id, and the numbers in the bodies in `orders`, by key.
 async fn drain(
     queue: &TestQueue,
     found: &mut BTreeMap<String, (String, u32)>,
@@ -317,7 +323,8 @@ async fn filling_the_disk(directory: &Path) {
     }
 }
 
-/// Another file takes all the space that the messages leave, and stays.
+/// Another file takes all the space that the messages leave, and is never deleted. Rejecting and
+/// removing the messages must still work, and make room for new ones.
 async fn next_to_a_large_file(directory: &Path) {
     mount(&["-t", "tmpfs", "-o", "size=96m", "none"], directory);
     let queue = open(directory).await;
@@ -346,7 +353,7 @@ async fn on_a_full_disk(directory: &Path) {
     assert!(first.sink.publish(outgoing(None, "x")).await.is_err(), "small messages fail too");
     assert_eq!(first.broker.problem(), None, "a full disk is not a failure");
 
-    // A dead letter uses the reserve.
+    // A dead letter is still accepted, because the broker deletes its reserve file to make room.
     let delivery = first.receive(1, NOW, LONG).await.pop().unwrap();
     confirmed.push(first.sink.publish(rejected(&delivery.message, QUEUE, "no")).await.unwrap());
     first.ack(&delivery).await;
@@ -369,8 +376,8 @@ async fn on_a_full_disk(directory: &Path) {
     assert_eq!(first.depth(), confirmed.len() as u64, "refused messages are not stored");
     first.broker.close().await;
 
-    // Restart on a completely full disk without the reserve. Messages whose lease can't be stored
-    // aren't delivered.
+    // Restart on a completely full disk without the reserve. Receiving then fails, because the new
+    // delivery counts can't be stored.
     let _ = std::fs::remove_file(directory.join("broker.reserve"));
     fill(&ballast);
     let second = open(directory).await;
@@ -436,7 +443,8 @@ async fn on_a_read_only_disk(directory: &Path) {
     assert_eq!(Vec::from_iter(read_delivery_counts(directory).await.into_keys()), [id]);
 }
 
-/// A file size limit causes a disk error that isn't "disk full" once the log has grown.
+/// Runs the broker with a limit on the size of files. Once the write-ahead log reaches that limit,
+/// writes fail with a disk error other than "disk full".
 fn failing_disk() -> Result<(), Failed> {
     let directory = tempfile::tempdir()?;
     let output = Command::new("sh")

@@ -9,6 +9,7 @@ const NUMBER: u8 = 1;
 const BINARY: u8 = 2;
 
 pub(super) fn encode(headers: &Headers) -> Vec<u8> {
+    // Each header has 9 more bytes: one for its kind, and four for each of its two lengths.
     let mut out = Vec::with_capacity(headers.iter().map(|(n, v)| n.len() + v.len() + 9).sum());
     for (name, value) in headers.iter() {
         let (kind, bytes) = match value {

@@ -1,4 +1,6 @@
 //! The SQLite database of the durable broker. Every call blocks.
+//!
+//! "The log" is SQLite's write-ahead log. A *checkpoint* copies the log into the database file.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,11 +20,12 @@ use crate::queue::index::Sequence;
 
 pub(super) const FILE: &str = "broker.sqlite";
 
-/// Is released when the disk is full. The queues then deliver and reject their messages, but accept
-/// no new ones until the reserve fits again.
+/// A file that holds disk space in reserve. The broker deletes it when the disk is full, so that
+/// the queues can still deliver and reject their messages. They accept no new messages until the
+/// disk has room for this file again.
 pub(super) const RESERVE_FILE: &str = "broker.reserve";
 
-/// Twice the size that the write-ahead log reaches before a checkpoint.
+/// The size of the reserve file: twice the size that the log reaches before a checkpoint.
 pub(super) const RESERVE_BYTES: usize = 8 << 20;
 
 pub(super) const SCHEMA: Schema =
@@ -52,11 +55,12 @@ type RecentKey = (i64, String);
 /// The result of publishing a message.
 pub(super) enum Insertion {
     New(Sequence),
-    /// The message with this id had the same deduplication id.
+    /// Nothing was stored, because an earlier message had the same deduplication id. Holds the
+    /// earlier message's id.
     DuplicateOf(String),
 }
 
-/// What the database knows about a message, without its body.
+/// A stored message without its body.
 #[derive(Debug)]
 pub(super) struct MessageRow {
     pub(super) sequence: Sequence,
@@ -68,14 +72,15 @@ pub(super) struct MessageRow {
     pub(super) published_at: Timestamp,
     pub(super) count: u32,
     pub(super) first_received_at: Option<Timestamp>,
-    /// `None` if it was never delivered or delayed.
+    /// The rest of the message's delay, which may be zero. `None` if the message was never
+    /// delivered or delayed.
     pub(super) remaining_delay: Option<Duration>,
 }
 
 /// A message with its body.
 pub(super) struct StoredMessage {
     pub(super) message: Arc<Message>,
-    /// Why it can't be decoded.
+    /// Why the message can't be decoded. `None` if it is intact.
     pub(super) undecodable: Option<String>,
 }
 
@@ -90,7 +95,7 @@ pub(super) struct Space {
     pub(super) wal: usize,
     /// How much the database grows at the next checkpoint.
     pub(super) growth: usize,
-    /// What the disk has left after the next checkpoint.
+    /// The free space on the disk after the next checkpoint.
     pub(super) free: usize,
 }
 
@@ -110,7 +115,8 @@ impl Database {
     pub(super) fn open(directory: &Path) -> Result<Self, BrokerError> {
         let path = directory.join(FILE);
         let is_lost = is_lost(&path);
-        // The previous process may have ended before it could erase.
+        // The previous process may have ended before it could erase the dead letters that it had
+        // removed.
         let needs_erasing = !is_empty(&path);
 
         let open_error = |source| BrokerError::Open { path: path.clone(), source };
@@ -219,6 +225,7 @@ impl Database {
         self.checkpoint("PRAGMA wal_checkpoint(PASSIVE)")
     }
 
+    /// The number of pages in the log that no checkpoint has copied yet.
     fn wal_pages(&self) -> rusqlite::Result<i64> {
         let mut statement = self.connection.prepare_cached("PRAGMA wal_checkpoint(NOOP)")?;
         statement.query_row([], |row| Ok(row.get::<_, i64>(1)? - row.get::<_, i64>(2)?))
@@ -253,7 +260,7 @@ impl Database {
         Ok(self.number("PRAGMA page_count")? < before)
     }
 
-    /// Writes the database again, with only the rows that exist.
+    /// Rebuilds the database file, so that it contains no trace of deleted rows.
     pub(super) fn rewrite(&mut self) -> rusqlite::Result<()> {
         self.connection.execute_batch("VACUUM")
     }
@@ -311,8 +318,8 @@ impl Transaction<'_> {
         message_id: &str,
         now: Timestamp,
     ) -> rusqlite::Result<Option<String>> {
-        // Also replace an id that expires too far in the future, which happens if the clock went
-        // back.
+        // Replace a stored id if it has expired. Also replace it if it expires too far in the
+        // future, which happens if the clock went back.
         self.execute(
             "INSERT INTO recent (queue, deduplication_id, message_id, until) VALUES (?1, ?2, ?3, ?5)
              ON CONFLICT DO UPDATE SET message_id = ?3, until = ?5 WHERE until <= ?4 OR until > ?5",
@@ -423,8 +430,8 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     connection.busy_timeout(BUSY_TIMEOUT)?;
     connection.set_prepared_statement_cache_capacity(MAX_CACHED_STATEMENTS);
 
-    // With an exclusive lock, SQLite keeps the log's index in memory. A mapped file could crash the
-    // process if the disk is full.
+    // With an exclusive lock, SQLite keeps the log's index in memory. Otherwise it would use a
+    // memory-mapped file, which could crash the process if the disk is full.
     connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
 
     // This must be set before the first write. On an existing database it would be a write, which
@@ -448,9 +455,9 @@ fn connect(path: &Path) -> rusqlite::Result<Connection> {
     Ok(connection)
 }
 
-/// Whether there was a database that is missing or empty now. After the first start, the log or the
-/// reserve file always exists: closing the database keeps the log, and only a full disk removes the
-/// reserve.
+/// Whether an earlier start had a database that is now missing or empty. The log or the reserve
+/// file proves an earlier start: closing the database keeps the log, and only a full disk removes
+/// the reserve.
 fn is_lost(path: &Path) -> bool {
     let was_used = wal_path(path).exists() || path.with_file_name(RESERVE_FILE).exists();
     was_used && is_empty(path)
@@ -476,6 +483,7 @@ fn read_message_row(row: &rusqlite::Row<'_>, now: Timestamp) -> rusqlite::Result
         published_at: Timestamp(from_sql(row.get(3)?)),
         count,
         first_received_at: if count > 0 { first.map(from_sql).map(Timestamp) } else { None },
+        // The delay's original length is an upper bound, in case the clock was set back.
         remaining_delay: until.zip(length).map(|(until, length)| {
             Duration::from_millis(from_sql(until).saturating_sub(now.0).min(from_sql(length)))
         }),

@@ -127,6 +127,8 @@ fn expired_deduplication_ids_are_purged_in_parts() {
         })
         .unwrap();
 
+    // The first purge examines `PURGE_ROWS` ids, including the current one, so six expired ids are
+    // left. The second purge removes those six. The current id always stays.
     for remaining in [7, 1, 1] {
         database.purge_deduplication_ids(now).unwrap();
         assert_eq!(database.number("SELECT count(*) FROM recent").unwrap(), remaining);

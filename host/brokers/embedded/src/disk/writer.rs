@@ -16,8 +16,7 @@ use crate::error::StorageError;
 /// Maximum number of message bytes that wait for the writer.
 const MAX_QUEUED_BYTES: u32 = 64 << 20;
 
-/// Sends operations to the writer thread. The thread ends when it is closed or when this is
-/// dropped.
+/// Sends operations to the writer thread. The thread ends when the `Writer` is closed or dropped.
 #[derive(Debug)]
 pub(crate) struct Writer {
     sender: mpsc::Sender<Request>,
@@ -50,8 +49,8 @@ impl Writer {
         Ok(Permit { writer: self, slot, insert: None })
     }
 
-    /// Like [`Self::reserve`], for an operation that adds a message or a queue. It fails if there
-    /// is no space for it.
+    /// Like [`Self::reserve`], for an operation that adds a message or a queue. The writer thread
+    /// refuses such an operation if the disk has no space for it.
     pub(super) async fn reserve_insert(&self, insert: Insert) -> Result<Permit<'_>, StorageError> {
         let bytes = u32::try_from(insert.bytes).unwrap_or(u32::MAX).min(MAX_QUEUED_BYTES);
         let acquired = Arc::clone(&self.queued_bytes).acquire_many_owned(bytes).await;

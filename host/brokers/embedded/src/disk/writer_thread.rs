@@ -1,7 +1,11 @@
 //! The thread that writes to the database.
 //!
 //! It writes all waiting operations in one transaction and answers them after the commit. More
-//! operations arrive during a commit, so many callers share the cost of the next one.
+//! operations arrive during a commit, so many callers share the cost of the next commit.
+//!
+//! The thread also handles a full disk. It keeps a *reserve*, which is a file that only occupies
+//! space. When the disk is full, the thread deletes that file and refuses new messages, so that the
+//! queues can still deliver and settle (remove or release) the messages that they have.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -19,7 +23,7 @@ use super::erase;
 use crate::error::StorageError;
 use crate::quota::Admission;
 
-/// Maximum number of operations that wait for the writer, and maximum size of a transaction.
+/// Maximum number of operations that wait for the writer, and of operations in one transaction.
 pub(super) const MAX_QUEUED_OPERATIONS: usize = 1024;
 
 /// How long to wait before checking a full disk again.
@@ -28,22 +32,24 @@ const FULL_DISK_RETRY: Duration = Duration::from_secs(1);
 /// The space on a full disk that only receiving and settling may use.
 const MIN_FREE_BYTES: usize = 2 << 20;
 
-/// A mostly unused database shrinks if its unused pages have a sixteenth of the disk's free space,
-/// within these bounds.
+/// A mostly unused database shrinks once its unused pages exceed a threshold. The threshold is a
+/// sixteenth of the disk's free space, but at least `MIN_SHRINK_BYTES` and at most
+/// `MAX_SHRINK_BYTES`.
 const MIN_SHRINK_BYTES: usize = 1 << 20;
 const MAX_SHRINK_BYTES: usize = 256 << 20;
 
-/// An operation that needs space.
+/// The space that an operation needs if it adds a message or a queue.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Insert {
     pub(super) bytes: usize,
-    /// The bytes that its queue uses, including these.
+    /// The bytes that the message's queue uses, including `bytes`.
     pub(super) queue_bytes: usize,
     pub(super) admission: Admission,
 }
 
 impl Insert {
-    /// The bytes are written twice: to the log, and then to the database.
+    /// The disk space that the insert needs. Its bytes are written twice: to the log, and then to
+    /// the database.
     fn disk_bytes(self) -> usize {
         2 * self.bytes
     }
@@ -77,12 +83,12 @@ pub(super) struct WriterThread {
     last_found_full: Option<Mono>,
     /// When to erase removed messages. `None` if there is nothing to erase.
     erase_at: Option<Instant>,
-    /// Only limits the wait for requests.
+    /// A runtime that serves only as a timer, to stop waiting for requests at `erase_at`.
     timer: Runtime,
 }
 
 impl WriterThread {
-    /// Blocks while it creates the reserve file.
+    /// Prepares the thread's state. Blocks while it creates the reserve file.
     pub(super) fn new(
         database: Database,
         clock: Arc<dyn Clock>,
@@ -133,7 +139,8 @@ impl WriterThread {
         }
 
         self.close();
-        // Closing isn't enough: a child process that is just starting still shares the file.
+        // Unlock explicitly. Closing the file isn't enough, because a child process that is just
+        // starting still shares it, and would keep the lock.
         let _ = lock.unlock();
         drop(lock);
         // Callers of `close` continue only now, so that they can open the directory again.
@@ -174,7 +181,8 @@ impl WriterThread {
             return false;
         }
 
-        // Erasing gives space back to the disk. If that is full, settling needs the space.
+        // Don't erase while the disk is full. Erasing returns space to the file system, where
+        // another program could take it, and settling needs that space.
         let checked = self.recover_if_due();
         self.check(checked).is_some() && self.last_found_full.is_none()
     }
@@ -266,8 +274,9 @@ impl WriterThread {
         }
     }
 
-    /// Returns the space that inserts may use. Replacements may also use most of the reserve,
-    /// because a queue of messages that get rejected could never drain without them.
+    /// Returns the space that inserts may use. Replacements (dead letters and redriven messages,
+    /// whose originals are removed next) may also use most of the reserve. Otherwise a queue whose
+    /// messages get rejected could never drain on a full disk.
     fn make_space(&mut self, batch: &Batch) -> rusqlite::Result<usize> {
         self.recover_if_due()?;
 
@@ -308,7 +317,8 @@ impl WriterThread {
         self.check(shrunk).unwrap_or(false)
     }
 
-    /// Fails the database on any error but a full disk.
+    /// Returns the value, or `None` after an error. Any error but a full disk also marks the
+    /// database as failed.
     fn check<T>(&self, result: rusqlite::Result<T>) -> Option<T> {
         if let Err(error) = &result
             && !is_disk_full(error)
@@ -341,8 +351,9 @@ impl WriterThread {
     }
 
     fn checkpoint_if_due(&mut self) -> rusqlite::Result<()> {
-        // Without the reserve, grow before another program takes the space. A log that can't be
-        // emptied stops everything.
+        // While the disk is full, let the database file grow immediately, before another program
+        // takes the space. If the file can't grow later, the log can't be emptied, and all writes
+        // fail.
         if self.last_found_full.is_some() && self.database.space()?.growth > 0 {
             self.database.flush_wal()?;
         }
@@ -357,7 +368,8 @@ impl WriterThread {
         self.reserve.release();
     }
 
-    /// Checks a full disk again after [`FULL_DISK_RETRY`]. It has space again if the reserve fits.
+    /// Checks a full disk again after [`FULL_DISK_RETRY`]. The disk no longer counts as full if the
+    /// reserve file fits again.
     fn recover_if_due(&mut self) -> rusqlite::Result<()> {
         let now = self.clock.mono();
         if self.last_found_full.is_none_or(|since| now.since(since) < FULL_DISK_RETRY) {
@@ -365,7 +377,8 @@ impl WriterThread {
         }
         self.last_found_full = Some(now);
 
-        // Give space back only if that helps. Another program could take it, and settling needs it.
+        // Return unused pages and the log to the file system only if the reserve then fits.
+        // Otherwise keep that space: settling needs it, and another program could take it.
         let space = self.database.space()?;
         if space.free.saturating_add(space.unused + space.wal) < RESERVE_BYTES + MIN_FREE_BYTES {
             return Ok(());
@@ -385,7 +398,7 @@ impl WriterThread {
         StorageError::DiskFull(Arc::clone(&self.path))
     }
 
-    /// Returns the remaining operations.
+    /// Refuses all inserts because the disk is full. Returns the remaining operations.
     fn refuse_inserts(&self, batch: Batch) -> Batch {
         let (inserts, others) = batch.into_iter().partition(|op| op.insert().is_some());
         refuse(inserts, &self.disk_full_error());

@@ -8,7 +8,8 @@ use pumphouse_contract::message_memory::{MessageHolder, MessageMemory};
 
 use crate::limits::DEDUP_WINDOW;
 
-/// The bytes that an id takes in addition to its text, with its message's id.
+/// The memory that an entry takes in addition to the deduplication id's text. It includes the
+/// message id.
 const ID_OVERHEAD: usize = 200;
 
 /// Maps deduplication ids to message ids for a limited time.
@@ -16,7 +17,8 @@ const ID_OVERHEAD: usize = 200;
 pub(crate) struct DedupCache {
     message_ids: HashMap<Arc<str>, String>,
     by_expiry: VecDeque<(Mono, Arc<str>)>,
-    /// `None` until the first id.
+    /// Counts this cache's memory towards the limit for all queues. `None` until the first id is
+    /// inserted.
     memory: Option<MessageHolder>,
 }
 

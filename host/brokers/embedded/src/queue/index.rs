@@ -1,7 +1,9 @@
-//! The state of one queue: its messages, their leases and delays, and the order within each key.
+//! The state of one queue: its messages, their leases and delays, and the order of the messages
+//! that share an ordering key. To *settle* a delivery is to remove its message, or to release it
+//! for another delivery.
 //!
-//! Nothing here waits, locks or uses the disk. If a change must reach the disk before anyone sees
-//! it, it has two steps. [`Index::take`] and [`Index::begin_settle`] reserve a message, and another
+//! Nothing here waits, locks or uses the disk. A change that must reach the disk before anyone sees
+//! it has two steps. [`Index::take`] and [`Index::begin_settle`] reserve a message, and another
 //! call then confirms or cancels the change. The brokers in memory and on the disk use the same
 //! steps.
 
@@ -33,7 +35,7 @@ pub(crate) struct Entry {
     pub(crate) message: Option<Arc<Message>>,
     /// Whether it has rejection metadata.
     pub(crate) is_dead_letter: bool,
-    /// Frees the message's share of the quota when it is removed.
+    /// The room that the message uses in the broker. Dropping the entry frees it.
     pub(crate) quota: QuotaGuard,
 }
 
@@ -124,7 +126,8 @@ pub(crate) struct Index {
     items: BTreeMap<Sequence, Item>,
     /// The available messages: those without a key, and at most the first of each key.
     ready: VecDeque<Sequence>,
-    /// The messages of each key in order. Only the first can be taken, so none overtakes another.
+    /// The messages of each key in order. We call each list a *lane*. Only the first message of a
+    /// lane can be taken, so none overtakes another.
     lanes: HashMap<Arc<str>, VecDeque<Sequence>>,
     /// When leases expire and delays end.
     timers: BTreeSet<(Mono, Sequence)>,
@@ -146,8 +149,9 @@ impl Index {
         self.schedule(sequence, state);
     }
 
-    /// Adds a message that was published with a delay. It doesn't hold back its key until then: a
-    /// reminder for tomorrow must not stop today's messages.
+    /// Adds a message that was published with a delay. Until the delay ends, the message doesn't
+    /// block later messages with the same key: a reminder for tomorrow must not stop today's
+    /// messages.
     pub(crate) fn push_scheduled(&mut self, sequence: Sequence, entry: Entry, until: Mono) {
         let state = Availability::Scheduled(until);
         self.items.insert(sequence, Item { entry, state });
@@ -163,8 +167,8 @@ impl Index {
         })
     }
 
-    /// Whether a message was available at the last update. Ignores leases and delays that ended
-    /// since.
+    /// Whether a message is available. Ignores leases and delays that have ended since the last
+    /// call of `expire_timers`.
     pub(crate) fn has_ready(&self) -> bool {
         !self.ready.is_empty()
     }
@@ -199,7 +203,7 @@ impl Index {
         oldest.collect()
     }
 
-    /// Makes messages available whose lease or delay has ended.
+    /// Ends the leases and delays that are due, so that their messages can be taken.
     pub(crate) fn expire_timers(&mut self, now: Mono) {
         while let Some(&(due, sequence)) = self.timers.first()
             && due <= now
@@ -218,7 +222,8 @@ impl Index {
         }
     }
 
-    /// How many of the first `max` ready messages make one batch.
+    /// How many ready messages one receive takes: at most `max`, and no more once they have reached
+    /// `MAX_RECEIVE_BYTES`.
     fn batch_size(&self, max: usize) -> usize {
         let mut bytes = 0;
         let batch = self.ready.iter().take(max).take_while(|sequence| {

@@ -139,8 +139,8 @@ impl Simulation {
         Ok(())
     }
 
-    /// Reserves any earlier delivery. The index and the model must agree on whether it can be
-    /// settled. Returns its sequence number if it can.
+    /// Begins to settle one of the deliveries so far, which `which` selects. The index and the
+    /// model must agree on whether it can be settled. Returns its sequence number if it can.
     fn begin_settle(&mut self, which: usize) -> Result<Option<Sequence>, TestCaseError> {
         if self.deliveries.is_empty() {
             return Ok(None);
@@ -200,7 +200,8 @@ impl Simulation {
         let available = !self.available().is_empty();
         self.index.expire_timers(self.now);
         prop_assert_eq!(self.index.has_ready(), available);
-        // Receivers wake when the next message becomes available.
+        // The index must know when the next lease or delay ends, because waiting receivers sleep
+        // until then.
         let due = self.model.iter().map(|message| match message.phase {
             Phase::Free { from } => from,
             Phase::Leased { until } => until,
@@ -211,7 +212,8 @@ impl Simulation {
 }
 
 proptest! {
-    /// C-1, C-3, S-6.
+    /// Delivery counts are exact (C-1, C-3), and no message overtakes another with the same key
+    /// (S-6).
     #[test]
     fn c_3_s_6_the_index_agrees_with_a_simple_model(steps in prop::collection::vec(step(), 1..200)) {
         let mut simulation = Simulation::new();

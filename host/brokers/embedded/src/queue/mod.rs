@@ -62,13 +62,15 @@ impl Queue {
         let has_ready = index.has_ready();
         drop(index);
         if is_due_sooner {
-            // All waiting receivers sleep until the next due time. Wake all of them, because any
-            // one may stop waiting early.
+            // Waiting receivers sleep until the old due time, so they must set their timers again.
+            // Waking only one isn't enough, because its receive may time out before the new due
+            // time.
             self.changed.notify_waiters();
         }
 
         if has_ready {
-            // One is enough. If it leaves messages behind, its own change wakes the next receiver.
+            // Waking one receiver is enough. If it leaves messages behind, its own call of `update`
+            // wakes the next receiver.
             self.changed.notify_one();
         }
         result

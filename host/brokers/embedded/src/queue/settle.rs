@@ -1,4 +1,7 @@
 //! Receipts, and the two steps of a settlement: [`begin`], and then [`confirm`] or [`cancel`].
+//!
+//! A *settlement* ends a delivery: it removes the message, or releases it for another delivery. The
+//! durable broker writes to the disk between the two steps.
 
 use bytes::Bytes;
 use pumphouse_contract::ports::{Action, SettleFailure, Settlement};
@@ -53,7 +56,7 @@ impl From<StorageError> for Failure {
     }
 }
 
-/// The message and the action of a valid settlement.
+/// For a valid settlement, the message's sequence number and what to do with the message.
 pub(crate) type SettleResult = Result<(Sequence, Action), Failure>;
 
 /// Checks each settlement, and reserves its delivery if it is valid.
@@ -88,7 +91,7 @@ pub(crate) fn confirm(index: &mut Index, results: &[SettleResult], now: Mono) {
     }
 }
 
-/// Marks the reserved deliveries as failed. Their leases continue.
+/// Undoes the reservations, and replaces their results with `error`. The leases continue.
 pub(crate) fn cancel(index: &mut Index, results: &mut [SettleResult], error: &StorageError) {
     for result in results {
         if let Ok((sequence, _)) = *result {

@@ -85,7 +85,7 @@ async fn the_delay_of_a_new_message_survives_a_restart() {
     assert_eq!(queue.receive_one(LONG).await.first_received_at, due.first_received_at);
 }
 
-/// The stored length limits the delay, whatever the clock says.
+/// The broker stores a delay's length as well as its end, and never waits longer than that length.
 #[tokio::test]
 async fn setting_the_clock_back_before_a_restart_does_not_prolong_a_delay() {
     let queue = TestQueue::durable().await;
@@ -118,7 +118,7 @@ async fn a_deduplication_id_survives_a_restart() {
     assert_eq!(queue.depth(), 1);
 }
 
-/// All copies are in the same transaction.
+/// The publishes are concurrent so that they share one transaction of the database.
 #[tokio::test]
 async fn concurrent_duplicates_are_stored_once() {
     let queue = TestQueue::durable().await;
@@ -136,7 +136,8 @@ async fn concurrent_duplicates_are_stored_once() {
 
 #[tokio::test]
 async fn messages_beyond_the_memory_limit_are_read_from_the_disk() {
-    // Only the shortest message fits, with the room for its metadata.
+    // Only "yes" fits in memory: 14 bytes with its key and content type, plus the 512 bytes that
+    // each message reserves for rejection metadata.
     let queue =
         TestQueue::durable_with_limits(Limits { memory_bytes: 526, ..Limits::DURABLE }).await;
     for body in ["in memory? no", "yes", "no again"] {
@@ -286,7 +287,7 @@ async fn an_unusable_directory_is_reported_and_a_missing_one_is_created() {
     broker.close().await;
 }
 
-/// The message is delivered with its problem, instead of being lost or stopping the queue.
+/// The message is delivered and marked as undecodable, instead of being lost or stopping the queue.
 #[tokio::test]
 async fn damaged_headers_make_a_message_undecodable() {
     let queue = TestQueue::durable().await;

@@ -56,6 +56,7 @@ async fn a_busy_broker_that_is_too_large_to_rewrite_erases_them_too() {
     let queue = TestQueue::durable().await;
     queue.broker.create("backlog").await.unwrap();
     let backlog = queue.broker.sink("backlog").unwrap();
+    // The broker rewrites only databases of up to 16 MiB.
     for _ in 0..17 {
         backlog.publish(outgoing(None, &"x".repeat(1 << 20))).await.unwrap();
     }
@@ -90,6 +91,7 @@ async fn a_broker_erases_them_after_a_crash() {
     reject_secrets(&queue).await;
     queue.ack_all(DEAD).await;
 
+    // A copy of the open broker's files is what a crash would leave behind.
     let crashed = tempfile::tempdir().unwrap();
     for name in ["broker.sqlite", "broker.sqlite-wal"] {
         fs::copy(directory(&queue).join(name), crashed.path().join(name)).unwrap();

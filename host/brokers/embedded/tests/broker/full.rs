@@ -15,7 +15,8 @@ async fn in_memory(limits: Limits) -> TestQueue {
     TestQueue::new(EmbeddedQueues::memory_with_limits(clock.clone(), limits), clock, None).await
 }
 
-/// A queue for each limit of each broker.
+/// Three queues that fill quickly: in memory with a low limit on messages, in memory with a low
+/// limit on bytes, and durable with a low limit on messages.
 async fn small_queues() -> [TestQueue; 3] {
     [
         in_memory(FEW_MESSAGES).await,

@@ -1,5 +1,7 @@
-//! The behaviour that both brokers share. Each case runs in memory and on the disk. The conformance
-//! suite tests the delivery rules that all brokers follow.
+//! The behaviour that the broker in memory and the durable broker share. Each case runs on both.
+//! The conformance suite tests the delivery rules that all brokers follow.
+//!
+//! A prefix such as `c_3_` names the rule in `docs/how-it-works/rules.md` that a case tests.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

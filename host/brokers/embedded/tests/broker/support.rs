@@ -15,7 +15,7 @@ use pumphouse_embedded::{EmbeddedQueues, Limits};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-/// Runs each case with both brokers.
+/// Runs each case with the broker in memory, and with the durable broker.
 macro_rules! cases {
     ($($case:ident)*) => {
         mod memory {
@@ -54,12 +54,14 @@ impl TestClock {
         Arc::new(Self { origin: Instant::now(), wall, skew: AtomicI64::new(0), runtime })
     }
 
-    /// Paused time also applies to the thread that writes to the disk.
+    /// Tokio's time since the start. Enters the test's runtime, so that the thread that writes to
+    /// the disk sees paused time too.
     fn elapsed(&self) -> Duration {
         let _context = self.runtime.as_ref().map(Handle::enter);
         self.origin.elapsed()
     }
 
+    /// Moves the wall clock, but not the monotonic clock.
     pub(crate) fn shift(&self, millis: i64) {
         self.skew.fetch_add(millis, Ordering::SeqCst);
     }
@@ -189,7 +191,7 @@ impl TestQueue {
         panic!("{queue} never fills");
     }
 
-    /// Moves all messages to the queue [`DEAD`], as a pump does.
+    /// Moves all messages to the queue [`DEAD`], as a host does when it rejects them.
     pub(crate) async fn reject_all(&self, description: &str) {
         self.broker.create(DEAD).await.unwrap();
         let dead = self.broker.sink(DEAD).unwrap();

@@ -52,7 +52,8 @@ async fn with_stopped_clock<T>(future: impl Future<Output = T>) -> T {
     output.unwrap_or_else(|| panic!("it waits for a timer"))
 }
 
-/// Runs `trigger` while `waiter` sleeps, and then waits for both.
+/// Lets `waiter` start to wait, then runs `trigger`, and waits for both. Returns the result of
+/// `waiter`.
 async fn wake<T>(waiter: impl Future<Output = T>, trigger: impl Future) -> T {
     // If the waiter is still awake after this pause, the test proves less but can't fail wrongly.
     let pause = tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(100)));
@@ -92,8 +93,8 @@ async fn closing_wakes_a_waiter(queue: TestQueue) {
     assert!(matches!(result, Err(ReceiveError::Unavailable(_, text)) if text.contains("closed")));
 }
 
-/// The receiver fell asleep when no delay was running. Another receiver that stops earlier must not
-/// take its wake-up.
+/// The first receiver starts to wait before the delay begins. A second receiver times out during
+/// the delay, and must not use up the signal that the first one needs.
 async fn a_waiter_notices_delays_that_start_during_its_wait(queue: TestQueue) {
     queue.publish(Some("k"), "a").await;
     queue.publish(Some("k"), "b").await;
