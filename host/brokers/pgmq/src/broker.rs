@@ -60,7 +60,9 @@ impl Broker for PgmqBroker {
     ) -> Option<SinkConfig> {
         let mut endpoint = read_queue(table, connection)?;
         endpoint.settings = Settings::new(HoldsDeadLetters);
-        // In order, a job could remove only the first dead letter of each key.
+        // Read dead letters without order. An ordered reader would get only the first dead letter
+        // of each key, so a redrive or a discard couldn't reach the later ones while the first
+        // stays.
         let reader = to_source(endpoint.clone(), Order::Unordered);
         Some(SinkConfig { endpoint, reader, has_custom_reader: false })
     }

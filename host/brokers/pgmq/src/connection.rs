@@ -17,7 +17,8 @@ use crate::sink::{Counting, PgmqSink};
 use crate::source::{Order, PgmqSource};
 use crate::wire::MAX_BODY_BYTES;
 
-/// The settings of a destination that the dead-letter commands read.
+/// Marks a destination as a queue of dead letters. The host counts such a queue exactly, and checks
+/// that it may also read it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct HoldsDeadLetters;
 
@@ -29,7 +30,8 @@ pub struct Pgmq {
 }
 
 impl Pgmq {
-    /// Doesn't connect yet. Each new connection calls `read_url`, so the password can change.
+    /// Creates the pool of connections, but doesn't connect yet. Each new connection calls
+    /// `read_url`, so the password can change.
     #[must_use]
     pub fn new(read_url: ReadUrl, clock: Arc<dyn Clock>, timeouts: Timeouts) -> Self {
         Self { pool: Arc::new(Pool::new(read_url)), clock, timeouts }
@@ -87,7 +89,8 @@ impl Pgmq {
         Ok(self.open(&queue.name, access, Provision::Validate).await?.1)
     }
 
-    /// Only warns, because writing dead letters works without read access.
+    /// Checks that the host may read a queue of dead letters. A problem is only a warning, because
+    /// the host can still write dead letters.
     async fn validate_reader(&self, queue: &Endpoint) -> Result<Vec<Warning>, ProvisionError> {
         match self.validate(queue, Access::Receive).await {
             Err(error) if !error.is_retryable() => Ok(vec![Warning::Setting(format!(

@@ -1,6 +1,8 @@
 //! The index that finds the first message of an ordering key, however long the queue is.
 //!
-//! The server uses it only for exactly these expressions. If you change one, rename the index.
+//! PostgreSQL uses the index only if a statement has exactly the expressions below. If you change
+//! one of them, rename the index, so that hosts don't rely on an existing index with the old
+//! expression.
 
 use std::time::Duration;
 
@@ -18,8 +20,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// A hash of the row's key. Two keys with the same hash count as one. A message without a
 /// key gets the hash of its id, and so waits for no other.
 ///
-/// It never prints a key that isn't a string, because that can fail; see `print.sql`. 7 and "7" are
-/// one key.
+/// The expression never converts arbitrary JSON to text, because that can fail; see `print.sql`.
+/// The number 7 and the string "7" are the same key.
 const KEY_HASH: &str = "coalesce(hashtextextended(CASE \
     WHEN jsonb_typeof(headers->'x-pgmq-group') = 'string' THEN nullif(headers->>'x-pgmq-group', '') \
     WHEN headers->'x-pgmq-group' BETWEEN '-1e40' AND '1e40' THEN round((headers->'x-pgmq-group')::numeric)::text \
@@ -29,8 +31,8 @@ const KEY_HASH: &str = "coalesce(hashtextextended(CASE \
 /// due later.
 const ORDER: &str = "(read_ct < 1), msg_id";
 
-/// When a row takes its place in that order. A message that was sent with a delay does so when it
-/// is due.
+/// The time from which a row counts in the order of its key. A message that was sent with a delay
+/// counts only once it is due. A delivered message always counts.
 const ELIGIBLE_AT: &str = "(CASE WHEN read_ct < 1 THEN vt ELSE '-infinity' END)";
 
 /// Puts the index's expressions into a statement.
@@ -90,7 +92,7 @@ impl KeyIndex {
     }
 }
 
-/// `None` if the queue doesn't exist.
+/// Reads the state of the index, as the row of `key_index.sql`. `None` if the queue doesn't exist.
 async fn describe(queue: &Queue) -> Result<Option<Row>, CallError> {
     let sql = with_policies(include_str!("sql/key_index.sql"));
     Ok(queue.query(&sql, &[], queue.timeouts.poll_margin).await?.pop())
@@ -101,6 +103,7 @@ fn find_problem(row: &Row, queue: &str) -> Result<Option<String>, CallError> {
     if column(row, "has_row_condition")? {
         problems.push("row-level security keeps the server from using an index: give the host's role a policy with `USING (true)`, and no restrictive one".to_owned());
     }
+    // The column is NULL if the index doesn't exist.
     match column(row, "is_valid")? {
         Some(true) => {}
         Some(false) => problems.push(format!(
@@ -123,7 +126,8 @@ fn definition(queue: &str) -> String {
     format!("{index} ON pgmq.{table} (({KEY_HASH}), {ORDER}, {ELIGIBLE_AT})")
 }
 
-/// Adds quotes only if necessary. The log escapes them, which spoils a pasted statement.
+/// The SQL identifier `PREFIX_QUEUE`, in quotes only if necessary. Operators copy statements from
+/// the log, which escapes quotes, so a copied statement with quotes wouldn't run.
 fn identifier(prefix: &str, queue: &str) -> String {
     if queue.contains(['-', '.']) {
         format!(r#""{prefix}_{queue}""#)

@@ -1,4 +1,8 @@
-//! Runs statements. Behind a pooler, a session keeps no state between them.
+//! The pool of connections to PostgreSQL, which runs each statement in a separate transaction.
+//!
+//! The URL may lead to a pooler such as PgBouncer, which can give each transaction another session
+//! of the server. So settings last only for one transaction, and statements are prepared only on
+//! direct connections.
 
 use std::time::Duration;
 
@@ -20,13 +24,14 @@ use crate::statements::{Parameter, Planning, StatementCache};
 
 pub(crate) const MAX_CONNECTIONS: usize = 12;
 
-/// The kind of an error says all that callers need, so there is no status.
+/// A failed statement. Its `status` is unused, because callers only need the kind of the error.
 pub(crate) type CallError = pumphouse_broker_common::CallError<()>;
 
 struct PooledSession {
     session: Session,
     logged_in_at: Instant,
-    /// `None` behind a pooler. There, a statement's name could mean another client's statement.
+    /// The prepared statements. `None` behind a pooler, where the name of a prepared statement
+    /// could refer to another client's statement.
     statements: Option<StatementCache>,
 }
 
@@ -41,8 +46,9 @@ impl Pool {
         Self { read_url, permits: Semaphore::new(MAX_CONNECTIONS), idle: Mutex::default() }
     }
 
-    /// Runs a statement in its own transaction, with one round trip. The caller must drop the call
-    /// after `timeout`, which closes its connection.
+    /// Runs a statement in its own transaction, with one round trip. `timeout` sets the server's
+    /// limit, but doesn't end the wait: the caller must drop the future after that time, which
+    /// closes the connection.
     pub(crate) async fn query(
         &self,
         sql: &str,
@@ -56,7 +62,8 @@ impl Pool {
             {
                 return Ok(rows);
             }
-            // After a failover, all open connections lead to the former primary.
+            // The server is read-only, as after a failover. All other open connections lead to that
+            // former primary too.
             self.close_idle();
         }
 
@@ -73,7 +80,8 @@ impl Pool {
         Ok(PooledSession { session, logged_in_at: Instant::now(), statements })
     }
 
-    /// Returns `None` if the server is read-only. The statement has then changed nothing.
+    /// Runs a statement on one connection. Returns `None` if the server is read-only. The statement
+    /// has then changed nothing.
     async fn query_primary(
         &self,
         mut pooled: PooledSession,
@@ -82,7 +90,8 @@ impl Pool {
         parameters: &[Parameter<'_>],
         timeout: Duration,
     ) -> Result<Option<Vec<Row>>, CallError> {
-        // The server gives up first, so that abandoned statements don't pile up.
+        // The server's timeout is shorter than ours, so that statements that we have abandoned
+        // don't pile up there.
         let limit = (timeout * 4 / 5).as_millis().to_string();
         let mut begin = include_str!("sql/begin.sql").replace("{limit}", &limit);
 
@@ -113,8 +122,8 @@ impl Pool {
         rows.and_then(|rows| committed.map(|()| Some(rows))).map_err(call_error)
     }
 
-    /// Closes the connections that aren't in use. If one has fallen silent, the others may have
-    /// too, and each would use up a timeout.
+    /// Closes the connections that aren't in use. Call it when a connection has stopped answering:
+    /// the others may be dead too, and trying each would cost a timeout.
     pub(crate) fn close_idle(&self) {
         self.idle.lock().clear();
     }
@@ -141,7 +150,8 @@ pub(crate) fn column<'a, T: FromSql<'a>>(row: &'a Row, name: &str) -> Result<T, 
 
 fn login_error(error: LoginError) -> CallError {
     let kind = if error.is_denied { ErrorKind::Denied } else { ErrorKind::Unavailable };
-    // The store may have the same server and role.
+    // Name the key, because the host's store may use the same server and role, and its errors would
+    // look the same.
     CallError::new(kind, format!("pgmq.url: {}", error.text))
 }
 
@@ -150,7 +160,8 @@ fn call_error(error: tokio_postgres::Error) -> CallError {
         Some(&SqlState::UNDEFINED_TABLE) => ErrorKind::Missing,
         Some(&SqlState::LOCK_NOT_AVAILABLE) => ErrorKind::Throttled,
         Some(&SqlState::INSUFFICIENT_PRIVILEGE) => ErrorKind::Denied,
-        // Invalid data, a constraint that somebody has added, or a limit. All blame one message.
+        // The error classes for invalid data (22), a violated constraint (23) and an exceeded limit
+        // (54). In each case, one message is to blame.
         Some(state) if matches!(state.code().get(..2), Some("22" | "23" | "54")) => {
             ErrorKind::Refused
         }

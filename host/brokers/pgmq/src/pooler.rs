@@ -1,7 +1,8 @@
 //! Detects a pooler, such as PgBouncer, between the host and the server.
 //!
 //! At login, a server announces its process id, which clients need to cancel statements. A pooler
-//! that switches between processes has to invent that id.
+//! that switches between processes has to invent that id. So we compare the announced id with that
+//! of the process that runs our statements.
 
 use std::future::{Ready, ready};
 use std::io;
@@ -18,7 +19,7 @@ pub(crate) async fn is_direct(client: &Client) -> Result<bool, Error> {
     let process_id: i32 = row.try_get(0)?;
 
     // tokio-postgres reveals the announced id only in a cancel request, so we write one to memory.
-    // It ends with the id and a key, of four bytes each.
+    // The request ends with the id and a key, of four bytes each.
     let mut request = Vec::new();
     client.cancel_token().cancel_query_raw(MemoryStream(&mut request), NoHandshake).await?;
     Ok(request.rchunks(4).nth(1) == Some(&process_id.to_be_bytes()))
@@ -61,7 +62,8 @@ impl TlsStream for MemoryStream<'_> {
     }
 }
 
-/// Unlike `NoTls`, this also works if the URL requires TLS.
+/// Pretends to start TLS on a `MemoryStream`. Unlike `NoTls`, it also works if the URL requires
+/// TLS.
 struct NoHandshake;
 
 impl<'a> TlsConnect<MemoryStream<'a>> for NoHandshake {

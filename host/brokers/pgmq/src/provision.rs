@@ -45,7 +45,8 @@ pub(crate) async fn provision(
     let failed = |call| move |error: CallError| error.into_provision_error(&queue.name, call);
     let check_failed = failed("checking the queue");
 
-    // Creating a queue that exists would lock its table, and only its owner may do that.
+    // Check first, and create only a missing queue. Creating a queue that exists would lock its
+    // table, which only the table's owner may do.
     let (mut differences, mut warnings) = compare(queue, access).await.map_err(check_failed)?;
     if mode == Provision::Create && matches!(*differences, [Difference::Missing(_)]) {
         let created = queue.query(&create_sql(), &[], queue.timeouts.admin).await;

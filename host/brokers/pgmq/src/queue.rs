@@ -13,21 +13,24 @@ use tokio_postgres::Row;
 use crate::pool::{CallError, Pool};
 use crate::statements::{Parameter, Planning};
 
-/// pgmq's limit.
+/// pgmq's limit on the length of a queue's name.
 const MAX_NAME_LEN: usize = 47;
 
 /// Concurrent statements per source or destination, so that a slow one can't take the whole pool.
 pub(crate) const MAX_STATEMENTS: usize = 3;
 
-/// The pause before retrying a statement that hit a lock. It holds no connection meanwhile.
+/// The pause before retrying a statement that hit a lock. The caller holds no connection during the
+/// pause.
 const LOCK_PAUSE: Duration = Duration::from_millis(400);
 
-/// The id of a row's message. `msg_id` alone would repeat after a queue is created again, restored
-/// or failed over. Deduplication would then drop the new message, and an old receipt delete it.
+/// The SQL expression for a message's id: `msg_id` plus the time of insertion. `msg_id` alone would
+/// repeat after a queue is created again, restored or failed over. Deduplication would then drop
+/// the new message, and an old receipt delete it.
 const MESSAGE_ID: &str = "(msg_id || '-' || encode(timestamptz_send(enqueued_at), 'hex'))";
 
-/// Statements contain the name, so this also keeps SQL out of it. pgmq ignores the case of names,
-/// which would let two tenants name one queue differently.
+/// Checks a queue's name. The name is pasted into statements, so this check also prevents SQL
+/// injection. Capital letters are refused because pgmq ignores case, so two tenants could otherwise
+/// reach the same queue under different names.
 pub(crate) fn check_name(name: &str) -> Result<(), TextError> {
     if is_name(name, "-_.", MAX_NAME_LEN) && !name.contains("--") && name == name.to_lowercase() {
         return Ok(());
@@ -77,7 +80,8 @@ impl Queue {
         self.run(template, Planning::EachTime, parameters, timeout).await
     }
 
-    /// Like `query`, for a statement that runs for each batch. One plan must suit all its parameters.
+    /// Like `query`, but lets the server reuse its plan. Use it for statements that run for every
+    /// batch of messages, and only if one plan suits all values of the parameters.
     pub(crate) async fn query_prepared(
         &self,
         template: &str,

@@ -1,9 +1,10 @@
 //! Leases rows and reads their text. A sender can put anything into a row, and that must neither
 //! stop the queue nor overload the server.
 //!
-//! A failed statement rolls back its leases, so the same rows would fail the next receive too.
-//! So the leasing statement *prints* (converts to text) only small rows. A separate statement reads
-//! each large row after the commit.
+//! To *print* a row is to convert its `jsonb` to text, which can fail or take long for a large row.
+//! A failed statement rolls back its leases, so the same rows would fail the next receive too. The
+//! statement that leases rows therefore prints only the small ones. A separate statement reads each
+//! large row after the commit.
 
 use std::sync::LazyLock;
 use std::sync::atomic::AtomicUsize;
@@ -27,24 +28,30 @@ use crate::wire::{MAX_BODY_BYTES, MAX_HEADER_BYTES, decode};
 
 pub(crate) const MAX_BATCH: usize = 100;
 
+/// A row is large if its body or its headers exceed this size.
 const MAX_SMALL_BYTES: usize = 256 << 10;
-/// Enough for everything that a sink accepts. In `jsonb`, the array item `1,` takes 12 bytes.
+/// The limit for a large row as `jsonb`. It must fit everything that the host can publish, and
+/// `jsonb` can be much larger than the text: the array item `1,` takes 12 bytes.
 const MAX_JSONB_BYTES: usize = 10 * MAX_BODY_BYTES;
+/// The deepest nesting of JSON that is printed.
 const MAX_DEPTH: usize = 1_000;
-/// A batch prints this much `jsonb` per row without checking it. A level takes 8 bytes, so it can't
-/// exceed `MAX_DEPTH`. The longest number takes 16, so the row's text has at most 34 MB.
+/// A row with at most this much `jsonb` is printed without checking its depth and its numbers. That
+/// is safe: each level of nesting takes 8 bytes, so the row can't exceed `MAX_DEPTH`. The number
+/// with the longest text takes 16 bytes, so the row's text has at most 34 MB.
 const MAX_UNCHECKED_BYTES: usize = 4 << 10;
 
 /// From this delivery on, a large row whose statement runs out of time counts as too large.
 const MAX_SLOW_READS: i32 = 3;
 
-/// Without the index, the status reports an ordered receive that takes longer than this.
+/// If an ordered receive can't use the index of keys and takes longer than this, the subscription's
+/// status shows a problem.
 const SLOW_RECEIVE: Duration = Duration::from_millis(250);
-/// How long the status then reports it.
+/// How long the status shows that problem.
 const PROBLEM_TIME: Duration = Duration::from_mins(1);
 
-/// A full search passes any number of delayed messages; see `heads.sql`. The next one waits this many
-/// times as long as it took.
+/// In a *full search*, an ordered receive skips any number of keys that have only delayed messages,
+/// so its time has no bound; see `heads.sql`. The pause before the next full search is this many
+/// times as long as the last one took.
 const FULL_SEARCH_PAUSE_FACTOR: u32 = 10;
 
 /// A message without its id and time, and why it is undecodable if it is.
@@ -57,8 +64,9 @@ pub(crate) struct RowReader {
     last_slow_receive: Mutex<Option<Instant>>,
     next_full_search: Mutex<Instant>,
     read_statement: String,
-    /// Drops to 1 after a failure, and doubles after a success. Otherwise a batch that is too much
-    /// for the server or the network would fail forever.
+    /// The most rows that the next receive leases. It drops to 1 after a failure, and doubles after
+    /// a success. Otherwise a batch that is too much for the server or the network would fail
+    /// forever.
     max_batch: AtomicUsize,
 }
 
@@ -77,8 +85,8 @@ impl RowReader {
         }
     }
 
-    /// Leases the rows that are due. Omits those that it can't read now. They return when their
-    /// leases end.
+    /// Leases the rows that are due, and returns each with its content. Omits large rows that can't
+    /// be read now; those are delivered again later.
     pub(crate) async fn receive(
         &self,
         queue: &Queue,
@@ -96,7 +104,9 @@ impl RowReader {
             if let Some(content) = decode_row(&row)? {
                 received.push((row, content));
             } else if large_bytes >= MAX_RECEIVE_BYTES {
-                surplus.push(row); // the statement saw only its compressed size
+                // This receive has enough bytes. The statement leased too many rows, because it saw
+                // only their compressed sizes.
+                surplus.push(row);
             } else if Instant::now() < deadline {
                 let id: String = column(&row, "id")?;
                 match Box::pin(self.read_large(queue, &row, deadline)).await {
@@ -160,7 +170,9 @@ impl RowReader {
         Some(format!("the ordered queue is slow, because {cause}"))
     }
 
-    /// Returns `None` if the row no longer exists.
+    /// Reads a leased row that was too large for the statement that leased it. Returns `None` if
+    /// the row no longer exists. A row that is too large even for this is copied to the queue's
+    /// archive table, and returned as an empty, undecodable message.
     async fn read_large(
         &self,
         queue: &Queue,
@@ -191,7 +203,8 @@ impl RowReader {
             }
         };
 
-        // With a copy in the archive, the message can be rejected without its body.
+        // Copy the row to the archive first. The host will reject the message without its body, so
+        // the archive must keep the data.
         let copy = queue.query(include_str!("sql/archive.sql"), &parameters, queue.timeouts.admin);
         if copy.await?.is_empty() {
             return Err(CallError::new(ErrorKind::Refused, "the archive didn't take the row"));
@@ -204,7 +217,7 @@ impl RowReader {
     }
 }
 
-/// Ends the leases of these rows, and takes back their deliveries.
+/// Ends the leases of these rows, and lowers their delivery counts again.
 async fn put_back(queue: &Queue, rows: &[Row]) -> Result<(), CallError> {
     let (mut ids, mut receipts) = (Vec::<i64>::new(), Vec::new());
     for row in rows {
@@ -217,7 +230,8 @@ async fn put_back(queue: &Queue, rows: &[Row]) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Reads the whole queue, unless one of the oldest rows can be leased.
+/// Leases the first due message of each key, without the index of keys. Tries the oldest rows
+/// first, and reads the whole queue only if none of those can be leased.
 async fn lease_without_index(
     queue: &Queue,
     parameters: &[Parameter<'_>],
@@ -258,7 +272,8 @@ fn print_sql(
         .replace("{excess_depth}", &(MAX_DEPTH + 1).to_string())
 }
 
-/// Returns `None` if the row exceeds the limits of its statement.
+/// Decodes a printed row. Returns `None` if the statement didn't print the row because it is too
+/// large.
 fn decode_row(row: &Row) -> Result<Option<Content>, CallError> {
     let (body, headers): (Option<&str>, Option<&str>) =
         (column(row, "body")?, column(row, "headers")?);

@@ -18,9 +18,10 @@ const MAX_COUNTED_ROWS: i64 = 10_000;
 /// How a sink measures its depth.
 #[derive(PartialEq, Eq)]
 pub(crate) enum Counting {
-    /// Counts all rows. A job uses that number to prove that it has seen all dead letters.
+    /// Counts all rows. A job that reads dead letters, such as a redrive, needs the exact number to
+    /// prove that it has seen them all.
     Exact,
-    /// Estimates a backlog.
+    /// Counts up to `MAX_COUNTED_ROWS`, and estimates a larger number.
     Bounded,
 }
 
@@ -31,7 +32,8 @@ pub(crate) struct PgmqSink {
 
 impl PgmqSink {
     pub(crate) fn new(queue: Queue, counting: Counting) -> Self {
-        // The statement must time out first, because that also closes the silent connections.
+        // Give the batcher a longer timeout than the statement. Only the statement's timeout closes
+        // the connections that have stopped answering.
         let timeout = queue.timeouts.publish * 11 / 10;
         Self { batcher: Batcher::new(queue, timeout), counting }
     }
@@ -86,7 +88,8 @@ impl Sink for PgmqSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             self.read_depth().await.map_err(|error| match error.kind {
-                // The host warns about a refusal, but not about an outage.
+                // Report a missing permission as a refusal, so that the host warns about it. It
+                // would ignore an outage.
                 ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
                 _ => error.into_publish_error(self.name(), false),
             })
@@ -122,8 +125,9 @@ impl BatchSender for Queue {
 
         let sql = include_str!("sql/send.sql");
         let inserted = self.query_prepared(sql, &parameters, self.timeouts.publish).await?;
-        // A trigger can skip rows, and the ids would then confirm the wrong messages. The batcher
-        // now sends each one alone, so the others arrive twice.
+        // A trigger can skip rows, and we then can't tell which ids belong to which messages. So
+        // refuse the batch. The batcher then sends each message alone, which duplicates those that
+        // weren't skipped.
         if inserted.len() != rows.len() {
             return Err(CallError::new(ErrorKind::Refused, "a trigger skipped the row"));
         }

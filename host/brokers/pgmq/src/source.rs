@@ -1,4 +1,5 @@
-//! Receives and settles the messages of a queue.
+//! Receives the messages of a queue, and settles them: removes them, or releases them for another
+//! delivery.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -50,7 +51,7 @@ impl Order {
             delay_counts_from_receive: false,
             max_lease: MAX_DELAY,
             extends_lease: true,
-            // A receive also counts if its response is lost.
+            // The count rises even if the server's response never reaches the host.
             counter: Counter::Approximate,
             count_advances: true,
             ordering: if self == Self::ByKey { Ordering::Key } else { Ordering::None },
@@ -59,7 +60,8 @@ impl Order {
     }
 }
 
-/// Each change wakes the receives that are between two polls.
+/// The flags that end a long poll. Each change wakes the receives that are waiting between two
+/// polls.
 #[derive(Default, Clone, Copy)]
 struct State {
     is_interrupted: bool,
@@ -107,7 +109,8 @@ impl PgmqSource {
                 return Ok(deliveries);
             }
 
-            // If polls are slow, they must not keep the server busy all the time.
+            // Pause at least as long as the poll took, so that slow polls don't keep the server
+            // busy all the time.
             let _ = timeout(pause.max(started.elapsed()).min(left), changes.changed()).await;
             if self.state.borrow().is_interrupted {
                 return Ok(Vec::new());
@@ -117,7 +120,8 @@ impl PgmqSource {
     }
 
     async fn poll(&self, request: ReceiveRequest) -> Result<Vec<Delivery>, CallError> {
-        // The server's lease starts later than this one, so the host never relies on a lapsed one.
+        // Start our lease before the request, so that it ends before the server's. The host then
+        // never relies on a lease that has ended at the server.
         let lease = Lease::from(self.clock.mono(), request.lease);
         let rows = self.rows.receive(&self.queue, request).await?;
         rows.into_iter().map(|(row, content)| self.to_delivery(&row, content, lease)).collect()
@@ -182,7 +186,7 @@ impl PgmqSource {
         ];
         let rows = self.queue.query_prepared(sql, &parameters, self.queue.timeouts.settle).await?;
 
-        // The next message of a key shouldn't wait for the next poll.
+        // Wake the waiting receives, because the next message of a key may be available now.
         if self.order == Order::ByKey {
             self.state.send_modify(|_| {});
         }
@@ -216,7 +220,9 @@ impl Source for PgmqSource {
 
             let result_of = |it: &Settlement| if is_removal(it) { &removed } else { &released };
 
-            // A policy or a trigger skips a row without an error. Its receipt then stays valid.
+            // A statement can miss a row for two reasons: the receipt is out of date, or row-level
+            // security or a trigger has skipped the row without an error. In the second case the
+            // receipt is still valid, so check that.
             let missed = Vec::from_iter(batch.iter().filter(|it| {
                 result_of(it).as_ref().is_ok_and(|receipts| !receipts.contains(&it.receipt))
             }));
@@ -254,7 +260,7 @@ impl Source for PgmqSource {
     }
 }
 
-/// A receipt is `MSG_ID-TIME/READ_CT`.
+/// The `msg_id` in a receipt, which has the form `MSG_ID-TIME/READ_CT`.
 fn msg_id_in(receipt: &str) -> Option<i64> {
     receipt.rsplit_once('-')?.0.parse().ok()
 }

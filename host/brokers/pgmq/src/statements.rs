@@ -8,13 +8,15 @@ use tokio::time::Instant;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Client, Error, Row, Statement};
 
-/// A plan for an empty table may read a whole index, and the server keeps it while the table grows.
+/// How long prepared statements are reused. The server keeps a statement's plan while the table
+/// grows, and a plan for an empty table may read a whole index.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// Bounds the server's memory for a connection.
 const MAX_PREPARED: usize = 32;
 
-/// A statement needs only one round trip if the client says the types of its parameters.
+/// A parameter with its type. Giving the types saves the round trip in which the client would ask
+/// the server for them.
 pub(crate) type Parameter<'a> = (&'a (dyn ToSql + Sync), Type);
 
 /// Whether the server should keep a statement's plan.
@@ -35,7 +37,8 @@ impl StatementCache {
         Self { prepared: HashMap::new(), created_at: Instant::now() }
     }
 
-    /// Runs a statement. Sends everything in the first poll, so the caller's `COMMIT` can follow.
+    /// Runs a statement. All requests are sent when the future is first polled, so the caller can
+    /// send its `COMMIT` without waiting for the answers.
     pub(crate) async fn query(
         &mut self,
         client: &Client,

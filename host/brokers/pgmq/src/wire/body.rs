@@ -1,4 +1,6 @@
-//! A body that is JSON is stored as such. Any other becomes a JSON string, with an encoding.
+//! Converts a message's body to the JSON in the column `message`, and back. A body that is JSON is
+//! stored as such. Any other body becomes a JSON string, and a header names its encoding: `text` or
+//! `base64`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -10,13 +12,15 @@ use serde_json::{Deserializer, Value};
 const TEXT: &str = "text";
 const BASE64: &str = "base64";
 
-/// Far below the limits of `jsonb`.
+/// The deepest nesting and the longest number in a body that is stored as JSON. Both are far below
+/// the limits of `jsonb`.
 const MAX_DEPTH: usize = 100;
 const MAX_DIGITS: usize = 1_000;
 
 /// Returns the JSON, and its encoding if it has one.
 pub(super) fn encode(body: &[u8]) -> (String, Option<&'static str>) {
-    // `jsonb` refuses NUL, and the others would take six bytes each.
+    // Use base64 for text with control characters. `jsonb` refuses NUL, and each other control
+    // character would take six bytes as an escape.
     let is_unusual = |c: char| c.is_ascii_control() && !c.is_ascii_whitespace();
     match str::from_utf8(body) {
         Ok(text) if is_safe_json(text) => (text.to_owned(), None),
@@ -37,7 +41,7 @@ pub(super) fn decode(json: &str, encoding: Option<&str>) -> Result<Vec<u8>, Text
     }
 }
 
-/// Whether the text is JSON that `jsonb` accepts, and prints at about the same size. It prints
+/// Whether the text is JSON that `jsonb` accepts, and prints at about the same size. `jsonb` prints
 /// numbers without exponents, so a handler could fill the server's memory with `[1e99999, …]`.
 pub(super) fn is_safe_json(text: &str) -> bool {
     if serde_json::from_str::<&RawValue>(text).is_err() {
@@ -52,7 +56,8 @@ pub(super) fn is_safe_json(text: &str) -> bool {
             b']' | b'}' => depth -= 1,
             b'"' => {
                 let mut strings = Deserializer::from_str(rest).into_iter::<String>();
-                // It is an error if the string has half of a surrogate pair.
+                // `jsonb` refuses a string with NUL or with half of a surrogate pair. The latter
+                // makes the parser fail here.
                 if !matches!(strings.next(), Some(Ok(string)) if !string.contains('\0')) {
                     return false;
                 }

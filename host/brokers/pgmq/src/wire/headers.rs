@@ -1,5 +1,6 @@
-//! Headers are the fields of a JSON object. Those that `jsonb` would change or refuse are packed
-//! into one field.
+//! Converts a message's headers to the JSON object in the column `headers`, and back. Each header
+//! is a field of the object. Headers that `jsonb` would change or refuse are *packed*: they are
+//! stored together, as text, in the field `pumphouse`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,24 +19,29 @@ use super::body::is_safe_json;
 
 /// pgmq's name for the ordering key.
 const GROUP: &str = "x-pgmq-group";
-/// The names with a meaning in a row. A header with one of them is packed. The statements write and
-/// read `pumphouse-body`.
+/// The names of fields that have a special meaning in a row. A header with such a name is packed,
+/// so that it isn't mistaken for that field. Only the SQL statements write and read
+/// `pumphouse-body`.
 const OWN_NAMES: [&str; 4] = [GROUP, ENCODING, PACKED, "pumphouse-body"];
-/// A message's header that lists, as a JSON array, the fields whose JSON it shows as text. A row
-/// doesn't have this header, and a handler can't publish it (P-6).
+/// A header that the host adds to a received message. A field such as `["x", true]` reaches the
+/// handler as text, and this header lists the names of such fields, as a JSON array. A dead letter
+/// can then store them as JSON again. A row doesn't have this header, and a handler can't publish
+/// it (P-6).
 const JSON_FIELDS: &str = "pumphouse-json-headers";
 
 const MAX_METADATA_BYTES: usize = 64 << 10;
 const MAX_NUMBER_LEN: usize = 100;
 
-/// Returns a JSON object, which is as long as `jsonb` prints it.
+/// Returns the JSON object for the column `headers`. It has the same spacing that `jsonb` prints,
+/// so the caller can check the size that a source will read.
 pub(super) fn encode(message: &Outgoing, encoding: Option<&str>) -> String {
     let mut fields = BTreeMap::new();
     let mut packed = Packed::default();
 
     let listed = message.headers.text(JSON_FIELDS).and_then(|it| serde_json::from_str(it).ok());
     let listed: BTreeSet<String> = listed.unwrap_or_default();
-    // A sender on another broker can forge the list.
+    // Store a listed header as JSON only if it is safe JSON, because a sender on another broker can
+    // forge the list.
     let restore = |name: &str, text: &str| {
         (listed.contains(name) && is_safe_json(text)).then(|| text.to_owned())
     };
@@ -109,7 +115,8 @@ pub(super) fn decode(json: &str) -> (Message, Option<String>) {
     (message, encoding)
 }
 
-/// Whether a copy would change the field's type, unless [`JSON_FIELDS`] lists it.
+/// Whether the field would turn into a JSON string if its message were read and stored again, for
+/// example as a dead letter. Listing the field in [`JSON_FIELDS`] prevents that.
 fn loses_its_type(name: &str, json: &RawValue) -> bool {
     match json.get() {
         json if json.starts_with('"') => false,
@@ -118,7 +125,7 @@ fn loses_its_type(name: &str, json: &RawValue) -> bool {
     }
 }
 
-/// `None` if `jsonb` wouldn't keep the value as it is.
+/// A header's value as JSON. `None` if `jsonb` wouldn't keep the value as it is.
 fn to_json(value: &HeaderValue) -> Option<String> {
     match value {
         HeaderValue::Text(text) if !text.contains('\0') => Some(quote(text)),
@@ -127,7 +134,8 @@ fn to_json(value: &HeaderValue) -> Option<String> {
     }
 }
 
-/// `jsonb` removes exponents, and the sign of a zero.
+/// Whether the text is a number that `jsonb` stores unchanged. `jsonb` removes exponents, and the
+/// sign of a zero.
 fn is_plain_number(text: &str) -> bool {
     let is_negative_zero = text.starts_with('-') && text.trim_matches(['-', '0', '.']).is_empty();
     text.len() <= MAX_NUMBER_LEN

@@ -13,7 +13,7 @@ use pumphouse_contract::{Message, Outgoing, TextError, text_error};
 pub(crate) const MAX_BODY_BYTES: usize = 8 << 20;
 pub(crate) const MAX_HEADER_BYTES: usize = 1 << 20;
 
-/// The same as on the embedded broker.
+/// The longest delay or lease. It is the same as the embedded broker's longest delay.
 pub(crate) const MAX_DELAY: Duration = Duration::from_hours(7 * 24);
 
 /// A message with this header and an empty body is a row whose `message` is SQL's NULL.
@@ -27,7 +27,7 @@ pub(crate) struct NewRow {
     pub(crate) delay: Duration,
 }
 
-/// Fails if the message exceeds a limit.
+/// Converts a message to a row. Fails if the message exceeds a limit.
 pub(crate) fn encode(message: &Outgoing) -> Result<NewRow, TextError> {
     let is_null = message.body.is_empty() && message.headers.get(NULL_BODY).is_some();
     let (body, encoding) =

@@ -18,7 +18,8 @@ use tokio_postgres::Client;
 pub(crate) const QUEUE: &str = "orders";
 pub(crate) const HOUR: Duration = Duration::from_hours(1);
 
-/// The server of the tests that don't disturb it. The last of them stops it, and removes its files.
+/// The server that all tests share, unless they need to freeze or crash theirs. The last test that
+/// drops it stops it, and removes its files.
 pub(crate) async fn server() -> Arc<Postgres> {
     static SERVER: Mutex<Weak<Postgres>> = Mutex::const_new(Weak::new());
     let mut running = SERVER.lock().await;
@@ -64,7 +65,7 @@ impl Fixture {
         Self { _server: Some(server), ..Self::at(&url, order).await }
     }
 
-    /// An ordered queue that another program has created.
+    /// An ordered queue without the host's index of keys, as if another program had created it.
     pub(crate) async fn without_index() -> Self {
         let fixture = Self::new(Order::ByKey).await;
         fixture.execute("DROP INDEX pgmq.pumphouse_orders").await;
@@ -101,7 +102,9 @@ impl Fixture {
         eventually_some("the statistics", statistics).await.get(0)
     }
 
-    /// Inserts messages quickly. `columns` has `vt`, `message` and `headers`, and can use `n`.
+    /// Inserts `count` messages with one statement. `columns` has the SQL expressions for `vt`
+    /// (when the message is due), `message` and `headers`. They can use `n`, which counts the rows
+    /// from 1.
     pub(crate) async fn insert(&self, count: usize, columns: &str) {
         self.execute(&format!(
             "INSERT INTO pgmq.q_orders (vt, message, headers)

@@ -79,8 +79,9 @@ async fn messages_counts_and_receipts_survive_a_freeze_and_a_crash() {
     assert_eq!(Vec::from_iter(receive(&*source).await.iter().map(|it| count(it).0)), [1]);
 }
 
-/// Two servers stand for a primary and its standby. Their tables differ, so a test can tell them
-/// apart. Returns the primary, its database, and the database on the shared server.
+/// Two independent servers with the same database name stand for the primaries before and after a
+/// failover. They don't replicate, so a test can tell which one the host has used. Returns the old
+/// server, the queue on it, and the queue on the new server.
 async fn on_two_servers() -> (Postgres, Fixture, Fixture) {
     let new = Fixture::new(Order::Unordered).await;
     let (old_server, new_address) = (Postgres::start().await.unwrap(), server().await.address());
@@ -164,7 +165,7 @@ async fn locked_queues_do_not_stop_the_others() {
     let other = pgmq.sink("other", Provision::Create).await.unwrap();
     fixture.sink.publish(outgoing("1")).await.unwrap();
 
-    // Together, they want more connections than the host has.
+    // Five sources of the locked queue together want more connections than the host's pool has.
     let open = async |_| pgmq.source(QUEUE, Order::Unordered, Provision::Assume).await.unwrap();
     let locked = join_all((0..5).map(open)).await;
     fixture.execute("BEGIN; LOCK pgmq.q_orders").await;

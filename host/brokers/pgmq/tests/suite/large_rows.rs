@@ -15,12 +15,12 @@ async fn a_row_that_is_too_large_is_archived_before_it_is_rejected() {
     fixture.insert(1, "now(), '2', jsonb_build_object('a', repeat('x', 1 << 20))").await;
     fixture.insert(1, "now(), '3', NULL").await;
 
-    // Without an archive, the large ones stay.
+    // Without an archive table, the large rows stay in the queue and aren't delivered.
     fixture.execute("ALTER TABLE pgmq.a_orders RENAME TO hidden").await;
     assert_eq!(bodies(&fixture.receive().await), ["3"]);
     fixture.execute("ALTER TABLE pgmq.hidden RENAME TO a_orders").await;
 
-    // They also stay if it silently takes nothing.
+    // They also stay if a trigger on the archive silently skips them.
     fixture.execute("CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
              CREATE TRIGGER skip BEFORE INSERT ON pgmq.a_orders FOR EACH ROW EXECUTE FUNCTION skip();
              UPDATE pgmq.q_orders SET vt = now() WHERE msg_id < 3").await;
@@ -88,7 +88,8 @@ async fn large_rows_arrive_in_small_batches() {
     }
 }
 
-/// Finding a key reads all headers of its row.
+/// To find a row's key, the server must read all its headers. So a receive stops after 4 MiB of
+/// headers if it has found a message by then.
 #[tokio::test]
 async fn an_ordered_receive_does_not_read_a_backlog_of_large_headers() {
     let fixture = Fixture::without_index().await;
@@ -97,7 +98,8 @@ async fn an_ordered_receive_does_not_read_a_backlog_of_large_headers() {
     fixture.insert(6, &format!("now(), to_jsonb(n), {headers}")).await;
     fixture.insert(1, "now(), '7', NULL").await;
 
-    // Only the second receive has a reason to look further.
+    // The first receive finds a message among the oldest rows, and doesn't reach "7". The second
+    // finds none there, because the key "a" is now busy, so it reads the whole queue.
     assert_eq!(bodies(&fixture.receive().await), ["1"]);
     assert_eq!(bodies(&fixture.receive().await), ["7"]);
 }
@@ -127,7 +129,8 @@ async fn a_batch_that_fails_is_followed_by_smaller_ones() {
 async fn a_large_row_that_keeps_timing_out_is_archived() {
     let fixture = Fixture::new(Order::Unordered).await;
     fixture.insert(1, "now(), to_jsonb(repeat('x', 300000)), NULL").await;
-    // Only the statement that reads a single row is slow.
+    // Only the statement that reads a single row is slow. The view recognizes it by the comment at
+    // the start of `read.sql`.
     fixture
         .execute(
             "UPDATE pgmq.q_orders SET read_ct = 1; ALTER TABLE pgmq.q_orders RENAME TO fast;
@@ -151,8 +154,9 @@ async fn a_large_row_that_keeps_timing_out_is_archived() {
 #[tokio::test]
 async fn ordinary_rows_are_checked_for_huge_numbers_only_after_one_printed_too_long() {
     let fixture = Fixture::new(Order::Unordered).await;
-    // The check overestimates these numbers. So a checked row needs the statement for large rows,
-    // from which the view hides it.
+    // This setup shows which rows were checked. The check overestimates the numbers in `ordinary`,
+    // so a checked row counts as large, and is read by `read.sql`. The view hides all rows from
+    // that statement. So an `ordinary` row arrives only if it wasn't checked.
     let ordinary = "now(), jsonb_build_array(n, repeat('x', 2000), 1e65536, 1e65536), NULL";
     let hostile = "('[' || repeat('1e131071,', 9) || '1]')::jsonb";
     fixture

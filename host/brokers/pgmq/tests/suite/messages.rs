@@ -77,7 +77,7 @@ async fn c_11_a_copy_keeps_any_headers_key_and_body() {
     let (strategy, mut runner) = (any_copy(), TestRunner::default());
     let copies = (0..30).map(|_| strategy.new_tree(&mut runner).unwrap().current());
     let sent = Vec::from_iter(copies.chain([unusual]));
-    // They share statements, and each must get its own id.
+    // Concurrent publishes share statements, and each must still get the id of its own message.
     let ids = join_all(sent.iter().map(|copy| fixture.sink.publish(copy.clone()))).await;
 
     let received = fixture.receive().await;
@@ -182,6 +182,7 @@ async fn a_constraint_or_a_trigger_refuses_only_its_own_message() {
         let results = join_all(pair.map(|body| fixture.sink.publish(outgoing(body)))).await;
         assert!(matches!(*results, [Err(PublishError::Refused(..)), Ok(_)]), "{results:?}");
     }
-    // Unlike the constraint, the trigger doesn't undo the rest of its batch.
+    // "3" arrives twice. Unlike the constraint, the trigger doesn't roll back the rest of its
+    // batch, and the host then sends each message of that batch again.
     assert_eq!(bodies(&fixture.receive().await), ["1", "3", "3"]);
 }

@@ -1,4 +1,5 @@
-//! The corners of order by key. The conformance suite has the usual cases.
+//! Edge cases of ordering by key. The conformance suite has the usual cases. The prefix `s_6_`
+//! marks tests of the rule that no message overtakes another with the same key (S-6).
 
 use std::time::Duration;
 
@@ -156,7 +157,8 @@ async fn s_6_a_blocked_key_and_many_delayed_keys_hide_no_other_key() {
     fixture.insert(20_000, "now() + '1h', '0', jsonb_build_object('x-pgmq-group', n)").await;
     fixture.insert(3, "now(), to_jsonb(n), NULL").await;
 
-    // A source's first receive is a full search.
+    // Use a new source, because its first receive is a full search, which skips any number of keys
+    // that have only delayed messages.
     let source =
         connect(&fixture.url).source(QUEUE, Order::ByKey, Provision::Assume).await.unwrap();
     assert_eq!(bodies(&receive(&*source).await), ["1", "2", "3"]);
@@ -168,7 +170,8 @@ async fn a_receive_reads_few_large_headers_even_if_they_compress_well() {
         let headers = "jsonb_build_object('x-pgmq-group', n, 'padding', repeat('x', 200000))";
         fixture.insert(60, &format!("now(), '0', {headers}")).await;
 
-        // 21 rows have 4 MiB. With the index, the sample can add as many.
+        // A receive reads the oldest rows until it has 4 MiB of headers, which takes 21 rows. With
+        // the index, it also samples other keys, which can add 21 more.
         let received = fixture.receive().await.len();
         assert!((21..=42).contains(&received), "{received}");
     }

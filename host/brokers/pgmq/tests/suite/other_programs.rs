@@ -1,4 +1,4 @@
-//! Programs that others wrote: pgmq's Python client, and PgBouncer.
+//! Tests with third-party programs: pgmq's Python client, and PgBouncer.
 
 use futures_util::future::join_all;
 use pumphouse_broker_common::{Connection, Provision, Settings};
@@ -128,7 +128,8 @@ async fn everything_works_through_pgbouncer_in_transaction_mode() {
     }
     assert_eq!(fixture.sink.depth().await.unwrap().messages, Some(0));
 
-    // The pooler's other clients get its sessions as they were.
+    // The host must leave no settings or prepared statements in the pooler's sessions, because
+    // other clients get those sessions next.
     for _session in 0..2 {
         let changed = "SELECT name FROM pg_settings WHERE source = 'session'
                        AND name <> 'application_name' UNION SELECT name FROM pg_prepared_statements";

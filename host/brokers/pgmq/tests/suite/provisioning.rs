@@ -31,7 +31,8 @@ async fn hosts_that_start_together_create_the_schema_once_and_without_a_superuse
     let (admin, database) = (Postgres::connect(&admin_url).await.unwrap(), url.rsplit('/').next());
     let grant = format!("GRANT CREATE ON DATABASE \"{}\" TO {role}", database.unwrap());
     admin.batch_execute(&grant).await.unwrap();
-    // pgmq's own installer would wait for this lock, which any role can take.
+    // Hold the lock that pgmq's own installer waits for. Any role can take it, so the host must not
+    // depend on it.
     admin.batch_execute("SELECT pg_advisory_lock(-9223372036854771659)").await.unwrap();
     let longest = "a.b-c_".repeat(7) + "12345";
     for result in join_all([QUEUE, QUEUE, QUEUE, &longest].map(create)).await {
@@ -138,7 +139,7 @@ async fn a_schema_that_another_role_has_prepared_needs_the_operators_trust() {
         connect(url).sink(queue, Provision::Create).await.map(drop).map_err(|it| it.to_string())
     };
 
-    // A table that exists could have a trigger.
+    // The host also refuses a queue that already exists, because its table could have a trigger.
     for (url, queue) in [(&url, QUEUE), (&url, "prepared"), (&admin_url, QUEUE)] {
         let error = open(url, queue).await.unwrap_err();
         assert!(error.contains("could run code with the host's role"), "{error}");

@@ -1,4 +1,5 @@
-//! Receipts, waits, and queues that are long or full of dead rows.
+//! Tests receipts, waiting for messages, and queues that are long or have many deleted rows that
+//! PostgreSQL can't vacuum yet.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -58,7 +59,7 @@ async fn each_settlement_of_a_batch_has_its_own_effect_and_result() {
     assert_eq!(fixture.sink.depth().await.unwrap().messages, Some(2));
 }
 
-/// A restore and a failover can repeat `msg_id` too.
+/// A new table starts `msg_id` at 1 again. A restore or a failover can also repeat a `msg_id`.
 #[tokio::test]
 async fn a_queue_that_was_created_again_has_new_ids_and_receipts() {
     let fixture = Fixture::new(Order::Unordered).await;
@@ -105,7 +106,8 @@ async fn a_pause_and_a_shutdown_end_the_wait() {
 
     for stop in stops {
         source.set_paused(false);
-        // Shorter than the longest wait, which is 20 seconds.
+        // A receive ends by itself after 20 seconds. This timeout is shorter, so only `stop` can
+        // end the receive in time.
         let waiting = timeout(Duration::from_secs(15), source.receive(request(1, HOUR, HOUR)));
         let (received, ()) = tokio::join!(waiting, async {
             sleep(Duration::from_millis(100)).await;
@@ -157,7 +159,7 @@ async fn receiving_works_after_100_000_messages_during_an_old_transaction() {
 #[tokio::test]
 async fn the_depth_of_a_backlog_is_estimated_unless_it_has_dead_letters() {
     let fixture = Fixture::new(Order::Unordered).await;
-    // A large table with little work.
+    // A low fill factor makes the table large on the disk without inserting many rows.
     fixture.execute("ALTER TABLE pgmq.q_orders SET (fillfactor = 10)").await;
     fixture.insert(60_000, "now(), '0', NULL").await;
 
@@ -181,7 +183,8 @@ async fn the_statements_of_a_busy_queue_reuse_their_plans() {
         [(Order::Unordered, "sslmode=disable"), (Order::ByKey, with_tls.as_str())]
     {
         let fixture = Fixture::new(order).await;
-        // Only the host's own session can see its statements.
+        // Only the host's own session can see its prepared statements. So a trigger, which runs in
+        // that session, copies them to a table.
         fixture
             .execute(
                 "CREATE TABLE public.reused (statement text);
@@ -229,7 +232,8 @@ async fn the_plan_for_an_empty_table_is_not_kept_for_a_backlog() {
     assert_eq!(receive(&*source).await.len(), 100);
     drop(source);
 
-    // The old plan searches the whole index of keys for each id.
+    // Scans of the primary key prove that the server has planned again. The old plan would search
+    // the whole index of keys for each id instead.
     let uses_primary_key = "SELECT pg_stat_get_numscans('pgmq.q_orders_pkey'::regclass) >= 100";
     eventually_some("scans of the primary key", async || {
         (fixture.select(uses_primary_key).await == "true").then_some(())

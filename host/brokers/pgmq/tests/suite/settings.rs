@@ -1,4 +1,5 @@
-//! What a queue's owner can attach to its table or to the host's role, and what the host does then.
+//! Tests how the host reacts to what a queue's owner can set up, such as policies, triggers and
+//! constraints on the table, or settings of the host's role.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use self::Decision::{Refuses, Unverified, Warns, Works};
 use crate::common::{Fixture, HOUR, QUEUE, connect, endpoint, receive};
 use crate::provisioning::new_role;
 
-/// Each with a part of its text.
+/// How the host reacts to a setting. The text is a part of the expected warning or error.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Decision {
     Works,
@@ -22,9 +23,10 @@ enum Decision {
     Refuses(&'static str),
 }
 
-/// The owner's statements, and the decisions for an ordered source and for a destination.
+/// Each row has the statements that the owner runs, the expected decision for an ordered source,
+/// and that for a destination. `Owner::execute` expands `@q`, `@role`, `@secure` and `@skip`.
 const SETTINGS: &[(&str, Decision, Decision)] = &[
-    // What the host creates.
+    // The queue as the host creates it.
     ("", Works, Works),
     // Row-level security.
     ("@secure", Refuses("no SELECT"), Refuses("no INSERT")),
@@ -211,7 +213,8 @@ impl Owner {
         Self { admin: connect(&fixture.url), fixture, role, url }
     }
 
-    /// Starts with a new queue. Returns a host with the role.
+    /// Creates the queue again, and runs the owner's statements. Returns a connection that uses the
+    /// role.
     async fn set_up(&self, statements: &str) -> Pgmq {
         self.execute("DROP SCHEMA pgmq CASCADE; ALTER ROLE @role RESET ALL").await;
         self.execute("ALTER ROLE @role NOBYPASSRLS CONNECTION LIMIT -1").await;
