@@ -103,7 +103,8 @@ impl Broker for RedisBroker {
     }
 }
 
-/// Redis accepts any bytes as a name. Ours also appear in logs and commands.
+/// Parses the name of a stream, group or field. Redis accepts any bytes, but we are stricter,
+/// because names also appear in logs and commands.
 fn name(kind: &'static str) -> Parser<String> {
     string(kind, move |name| {
         if name.is_empty() || name.len() > MAX_NAME_BYTES || name.contains(char::is_control) {

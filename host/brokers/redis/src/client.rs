@@ -24,8 +24,8 @@ pub(crate) type CallError = pumphouse_broker_common::CallError<String>;
 pub(crate) const NO_CLUSTER: &str =
     "Redis Cluster and Sentinel aren't supported: use the URL of one primary server";
 
-/// Sends commands through one connection, which all its callers share. A blocking command would stop
-/// the others, so it needs [`Client::connect`].
+/// Sends commands through one connection, which all its callers share. A blocking command would
+/// stop the other callers, so it needs a separate connection from [`Client::connect`].
 pub(crate) struct Client {
     settings: ClientSettings,
     pub(crate) timeouts: Timeouts,
@@ -36,7 +36,8 @@ pub(crate) struct Client {
 /// An open connection to the server. Dropping it closes the connection.
 pub(crate) struct Link {
     pub(crate) connection: MultiplexedConnection,
-    /// Reads and writes. It ends when the server closes the connection.
+    /// The task that reads from and writes to the socket. It ends when the server closes the
+    /// connection.
     task: AbortOnDropHandle<()>,
 }
 
@@ -125,7 +126,8 @@ impl Client {
         with_timeout(self.timeouts.connect, open).await
     }
 
-    /// Each new connection reads the URL and the certificates again, so they can be rotated.
+    /// Reads the URL and the certificates. Each new connection does this again, so they can be
+    /// rotated.
     async fn read_target(&self) -> Result<Target, TextError> {
         let settings = self.settings.clone();
         let read = move || {
@@ -140,7 +142,8 @@ impl Client {
     }
 }
 
-/// Also returns whether the URL asks for TLS. Errors don't quote the URL, which has the password.
+/// Returns the server's address and login, and whether the URL asks for TLS. Errors don't quote the
+/// URL, which has the password.
 fn parse_url(url: &str) -> Result<(Target, bool), TextError> {
     let invalid = || {
         TextError::new(
@@ -156,7 +159,8 @@ fn parse_url(url: &str) -> Result<(Target, bool), TextError> {
         _ => return Err(invalid()),
     };
 
-    // The parser would take a part of such a password for the host's name, which errors show.
+    // Refuse a password with `/`, `?` or `#`. The parser would take a part of it for the host's
+    // name, which errors show.
     if rest.split_once(['/', '?', '#']).is_some_and(|(_, after_host)| after_host.contains('@')) {
         return Err(
             "redis.url has `/`, `?` or `#` in its password; write them as %2F, %3F and %23".into(),
@@ -201,7 +205,8 @@ fn classify(error: RedisError) -> CallError {
     CallError { kind, text: format!("{code} {text}"), status: Some(code.to_owned()) }
 }
 
-/// The error of a script ends with `script: HASH, on @user_script:LINE.`, which helps no operator.
+/// Removes `script: HASH, on @user_script:LINE.` from the end of a script's error, because that
+/// doesn't help an operator.
 fn without_script_line(detail: &str) -> &str {
     match detail.rsplit_once(" script: ") {
         Some((start, end)) if end.contains("@user_script") => start,

@@ -68,7 +68,8 @@ impl Connection for Redis {
             if reader.endpoint.provision != Provision::Create && !admin.has_stream().await? {
                 return Err(ProvisionError::missing("stream", &admin.stream.name).into());
             }
-            // The group belongs to the host, so `provision` doesn't apply to it.
+            // The group for reading dead letters belongs to the host, so the host creates it
+            // whatever `provision` says.
             admin.create_from_start(DEAD_LETTER_GROUP).await?;
             Ok(OpenSource::new(self.source(admin.stream, Provision::Assume)))
         })

@@ -20,8 +20,9 @@
 //!
 //! - A leased entry belongs to a consumer whose name has the lease. With `pumphouse-60000`, it is due
 //!   after a minute.
-//! - Delays vary too much for that. So a deferred entry belongs to the consumer `pumphouse`, and is due
-//!   after seven days. To delay it for a minute, we set its idle time to a minute less than that.
+//! - Delays vary too much to have a consumer for each. So all deferred entries belong to the
+//!   consumer `pumphouse`, and are due after seven days. To delay an entry for a minute, we set its
+//!   idle time to seven days less one minute.
 //!
 //! Each layer uses only the layers after it:
 //!

@@ -7,7 +7,8 @@ use tokio::time::Instant;
 
 /// How long the status shows a loss.
 const SHOWN_FOR: Duration = Duration::from_hours(1);
-/// A sender that trims too much causes a loss in every receive.
+/// The minimum time between two log lines about deleted entries. A sender that trims too much
+/// causes a loss in every receive, which would flood the log.
 const MIN_LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(crate) struct Losses {
@@ -33,8 +34,8 @@ impl Losses {
         Self { stream: stream.to_owned(), group: group.to_owned(), state: Mutex::default() }
     }
 
-    /// Records the answer of a script, which has found this many entries deleted. Any answer also
-    /// proves that the group exists.
+    /// Records how many deleted entries a script has found. Any answer from a script also proves
+    /// that the group exists.
     pub(crate) fn record_answer(&self, deleted_entries: u64) {
         let mut state = self.state.lock();
         state.has_group = true;
@@ -80,8 +81,10 @@ impl Losses {
         self.state.lock().added_entries
     }
 
-    /// Redis never lowers the number of added entries, so a lower one means that it has lost writes.
-    /// The caller reads `before` before its request, because answers can be handled out of order.
+    /// Records `now`, the number of entries that were ever added to the stream. Redis never lowers
+    /// it, so a number below `before` means that the server has lost writes. The caller gets
+    /// `before` from `added_entries` before it sends its request, because answers can be handled
+    /// out of order.
     pub(crate) fn record_added_entries(&self, before: u64, now: u64) {
         let mut state = self.state.lock();
         state.added_entries = now;

@@ -12,10 +12,11 @@ use crate::scripts::{CREATE, DENIED};
 use crate::settings::{DEAD_LETTER_GROUP, Role, Stream};
 use crate::wire::Limits;
 
-/// Before Redis 7, a group has no `entries-read` or `lag`, and `XCLAIM` returns deleted entries.
+/// The oldest supported version. Before Redis 7, a group has no `entries-read` or `lag`, and
+/// `XCLAIM` returns deleted entries.
 const MIN_MAJOR_VERSION: u32 = 7;
 
-/// Starts the names of the hosts' consumers, which `common.lua` defines.
+/// The prefix of the names of the hosts' consumers, which `common.lua` defines.
 const CONSUMER_PREFIX: &str = "pumphouse";
 /// A consumer that has sent a command within this many milliseconds counts as connected.
 const MAX_IDLE_MILLIS: u64 = 30_000;
@@ -66,7 +67,8 @@ impl Admin<'_> {
             None => {}
             Some(0) if group.is_empty() => tracing::info!(stream, "stream created"),
             Some(0) => tracing::info!(stream, group, "group created"),
-            // If the server has lost the group, these entries were meant for it.
+            // Warn, because the group may not really be new. If the server had lost it, the skipped
+            // entries were meant for it.
             Some(skipped) => {
                 tracing::warn!(stream, group, skipped, "group created after the existing entries");
             }
@@ -74,7 +76,7 @@ impl Admin<'_> {
         Ok(())
     }
 
-    /// Fails if the name belongs to another type, such as a list.
+    /// Whether the stream exists. Fails if its name belongs to another type, such as a list.
     pub(crate) async fn has_stream(&self) -> Result<bool, ProvisionError> {
         let name = &self.stream.name;
         match self.query::<String>("TYPE", cmd("TYPE").arg(name)).await?.as_str() {
@@ -116,8 +118,8 @@ impl Admin<'_> {
                 true => StartingPoint::Latest,
                 false => StartingPoint::Earliest,
             };
-            // The check of the source has failed because of the missing group, and so hasn't returned
-            // the server's warnings.
+            // Add the server's warnings here. The check of the source normally returns them, but it
+            // has failed because of the missing group.
             return Ok(Position {
                 start,
                 warnings: self.check_server().await?,
@@ -140,7 +142,8 @@ impl Admin<'_> {
         Ok(Position { warnings: Vec::from_iter(warning), ..Position::default() })
     }
 
-    /// Uses `INFO` where possible, because hosted servers hide `CONFIG`.
+    /// Checks that the server is supported, and warns about settings that can lose messages. Uses
+    /// `INFO` where possible, because hosted servers hide `CONFIG`.
     async fn check_server(&self) -> Result<Vec<Warning>, ProvisionError> {
         let info: InfoDict = match self.try_query(&cmd("INFO")).await {
             Ok(info) => info,
@@ -186,8 +189,9 @@ impl Admin<'_> {
         Ok(warnings.into_iter().map(Warning::Setting).collect())
     }
 
-    /// The server closes the connection after a request above these limits, which looks like an
-    /// outage. Their defaults are far higher than ours, so a hidden `CONFIG` needs no warning.
+    /// Warns if the server's limits on the size of a request are below our largest message. The
+    /// server closes the connection after a larger request, which looks like an outage. The default
+    /// limits are high enough, so there is no warning if `CONFIG` is hidden.
     async fn check_request_limits(&self) -> Vec<String> {
         let mut command = cmd("CONFIG");
         command.arg("GET").arg("proto-max-bulk-len").arg("client-query-buffer-limit");

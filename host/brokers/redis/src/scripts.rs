@@ -18,5 +18,6 @@ pub(crate) static SETTLE: LazyLock<Script> = script!("lua/settle.lua");
 pub(crate) static DEPTH: LazyLock<Script> = script!("lua/depth.lua");
 pub(crate) static DENIED: LazyLock<Script> = script!("lua/denied.lua");
 
-/// Also runs on a full server, where an operator needs a group to discard dead letters.
+/// The flag `allow-oom` lets this script run on a server that is out of memory. An operator may
+/// want to discard dead letters then, and reading them needs a group.
 pub(crate) static CREATE: LazyLock<Script> = script!("lua/create.lua", "#!lua flags=allow-oom\n");

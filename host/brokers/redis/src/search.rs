@@ -1,15 +1,19 @@
-//! Decides when a source searches the pending entries for those that are due.
+//! Decides when a source searches for entries that are *due*, which means that their lease or delay
+//! has ended. It must search the group's *pending* entries: those that were delivered but not
+//! acknowledged.
 //!
-//! Redis can't sort them by idle time. So a search reads all of them, and blocks the server for
-//! about 10 ms per 100,000. A source therefore searches only once a second, and when a delay that
-//! it has set ends. After each search it pauses, and the pause grows with the number of pending entries.
+//! Redis can't sort pending entries by the time since their last delivery. So a search reads all of
+//! them, and blocks the server for about 10 ms per 100,000. A source therefore searches only once a
+//! second, and when a delay that it has set ends. After each search it pauses, and the pause grows
+//! with the number of pending entries.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The regular search finds lapsed leases, and the delays of other hosts.
+/// The time between regular searches. They find leases that have ended, and delays that other hosts
+/// have set.
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause after a search, for each pending entry. It is fifty times as long as the search, so
@@ -18,7 +22,8 @@ const PAUSE_PER_ENTRY: Duration = Duration::from_micros(5);
 
 /// Delays that end within the same tick share a search.
 const TICK_MILLIS: u64 = 25;
-/// A longer delay can wait for the regular search. That bounds the number of stored times.
+/// The longest delay that gets an extra search at its end. Longer delays rely on the regular
+/// search, which bounds the size of `delay_ends`.
 const MAX_REMEMBERED_DELAY: Duration = Duration::from_mins(1);
 
 /// The cursor at the first pending entry.
@@ -27,7 +32,8 @@ const FROM_START: &str = "-";
 pub(crate) struct SearchSchedule {
     /// The time from which ticks count.
     created: Instant,
-    /// Where an unfinished search continues. It stops whenever a receive has enough messages.
+    /// Where an unfinished search continues. A search stops early whenever its receive has enough
+    /// messages.
     cursor: Option<String>,
     next_regular: Instant,
     not_before: Instant,
@@ -114,6 +120,7 @@ mod tests {
 
     #[test]
     fn the_next_search_depends_on_delays_and_on_the_number_of_pending_entries() {
+        // `delay` and `next`, the time of the next search, are in milliseconds.
         for (pending, delay, next) in
             [(0, 0, 25), (0, 110, 125), (0, 5_000, 1_000), (100_000, 0, 500), (1_000_000, 0, 5_000)]
         {

@@ -1,4 +1,4 @@
-//! What all sources and destinations of one connection share.
+//! The clients and the state that all sources and destinations of one Redis server share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +12,8 @@ use crate::settings::{ClientSettings, Stream};
 
 pub(crate) struct Server {
     pub(crate) client: Arc<Client>,
-    /// A separate connection, so that large messages can't delay the extension of a lease.
+    /// A separate connection for acks, releases and lease extensions, so that large messages can't
+    /// delay the extension of a lease.
     pub(crate) settle_client: Client,
     pub(crate) clock: Arc<dyn Clock>,
     /// The destinations that were opened with `provision = "create"`, by name.
@@ -45,8 +46,8 @@ impl Server {
     pub(crate) async fn restore(&self, source: &Stream) {
         let destinations = Vec::from_iter(self.own_destinations.lock().values().cloned());
         for stream in destinations.iter().chain([source]) {
-            // If the source is still missing, its next receive tries again. `XADD` also creates a
-            // destination.
+            // Ignore errors. If the source is still missing, its next receive tries again. A
+            // missing destination is also created by the next `XADD`.
             let _ = self.admin(stream).create_from_start(stream.group()).await;
         }
     }

@@ -9,7 +9,7 @@ pub(crate) const BODY_FIELD: &str = "body";
 /// The group through which the commands for dead letters read their stream.
 pub(crate) const DEAD_LETTER_GROUP: &str = "pumphouse-dead-letters";
 
-/// `[redis]`
+/// The keys of the section `[redis]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ClientSettings {
     pub(crate) url: Secret,

@@ -73,7 +73,8 @@ impl Sink for StreamSink {
         Box::pin(async move {
             self.add(&message).await.map_err(|error| match error.status.as_deref() {
                 Some(OUT_OF_MEMORY) => PublishError::Full(self.name().to_owned(), error.text),
-                // Redis never refuses an entry for its content, so the message is never to blame.
+                // Redis never refuses an entry for its content, so treat a refusal by the server as
+                // an outage, and don't blame the message.
                 _ => error
                     .refused_only_if(|_| false)
                     .into_publish_error(self.name(), message.rejection.is_some()),

@@ -1,4 +1,8 @@
-//! Receives and settles the entries of a consumer group.
+//! Receives the entries of a consumer group, and settles them: acknowledges them, or releases them
+//! for another delivery.
+//!
+//! An entry is *pending* from its delivery until its acknowledgement, and *due* when its lease or
+//! delay has ended. A *search* looks for due entries among the pending ones.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,11 +26,12 @@ use crate::settings::{DEAD_LETTER_GROUP, Role, Stream};
 use crate::watcher::Watcher;
 use crate::wire::{self, Field, Limits};
 
-/// It must equal `DEFERRED_IDLE_TIME` in `common.lua`.
+/// The longest delay or lease. It must equal `DEFERRED_IDLE_TIME` in `common.lua`.
 const MAX_DELAY: Duration = Duration::from_hours(7 * 24);
 
-/// The pump drops a receive five seconds after its wait. A script must time out before that, because
-/// only a timeout replaces a silent connection.
+/// Limits a script's timeout to the receive's wait plus this margin. The host drops a receive five
+/// seconds after its wait has ended. The script must time out before that, because only our own
+/// timeout replaces a connection that has stopped answering.
 const RECEIVE_MARGIN: Duration = Duration::from_secs(4);
 
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
@@ -61,11 +66,12 @@ type Reply = (Vec<Entry>, String, Option<u32>, u64, Option<String>, Option<u64>)
 /// The result of one request.
 struct Poll {
     deliveries: Vec<Delivery>,
-    /// Entries after this id are new.
+    /// The last id that the group has read. `None` if the script stopped before it looked for new
+    /// entries.
     last_id: Option<String>,
 }
 
-/// Each change wakes the receives that wait.
+/// The flags that end a long poll. Each change wakes the receives that wait.
 #[derive(Default, Clone, Copy)]
 struct State {
     is_interrupted: bool,
@@ -140,7 +146,7 @@ impl GroupSource {
         }
     }
 
-    /// Searches for due entries only if there is a `cursor`.
+    /// Runs `receive.lua` once. The script searches for due entries only if there is a `cursor`.
     async fn poll(
         &self,
         request: ReceiveRequest,
@@ -201,14 +207,16 @@ impl GroupSource {
         }
     }
 
-    /// With `is_extension`, the delay of each release is a new lease.
+    /// Runs `settle.lua` for a batch. With `is_extension`, each release extends the lease instead,
+    /// and its delay is the length of the new lease.
     async fn settle_all(
         &self,
         batch: Vec<Settlement>,
         is_extension: bool,
     ) -> Vec<Result<(), SettleError>> {
         let mut script = SETTLE.key(&self.stream.name);
-        // No other group needs a dead letter that was redriven or discarded.
+        // The second argument makes an ack also delete the entry. No other group needs a dead
+        // letter that was redriven or discarded.
         script.arg(&self.group).arg(self.stream.role == Role::DeadLetters);
         for Settlement { receipt, action } in &batch {
             let receipt = receipt.as_text();
@@ -232,7 +240,8 @@ impl GroupSource {
         let to_result = |(index, settlement)| {
             let (kind, text) =
                 match reply.as_ref().map(|words| words.get(index).map(String::as_str)) {
-                    // A deleted entry can't be delivered again, so its handler should finish.
+                    // "lost" means that somebody has deleted the entry. Report success, so that a
+                    // running call isn't aborted: the entry can't be delivered again.
                     Ok(Some("settled" | "lost")) => return Ok(()),
                     Ok(_) => (ErrorKind::Gone, "the entry was acknowledged or delivered again"),
                     Err(error) => (error.kind, error.text.as_str()),
@@ -286,7 +295,8 @@ impl Source for GroupSource {
         })
     }
 
-    /// It plans no search, because the regular one finds lapsed leases.
+    /// Unlike a release, an extension plans no search. The regular search finds leases that have
+    /// ended.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let extension = Settlement { receipt, action: Action::Release(lease) };
         Box::pin(async { self.settle_all(vec![extension], true).await.pop().unwrap_or(Ok(())) })

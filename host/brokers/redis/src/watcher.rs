@@ -1,7 +1,8 @@
 //! Waits until a stream has a new entry.
 //!
 //! A blocking command stops its whole connection, so each source has a separate one for this. The
-//! command is `XREAD`, which leases nothing: a receive can stop waiting at any time.
+//! command is `XREAD`, which leases nothing. So a receive can stop waiting at any time without
+//! losing a delivery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +17,8 @@ use crate::client::{Client, Link};
 /// How long one command waits.
 const BLOCK: Duration = Duration::from_secs(5);
 
-/// `XREAD` returns the new entry, which can have 512 MiB in each field. So the connection ends after
-/// this many bytes, and the next wait opens another.
+/// The connection ends after it has read this many bytes, and the next wait opens another. That
+/// bounds our memory, because `XREAD` returns the new entry, which can have 512 MiB in each field.
 const MAX_READ_BYTES: u64 = 32 << 20;
 
 /// If `XREAD` fails, a source polls at this interval instead. Its receives report any outage.
@@ -33,7 +34,7 @@ pub(crate) struct Watcher {
 struct State {
     /// The connection, between two commands.
     idle_link: Option<Link>,
-    /// The command in progress. It returns the connection, unless that has failed.
+    /// The command in progress. It returns its connection for reuse, or `None` after a failure.
     read: Option<BoxFuture<'static, Option<Link>>>,
 }
 

@@ -14,15 +14,17 @@ use pumphouse_contract::{HeaderValue, Message, Outgoing, TextError, Timestamp, t
 
 use crate::settings::{Role, Stream};
 
-/// Redis keeps no order by key, but the next broker of a pipeline may.
+/// The field for a message's ordering key. Redis keeps no order by key, but a handler may forward
+/// the message to a broker that does.
 const ORDERING_KEY: &str = "pumphouse-ordering-key";
 /// A header that lists, as a JSON array, the fields whose values aren't UTF-8. A handler sees those
 /// values in base64, and couldn't tell them from text. Entries don't have this field.
 const BASE64_FIELDS: &str = "pumphouse-base64-fields";
-/// Starts the header of a field whose name isn't UTF-8. The name follows in hexadecimal.
+/// The prefix of a header's name if the field's name isn't UTF-8. The field's name follows in
+/// hexadecimal.
 const HEX_NAME: &str = "pumphouse-field-";
 
-/// Streams didn't exist before 2017.
+/// The start of 2017. Streams didn't exist before, so a lower number in an id isn't a time.
 const MIN_TIME: Timestamp = Timestamp(1_483_228_800_000);
 /// How far the server's clock may be ahead of ours.
 const MAX_CLOCK_SKEW: Duration = Duration::from_hours(24);
@@ -65,7 +67,8 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 /// Returns the message without its id and time.
 pub(crate) fn decode(mut fields: Vec<Field>, body_field: &str) -> Message {
     // An empty body field stays a header. Otherwise a redrive couldn't tell it from a missing one.
-    // The exception is a dead letter, whose first body field we have always added ourselves.
+    // The exception is a dead letter: `encode` always adds its first body field, even for an empty
+    // body.
     let is_dead_letter = fields.iter().any(|(name, _)| name == names::REJECTION_REASON.as_bytes());
     let body = take_first(&mut fields, body_field, |value| is_dead_letter || !value.is_empty());
     let is_text = |value: &[u8]| !value.is_empty() && str::from_utf8(value).is_ok();
@@ -108,7 +111,8 @@ fn to_header((name, value): Field) -> (String, HeaderValue) {
     (name, value)
 }
 
-/// `None` if a header can't have the field's name.
+/// The field's name, if a header can have it unchanged. `None` if it isn't UTF-8, or looks like an
+/// encoded name.
 fn plain_name(name: &[u8]) -> Option<&str> {
     str::from_utf8(name).ok().filter(|name| !name.starts_with(HEX_NAME))
 }
@@ -129,7 +133,9 @@ pub(crate) fn encode<'a>(
         return Err("a Redis stream can't delay messages".into());
     }
 
-    // Most clients would show the header instead of the body. A dead letter must keep both.
+    // Refuse a header with the name of the body's field, because most clients would show that
+    // header instead of the body. Only a handler's message is refused: a dead letter must keep
+    // both.
     let (body_field, is_published) = (&stream.body_field, stream.role == Role::Publishing);
     if is_published && !message.body.is_empty() && message.headers.get(body_field).is_some() {
         return Err(text_error!("header {body_field:?}: the field with this name gets the body"));
@@ -146,7 +152,8 @@ pub(crate) fn encode<'a>(
     let pairs = metadata.iter().flat_map(|metadata| metadata.pairs());
     fields.extend(pairs.map(|(name, value)| (name.as_bytes().into(), value.into_bytes().into())));
 
-    // An entry needs at least one field.
+    // Omit an empty body, except in a dead letter, or if the entry would have no field at all,
+    // which Redis doesn't allow.
     if !message.body.is_empty() || metadata.is_some() || fields.is_empty() {
         fields.insert(0, field(body_field, &message.body));
     }
@@ -161,8 +168,8 @@ pub(crate) fn encode<'a>(
     Ok(fields)
 }
 
-/// An id that the server has chosen starts with the time in milliseconds. `None` if the sender has
-/// chosen one that can't be a time.
+/// The time in an entry's id. An id that the server has chosen starts with the time in
+/// milliseconds. `None` if the sender has chosen an id that can't be a time.
 pub(crate) fn time_in_id(id: &str, now: Timestamp) -> Option<Timestamp> {
     let time = Timestamp(id.split_once('-')?.0.parse().ok()?);
     (time >= MIN_TIME && time.since(now) <= MAX_CLOCK_SKEW).then_some(time)

@@ -12,7 +12,8 @@ if group == '' or find_group() then
   return is_new and 0
 end
 
--- Without ENTRIESREAD, the first receive couldn't tell whether entries were trimmed before it.
+-- ENTRIESREAD tells Redis how many entries were added before the group's start. Without it, the
+-- first receive couldn't tell whether entries were trimmed since the group was created.
 local info = to_table(redis.call('XINFO', 'STREAM', stream))
 local skipped = starts_at_end and info.length or 0
 local position = info['entries-added'] - info.length + skipped

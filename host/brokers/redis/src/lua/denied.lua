@@ -1,5 +1,6 @@
 -- From ARGV[2] on, the arguments name commands. Returns those that the user may not run on the
--- stream. Redis finds the keys of a command in its arguments, so each has an example.
+-- stream. Redis needs a command's arguments to know which keys it touches, so each command is
+-- checked with example arguments.
 local EXAMPLES = {
   XACK = { stream, group, '0-0' },
   XADD = { stream, '*', 'field', 'value' },

@@ -1,5 +1,5 @@
 -- Returns the number of messages, and the id of the oldest one. Each is false if it is unknown.
--- With a group, only the messages that it hasn't finished count, and the host needs no id.
+-- With a group, counts only the messages that the group hasn't finished, and returns no id.
 local starts_at_end = ARGV[2] == '1'
 
 if not has_stream() then
@@ -24,5 +24,6 @@ local last_id = info['last-delivered-id']
 if last_id == MAX_ID or not first_id('(' .. last_id) then
   return { info.pending, false }
 end
--- Redis doesn't know the lag after XDEL, and some versions include trimmed entries in it.
+-- The lag is the number of entries that the group hasn't read. Redis doesn't know it after XDEL.
+-- Some versions include trimmed entries in it, so limit it to the stream's length.
 return { info.lag and info.pending + math.min(info.lag, length), false }

@@ -1,5 +1,5 @@
--- Leases up to `max` entries: first pending ones that are due, and then new ones.
--- The reply is described at `Reply` in `source.rs`.
+-- Leases up to `max` entries: first pending (delivered but unacknowledged) entries whose lease or
+-- delay has ended, and then new ones. The reply is described at `Reply` in `source.rs`.
 local max, our_consumer = tonumber(ARGV[2]), consumer_for_lease(ARGV[3])
 local max_entry_bytes, max_fields = tonumber(ARGV[4]), tonumber(ARGV[5])
 
@@ -24,7 +24,7 @@ local function may_continue()
   return #entries < max and read_bytes < MAX_READ_BYTES and deleted < MAX_DELETED
 end
 
--- An entry that exceeds a limit is added without its fields.
+-- Adds an entry to the reply. An entry that exceeds a limit is added without its fields.
 local function add(entry, delivery_count)
   local id, fields, bytes = entry[1], entry[2], 0
   for _, text in ipairs(fields) do
@@ -61,7 +61,8 @@ local function claim(consumer, min_idle, start)
   return start
 end
 
--- Returns the number of pending entries, and the next cursor, which is '' at the end of the search.
+-- Leases the pending entries that are due. Returns the number of pending entries, and the next
+-- cursor, which is '' at the end of the search.
 local function search()
   local summary = redis.call('XPENDING', stream, group)
   local pending, consumers = summary[1], summary[4] or {}
@@ -96,8 +97,9 @@ local function read_new()
   return ids, false
 end
 
--- Returns how many of the entries ever added no longer wait for the group: it has read them, or they
--- were deleted. That is known only if the group has just read the stream's last or first entry.
+-- Returns how many of the entries ever added no longer wait for the group: it has read them, or
+-- they were deleted. Returns nil unless the group has just read the stream's last or first entry,
+-- because the number is unknown otherwise.
 local function count_passed(stream_info, new_ids, has_read_all)
   local added, first_entry = stream_info['entries-added'], stream_info['first-entry']
   if has_read_all then
@@ -126,7 +128,8 @@ local function read_and_count(stream_info)
 
   local new_count = passed or counted
   if new_count and new_count ~= stored then
-    -- A missing permission must not fail the script now, or the leased entries would lose a delivery.
+    -- Ignore a missing permission. If the script failed now, the entries that it has leased would
+    -- use up a delivery without reaching the host.
     redis.pcall('XGROUP', 'SETID', stream, group, info['last-delivered-id'], 'ENTRIESREAD', new_count)
   end
   return info['last-delivered-id']
@@ -138,7 +141,8 @@ redis.call('XCLAIM', stream, group, our_consumer, 0, '0-0', 'JUSTID')
 
 local pending, last_id, stream_info = false, false, false
 if cursor ~= '' then
-  -- Only a search reads this, because the reply contains two whole entries.
+  -- Run XINFO STREAM only for a search, because its reply contains two whole entries, which can be
+  -- large.
   stream_info = to_table(redis.call('XINFO', 'STREAM', stream))
   pending, cursor = search()
 end

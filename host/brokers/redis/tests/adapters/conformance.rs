@@ -1,4 +1,5 @@
-//! Runs the conformance suite on Redis and on Valkey. All trials of a server share it.
+//! Runs the conformance suite on Redis and on Valkey. Each of the two servers is started once, and
+//! shared by all its test cases.
 //!
 //! Each stream has the group `test`, so that a case can use any of them as a host's source.
 #![allow(
@@ -75,7 +76,7 @@ fn main() -> Result<ExitCode> {
     run_with_table(suite, &[&[STREAMS]])
 }
 
-/// The server, as one trial sees it.
+/// One test case's connection to the server.
 struct Trial {
     url: String,
     url_file: Arc<NamedTempFile>,
@@ -143,7 +144,8 @@ impl Backend for Trial {
         self.query(cmd("EXISTS").arg(queue)).await
     }
 
-    /// Reads a destination as a job does, so that an acknowledgement lowers its depth.
+    /// Opens a queue for reading. A destination is opened as for a redrive, so that an
+    /// acknowledgement deletes the entry and lowers the depth.
     async fn reader(&self, queue: &str) -> Result<Arc<dyn Source>> {
         if queue.ends_with("-source") {
             return Ok(self.open(queue, "unused").await.open_source().await);
@@ -175,7 +177,8 @@ impl Backend for Trial {
         self.run_client(&[&names.of(Role::Source), &count.to_string()]).await
     }
 
-    /// The count is an integer in the script's reply.
+    /// There is nothing to measure, because the delivery count is already an integer in the
+    /// script's reply.
     async fn allocations_of_counting(&self) -> Result<Option<u64>> {
         Ok(None)
     }

@@ -104,7 +104,8 @@ fn the_host_reports_a_server_that_has_lost_its_data_and_goes_on() {
     let host = env.start();
     broker.assert_receiving(&host);
 
-    // This message comes before the host can create the group again, whose `start` is `latest`.
+    // Send a message before the host can create the group again. The source has `start = 'latest'`,
+    // but the host must not skip this message.
     block_on(broker.network().take_down());
     broker.server.run(&["FLUSHALL"]);
     let acknowledged = broker.send_to_all("a", &done());

@@ -1,6 +1,6 @@
 //! Redis Streams in the random test. This file is a module of `tests/e2e/tests/random/brokers`.
 //!
-//! Each run has its own server, because it crashes it. Runs with two hosts use Valkey.
+//! Each run has its own server, because the run crashes the server. Runs with two hosts use Valkey.
 
 #[path = "../servers/mod.rs"]
 mod servers;
@@ -24,7 +24,8 @@ pub(super) const KIND: BrokerKind =
     BrokerKind { name: "redis", keeps_order: false, can_crash: true, connect };
 
 struct Redis {
-    /// The test locks it for each command, and so waits during a crash.
+    /// The test locks the server for each command. A crash holds the lock, so commands wait until
+    /// the server is back.
     server: Mutex<Server>,
     main: Route,
     events: Route,

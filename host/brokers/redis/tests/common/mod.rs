@@ -49,8 +49,8 @@ impl Streams {
         Self::with_url_file(Arc::new(url_file), section, source, dead_letters).await
     }
 
-    /// Each new connection reads the file, so the caller must keep it while it uses a source or a
-    /// sink.
+    /// Like `with`, but the URL is in `url_file`. Each new connection reads that file, so the
+    /// caller must keep it while it uses a source or a sink.
     pub(crate) async fn with_url_file(
         url_file: Arc<NamedTempFile>,
         section: &str,
@@ -99,7 +99,7 @@ impl Streams {
         self.connection.open_sink(endpoint).await.expect("a sink")
     }
 
-    /// Opens the dead letters, as a job does.
+    /// Opens the stream of dead letters for reading, as a redrive does.
     pub(crate) async fn open_reader(&self) -> Arc<dyn Source> {
         self.connection.open_reader(&self.dead_letters.reader).await.expect("a reader").source
     }

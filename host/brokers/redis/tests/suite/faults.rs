@@ -24,7 +24,7 @@ async fn trimmed_entries_are_counted_unless_they_were_acknowledged(server: Serve
     let streams = Streams::new(&server.url()).await;
     let source = streams.open_source().await;
 
-    // Before the group's first read.
+    // The trim deletes two entries before the group has read any.
     let _ = ["unread", "unread", "acknowledged", "deferred"].map(|text| server.add("orders", text));
     server.run_line("XTRIM orders MAXLEN 2");
     let [acknowledged, deferred] = receive_now(&*source).await.try_into().unwrap();
@@ -44,14 +44,14 @@ async fn trimmed_entries_are_counted_unless_they_were_acknowledged(server: Serve
 }
 
 async fn deleted_entries_that_nobody_has_read_are_counted_once(server: Server) {
-    // Redis doesn't know how many entries such a group has read.
+    // Create the group by hand, so that Redis doesn't know how many entries it has read.
     server.add("orders", "skipped");
     server.run_line("XGROUP CREATE orders work $");
     let streams = Streams::new(&server.url()).await;
     let (source, other_host) = (streams.open_source().await, streams.open_source().await);
     receive_now(&*source).await;
 
-    // Nothing arrives after this trim.
+    // The host must notice this trim, although no entry is left for it to receive.
     let _ = ["trimmed", "trimmed"].map(|text| server.add("orders", text));
     server.run_line("XTRIM orders MAXLEN 0");
     receive_now(&*source).await;

@@ -137,7 +137,7 @@ async fn an_entry_that_is_too_large_is_undecodable_and_the_next_one_arrives(serv
     server.run_line(&format!("XADD orders *{many_fields}"));
     server.add("orders", "small");
 
-    // The first entry ends its receive.
+    // The first entry is larger than a receive may read, so the others come in the next receive.
     let [large] = receive_now(&*source).await.try_into().unwrap();
     let [many, small] = receive_now(&*source).await.try_into().unwrap();
     for delivery in [large, many] {

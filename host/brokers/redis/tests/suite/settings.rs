@@ -1,4 +1,5 @@
-//! What the server's administrator can set, hide or deny.
+//! Tests how the host reacts to the server's settings, to hidden commands and to missing
+//! permissions.
 
 use std::time::Duration;
 
