@@ -115,7 +115,8 @@ fn classify(code: &str, message: &str) -> ErrorKind {
 /// Whether an error code of a send is about the message, and not about the queue or the account.
 pub(crate) fn blames_message(code: &str) -> bool {
     const PREFIXES: [&str; 7] = [
-        // The batcher has sent the message alone before it reports this.
+        // This error reaches the caller only after the batcher has retried the message alone, so it
+        // is about this message.
         "BatchRequestTooLong",
         "InvalidParameter",
         "ParameterValueInvalid",
@@ -128,7 +129,8 @@ pub(crate) fn blames_message(code: &str) -> bool {
     !code.contains("KMS.") && PREFIXES.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// Whether the message of a general error code is about an expired receipt.
+/// Whether an error's text is about an expired receipt handle. SQS reports that case with a general
+/// error code.
 fn mentions_expired_receipt(message: &str) -> bool {
     let message = message.to_ascii_lowercase();
     message.contains("expired") || message.contains("does not exist or is not available")

@@ -20,7 +20,8 @@ use crate::credentials::RotatingCredentials;
 use crate::settings::region_of;
 use crate::{SqsError, SqsSettings, Timeouts, http};
 
-/// The variables that the SDK uses without trimming them. We trim the region and the keys.
+/// The variables that the SDK uses without trimming them, so we refuse a line break in them. The
+/// region and the keys aren't listed, because we trim those ourselves.
 const UNTRIMMED_VARIABLES: [&str; 13] = [
     "AWS_PROFILE",
     "AWS_CONFIG_FILE",
@@ -39,7 +40,8 @@ const UNTRIMMED_VARIABLES: [&str; 13] = [
 
 /// The connection to SQS and SNS. Clones share it.
 ///
-/// Receives use separate connections, so that many long polls never delay a settlement.
+/// Receives use separate connections, so that many long polls never delay the requests that delete
+/// or release messages.
 #[derive(Clone)]
 pub struct Sqs {
     pub(crate) receive_client: aws_sdk_sqs::Client,
@@ -53,8 +55,9 @@ pub struct Sqs {
     pub(crate) size_limits: Arc<SizeLimits>,
 }
 
-/// The `MaximumMessageSize` of each destination, by URL or ARN. A host opens its destinations again
-/// to check them, and the sinks that it uses must see the result.
+/// The `MaximumMessageSize` of each destination, by URL or ARN. A running host checks its
+/// destinations again from time to time. The open sinks share these values, so they see a changed
+/// limit.
 #[derive(Default)]
 pub(crate) struct SizeLimits(Mutex<HashMap<String, Arc<AtomicUsize>>>);
 
@@ -139,7 +142,8 @@ pub(crate) async fn load_default_config() -> Result<SdkConfig, SqsError> {
     load_config(&settings, &trust).await
 }
 
-/// The AWS CLI reads `AWS_DEFAULT_PROFILE`, and the SDK doesn't.
+/// The profile from the configuration or the environment. We read the variables ourselves, because
+/// the SDK ignores `AWS_DEFAULT_PROFILE`, which the AWS CLI supports.
 fn profile_name(settings: &SqsSettings) -> Option<String> {
     let from_variables = || variable("AWS_PROFILE").or_else(|| variable("AWS_DEFAULT_PROFILE"));
     settings.profile.clone().or_else(from_variables)
@@ -164,8 +168,9 @@ async fn load_config(settings: &SqsSettings, trust: &TrustStore) -> Result<SdkCo
     Ok(config.into_builder().credentials_provider(credentials).build())
 }
 
-/// A configured profile is the only source of credentials. The SDK's chain would prefer
-/// `AWS_ACCESS_KEY_ID`, and fall back to the machine's role, which may be in another account.
+/// The loader that finds the credentials. If the configuration names a profile, only that profile
+/// is used. The SDK's default chain would prefer `AWS_ACCESS_KEY_ID`, and fall back to the
+/// machine's role, which may be in another account.
 fn credentials_loader(settings: &SqsSettings, trust: &TrustStore, region: &Region) -> ConfigLoader {
     let loader = new_loader(settings, trust).region(region.clone());
     let Some(profile) = &settings.profile else { return loader };
@@ -177,7 +182,8 @@ fn credentials_loader(settings: &SqsSettings, trust: &TrustStore, region: &Regio
     loader.credentials_provider(provider.profile_name(profile).build())
 }
 
-/// Disables the SDK's retries, because the pump retries.
+/// A loader for the SDK's configuration. It disables the SDK's retries, because the host's message
+/// loop does its own.
 fn new_loader(settings: &SqsSettings, trust: &TrustStore) -> ConfigLoader {
     let loader = aws_config::defaults(BehaviorVersion::latest())
         .http_client(http::new_client(trust.clone()))

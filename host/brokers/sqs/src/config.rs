@@ -39,7 +39,8 @@ pub(crate) fn to_sink(
     queue: &str,
     envelope: Envelope,
 ) -> SinkConfig {
-    // Always validates, because the destination may have a redrive policy itself (D-5).
+    // Always validate the reader, so that the host learns whether the destination has its own
+    // redrive policy. Such a policy can make a redrive unsafe (D-5).
     let reader = SourceSpec { envelope, ..SourceSpec::new(queue, Provision::Validate) };
     SinkConfig {
         endpoint: to_endpoint(connection, queue, connection.provision),

@@ -63,8 +63,7 @@ impl Sqs {
     ///
     /// # Errors
     /// The topic is missing, or its account can't be found, or it has no subscriber under `Create`.
-    /// [`ProvisionError::is_retryable`] is true
-    /// if SNS or STS is unavailable.
+    /// [`ProvisionError::is_retryable`] is true if SNS or STS is unavailable.
     pub async fn topic_sink(
         &self,
         topic: &str,
@@ -77,8 +76,9 @@ impl Sqs {
             Provision::Assume => None,
             _ => Some(admin.ensure_destination_topic(&arn).await?),
         };
-        // The host may just have created the topic, and not yet subscribed its own queues. Or the name
-        // is misspelt. SNS would confirm the messages and drop them.
+        // Refuse a topic without a subscriber, because SNS would confirm its messages and drop
+        // them. Under `Create`, that is likely: the host may just have created the topic and not
+        // yet subscribed its own queues, or it has created a topic with a misspelt name.
         if provision == Provision::Create
             && let Some(Warning::Setting(problem)) = admin.check_subscribers(&arn).await?
         {
@@ -92,7 +92,7 @@ impl Sqs {
         let admin = Admin::new(&sqs, topic, Provision::Validate);
         let arn = admin.find_topic_arn().await?;
         let max_bytes = admin.ensure_destination_topic(&arn).await?;
-        // The sinks that are open share this limit.
+        // Pass the current limit on to the sinks that are already open.
         sqs.size_limits.update(&arn, max_bytes);
 
         let warnings = Vec::from_iter(admin.check_subscribers(&arn).await?);
@@ -160,7 +160,7 @@ impl Connection for Sqs {
 
             let max_message_bytes = queue.properties().max_message_bytes;
             if let Some(max_bytes) = max_message_bytes {
-                // The sinks that are open share this limit.
+                // Pass the current limit on to the sinks that are already open.
                 sqs.size_limits.update(&queue.url, max_bytes);
             }
             Ok(SinkInfo { max_message_bytes, warnings: warnings::of_queue(&queue) })
@@ -178,7 +178,7 @@ impl Connection for Sqs {
                 return false;
             }
 
-            // A policy that can't be read counts as none.
+            // If the queue's redrive policy can't be read, assume that it has none.
             let target = self.properties(spec).await.ok().and_then(|it| it.native_dead_letter);
             target.is_some_and(|arn| short_name(&arn) == short_name(&destination.name))
         })
@@ -194,7 +194,8 @@ fn to_info(source: &SourceConfig, spec: &SourceSpec, queue: CheckedQueue) -> Sou
     let configured = spec.native.as_ref().map(|native| &native.dead_letter);
     let native_queue = properties.native_dead_letter.as_ref().or(configured);
     let description = if is_fifo(&spec.queue) { "FIFO queue" } else { "standard queue" };
-    // Nobody has chosen the timeout of a queue that the host has created.
+    // Report the visibility timeout only if somebody has chosen it. Under `Create`, the default
+    // value probably means that the host has created the queue.
     let is_chosen = |timeout: &Duration| {
         source.endpoint.provision != Provision::Create || *timeout != DEFAULT_VISIBILITY_TIMEOUT
     };

@@ -30,8 +30,8 @@ pub(crate) struct RotatingCredentials {
 
 struct CredentialCache {
     files: WatchedFiles,
-    /// The SDK's chain of providers, with the contents of the files. `None` after they have
-    /// changed, and after a failure.
+    /// The SDK's chain of providers, which keeps what it has read from the files. `None` after the
+    /// files have changed, and after a failure.
     chain: Option<SharedCredentialsProvider>,
     /// The last credentials, and when to renew them.
     cached: Option<(Credentials, Instant)>,
@@ -70,7 +70,8 @@ impl RotatingCredentials {
         };
         let chain = chain.ok_or_else(CredentialsError::not_loaded_no_source)?;
 
-        // A chain that fails is dropped, because its later errors wouldn't say what is wrong.
+        // Keep the chain only if it succeeds. After its first error, a chain's later errors
+        // wouldn't say what is wrong.
         let credentials = chain.provide_credentials().await?;
         state.chain = Some(chain);
         trim(&credentials)
@@ -105,7 +106,8 @@ fn time_to_use(credentials: &Credentials) -> Duration {
     expiry.duration_since(SystemTime::now()).unwrap_or_default().saturating_sub(EXPIRY_MARGIN)
 }
 
-/// Removes surrounding white space. The SDK panics if a part can't be sent in a header.
+/// Removes white space around each part of the credentials. Fails if the key id or the token still
+/// can't be sent in an HTTP header, because the SDK would panic.
 fn trim(credentials: &Credentials) -> Result<Credentials, CredentialsError> {
     let key_id = credentials.access_key_id().trim();
     let secret = credentials.secret_access_key().trim();

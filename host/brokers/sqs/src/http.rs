@@ -21,7 +21,7 @@ use crate::SqsError;
 /// Closes idle connections before a firewall or load balancer silently drops them.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Each call creates a separate connection pool.
+/// Creates an HTTP client with a separate connection pool.
 pub(crate) fn new_client(trust: TrustStore) -> SharedHttpClient {
     // The simpler `build_https` ignores `HTTPS_PROXY` and `NO_PROXY`.
     Builder::new().build_with_connector_fn(move |settings, components| {
@@ -53,7 +53,8 @@ pub(crate) async fn load_trust_store(profile: Option<String>) -> Result<TrustSto
     Ok(TrustStore::empty().with_pem_certificate(pem))
 }
 
-/// Uses the shared roots, so that the SDK doesn't read the files again. The SDK accepts only PEM.
+/// The system's root certificates. We pass the ones that the host has already loaded, so that the
+/// SDK doesn't read the files again. The SDK accepts them only as PEM.
 fn system_trust_store() -> TrustStore {
     pumphouse_roots::system_roots().iter().fold(TrustStore::empty(), |store, root| {
         let content = BASE64.encode(root);

@@ -1,5 +1,5 @@
-//! Queues can be configured by name, URL or ARN. The configuration has already checked their
-//! syntax.
+//! Helpers for the three ways to configure a queue: by name, URL or ARN. The configuration has
+//! already checked their syntax.
 
 use std::time::Duration;
 

@@ -71,8 +71,8 @@ impl BatchSender for QueueSender {
     type Message = WireMessage;
     type Status = String;
 
-    /// SQS allows 1 MiB in a batch, but compatible servers still have its earlier limit. Each
-    /// request needs a connection.
+    /// SQS allows 1 MiB in a batch, but some compatible servers still have its earlier limit of 256
+    /// KiB. `max_requests` bounds the connections, because each request needs one.
     const LIMITS: BatchLimits =
         BatchLimits { max_messages: MAX_BATCH, max_bytes: 256 << 10, max_requests: 64 };
 

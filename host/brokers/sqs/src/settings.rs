@@ -52,7 +52,7 @@ pub struct SourceSpec {
     pub topic: Option<String>,
     /// The form of its message bodies.
     pub envelope: Envelope,
-    /// What to do before reading from it.
+    /// Whether to create or check the queue before reading from it.
     pub provision: Provision,
     /// The redrive policy that the queue must have. `None` accepts any policy.
     pub native: Option<NativeRedrive>,
@@ -71,7 +71,7 @@ impl SourceSpec {
 pub struct SinkSpec {
     /// The queue's name, URL or ARN. The names of FIFO queues end in `.fifo`.
     pub queue: String,
-    /// What to do at startup. Publishing never creates the queue.
+    /// Whether to create or check the queue at startup. Publishing never creates the queue.
     pub provision: Provision,
 }
 
@@ -99,7 +99,8 @@ pub struct QueueProperties {
     pub native_dead_letter: Option<String>,
     /// How long the queue keeps messages.
     pub retention: Option<Duration>,
-    /// `VisibilityTimeout`. The host's receives have their own.
+    /// The queue's `VisibilityTimeout`. It doesn't affect the host, which sets a timeout in each
+    /// receive.
     pub visibility_timeout: Option<Duration>,
     /// `MaximumMessageSize`.
     pub max_message_bytes: Option<usize>,

@@ -1,4 +1,5 @@
-//! Settles deliveries in batches. Each entry of a batch can fail separately.
+//! Settles deliveries in batches: deletes their messages, or releases them by changing their
+//! visibility timeout. Each entry of a batch can fail separately.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -99,7 +100,8 @@ impl Settler {
     }
 }
 
-/// SQS quotes the receipt handle in some errors, and the text is logged.
+/// Builds the error for a failed settlement. Removes the receipt handle, which SQS quotes in some
+/// errors, because the text is logged.
 fn to_error(settlement: Settlement, failure: SettleFailure, text: String) -> SettleError {
     let text = match receipt::decode(&settlement.receipt) {
         Some((_, handle)) if !handle.is_empty() => text.replace(handle, REDACTED_HANDLE),

@@ -16,7 +16,7 @@ use crate::name::is_fifo;
 use crate::send::QueueSender;
 use crate::wire::outgoing::{MAX_MESSAGE_BYTES, QueueLimits, encode};
 
-/// The messages that count towards a destination's depth.
+/// The attributes whose sum is a queue's depth: the waiting, leased and delayed messages.
 const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
     QueueAttributeName::ApproximateNumberOfMessages,
     QueueAttributeName::ApproximateNumberOfMessagesNotVisible,
@@ -25,7 +25,8 @@ const DEPTH_ATTRIBUTES: [QueueAttributeName; 3] = [
 
 pub(crate) struct SqsSink {
     batcher: Batcher<QueueSender>,
-    /// Updated with each check and each depth, because an operator may change it while we run.
+    /// The queue's `MaximumMessageSize`. An operator may change it while we run, so it is updated
+    /// whenever the host checks the queue or reads its depth.
     max_message_bytes: Arc<AtomicUsize>,
 }
 
@@ -103,7 +104,8 @@ impl Sink for SqsSink {
     fn depth(&self) -> BoxFuture<'_, Result<Depth, PublishError>> {
         Box::pin(async {
             self.read_depth().await.map_err(|error| match error.kind {
-                // The host warns about a refusal, but not about an outage.
+                // Report a missing permission as a refusal, so that the host warns about it. It
+                // would ignore an outage.
                 ErrorKind::Denied => PublishError::Refused(self.name().to_owned(), error.text),
                 _ => error.into_publish_error(self.name(), false),
             })

@@ -103,7 +103,8 @@ impl SqsSource {
         Ok(messages.into_iter().map(|message| to_delivery(message, lease, self.envelope)).collect())
     }
 
-    /// Best effort: messages that aren't released come back when their leases end.
+    /// Releases messages that can't be delivered. If that fails, they come back when their leases
+    /// end.
     async fn release_all(&self, messages: &[SqsMessage], lease: Lease) {
         let batch: Vec<Settlement> = messages
             .iter()

@@ -13,7 +13,7 @@ use crate::{SqsError, calls, client};
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Calls STS with the identity, region and endpoint that AWS's tools would use on this machine. The
-/// keys last an hour, which is the most that AWS allows if the host's identity is a role too.
+/// temporary keys last an hour. AWS allows no more if the host's own identity is also a role.
 #[derive(Debug, Default)]
 pub struct StsClient {
     /// Created at the first use, because finding the region takes seconds outside AWS.

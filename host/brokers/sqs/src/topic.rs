@@ -1,7 +1,8 @@
 //! Publishes a handler's messages to an SNS topic, alone or in batches.
 //!
 //! A message has the same body and attributes as on a queue. So filter policies can read its
-//! headers, and a subscribed queue with raw delivery gets what it would get directly.
+//! headers, and a subscribed queue with raw delivery gets the same message as if the handler had
+//! published to that queue.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,14 +22,16 @@ use crate::calls::{CallError, blames_message, entry_error, from_sdk};
 use crate::name::is_fifo;
 use crate::wire::outgoing::{MAX_MESSAGE_BYTES, QueueLimits, WireMessage, encode};
 
-/// SNS takes one X-Ray header for a whole request, so only messages with the same trace share a batch.
+/// The HTTP header for an X-Ray trace. It applies to a whole request, so only messages with the
+/// same trace share a batch.
 const TRACE_HEADER: &str = "x-amzn-trace-id";
 
 pub(crate) struct TopicSink {
     /// The name or ARN in the configuration.
     name: String,
     batcher: Batcher<TopicSender>,
-    /// The host updates it whenever it validates the topic, because an operator may change it.
+    /// The topic's limit on the size of a message. An operator may change it, so the host updates
+    /// it whenever it validates the topic.
     max_message_bytes: Arc<AtomicUsize>,
 }
 
@@ -53,8 +56,8 @@ impl TopicSink {
         Self { name: name.to_owned(), batcher, max_message_bytes }
     }
 
-    /// The queues' limit of ten attributes applies too. SNS would accept more, but wouldn't deliver
-    /// the message to a queue with raw delivery.
+    /// Converts a message as for a queue, including the limit of ten attributes. SNS would accept
+    /// more, but wouldn't deliver such a message to a queue with raw delivery.
     fn encode(&self, message: Outgoing) -> Result<WireMessage, TextError> {
         if message.delay.is_some() {
             return Err("an SNS topic can't delay messages; use a standard queue".into());

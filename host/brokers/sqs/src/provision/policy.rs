@@ -28,7 +28,8 @@ pub(crate) fn allows(policy: &str, topic: &str) -> bool {
         .any(|statement| conditions(statement, topic).all(|is_met| is_met != Some(false)))
 }
 
-/// Whether any statement certainly keeps the topic from sending. It overrides all that allow it.
+/// Whether any statement certainly keeps the topic from sending. Such a statement overrides all
+/// that allow sending.
 pub(crate) fn denies(policy: &str, topic: &str) -> bool {
     statements_about_sending(policy, "Deny").iter().any(|statement| {
         includes_sns(statement) && conditions(statement, topic).all(|is_met| is_met == Some(true))
@@ -83,7 +84,7 @@ fn as_list(value: &Value) -> Vec<&Value> {
     value.as_array().map_or_else(|| vec![value], |list| list.iter().collect())
 }
 
-/// Supports `*` only.
+/// Whether the text matches the pattern. The only wildcard is `*`.
 fn matches_glob(pattern: &str, text: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(mut rest) = parts.next().and_then(|first| text.strip_prefix(first)) else {

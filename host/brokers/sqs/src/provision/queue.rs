@@ -33,7 +33,8 @@ impl<'a> Admin<'a> {
         Self { sqs, resource, may_create: provision == Provision::Create }
     }
 
-    /// `None` if the queue doesn't exist. A configured URL isn't checked.
+    /// The queue's URL, or `None` if the queue doesn't exist. A configured URL is returned without
+    /// checking it.
     pub(crate) async fn find_url(&self, queue: &str) -> Result<Option<String>, ProvisionError> {
         let url = resolve_url(&self.sqs.client, queue, self.sqs.timeouts.admin).await;
         none_if_missing(url).map_err(self.error_of("GetQueueUrl"))
@@ -48,8 +49,8 @@ impl<'a> Admin<'a> {
             .map(|response| Queue { url, attributes: response.attributes.unwrap_or_default() }))
     }
 
-    /// Finds or creates a sink's queue or a redrive target. A new one keeps messages for as long as
-    /// SQS allows.
+    /// Finds or creates a queue that the host sends to, or the dead-letter queue of a redrive
+    /// policy. A new queue keeps messages for as long as SQS allows.
     pub(crate) async fn ensure_destination(
         &self,
         name: &str,
@@ -58,7 +59,8 @@ impl<'a> Admin<'a> {
         self.ensure_queue(name, Some((QueueAttributeName::MessageRetentionPeriod, seconds))).await
     }
 
-    /// Also adds the redrive policy to an existing queue that has none.
+    /// Finds or creates a source's queue. With `may_create`, also adds the redrive policy to an
+    /// existing queue that has none.
     pub(super) async fn ensure_source(
         &self,
         name: &str,
@@ -76,8 +78,8 @@ impl<'a> Admin<'a> {
         }
     }
 
-    /// Only queues that are configured by name can be created. `attribute` is only set on a new
-    /// queue.
+    /// Finds a queue, or creates it if `may_create` is true and it is configured by name.
+    /// `attribute` is only set on a new queue. `None` if the queue is still missing.
     async fn ensure_queue(
         &self,
         name: &str,
@@ -128,7 +130,8 @@ impl<'a> Admin<'a> {
     }
 }
 
-/// The host can create only what is configured by name, and not by URL or ARN.
+/// Describes a missing resource. Suggests `provision = "create"` only if it is configured by name,
+/// because the host can't create it from a URL or an ARN.
 pub(super) fn missing(kind: &str, name: &str) -> Difference {
     if name == short_name(name) {
         return Difference::missing(kind, name);
@@ -152,7 +155,8 @@ impl RedrivePolicy {
             .to_string()
     }
 
-    /// Some tools write the count as a string.
+    /// Parses the attribute `RedrivePolicy`. Accepts the count as a string too, because some tools
+    /// write it so.
     fn parse(text: &str) -> Option<Self> {
         let policy: Value = serde_json::from_str(text).ok()?;
         let count = policy.get("maxReceiveCount")?;
@@ -199,7 +203,7 @@ impl Queue {
         }
     }
 
-    /// Describes the difference, if there is one.
+    /// Describes how the queue's redrive policy differs from `expected`. `None` if it doesn't.
     pub(super) fn compare_redrive_policy(&self, expected: &RedrivePolicy) -> Option<Difference> {
         let Some(RedrivePolicy { max_receive_count: count, target_arn: arn }) =
             self.redrive_policy()

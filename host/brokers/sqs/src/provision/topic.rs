@@ -18,7 +18,8 @@ const MAX_PAGES: usize = 1_000;
 const DEFAULT_MAX_MESSAGE_BYTES: usize = 256 << 10;
 
 impl Admin<'_> {
-    /// Returns the problems that keep the topic from sending to the queue, and adds to `warnings`.
+    /// Creates or checks the topic, the queue's access policy and the subscription. Returns the
+    /// problems that keep the topic from sending to the queue, and adds lesser ones to `warnings`.
     pub(super) async fn ensure_topic(
         &self,
         topic: &str,
@@ -39,8 +40,9 @@ impl Admin<'_> {
         Ok(access.into_iter().chain(subscription).collect())
     }
 
-    /// The ARN of the configured topic. SNS can't look up a name, so a name means the connection's
-    /// region and the host's own account. Asking STS for that account needs no permission.
+    /// The ARN of the configured topic. SNS can't look up a name, so we build the ARN from the
+    /// connection's region and the host's own account. Asking STS for that account needs no
+    /// permission.
     pub(crate) async fn find_topic_arn(&self) -> Result<String, ProvisionError> {
         let topic = self.resource;
         if Arn::parse(topic).is_some() {
@@ -59,7 +61,7 @@ impl Admin<'_> {
         Ok(format!("arn:{partition}:sns:{}:{account}:{topic}", self.sqs.region))
     }
 
-    /// Finds or creates the configured topic. Returns the size of its largest message, in bytes.
+    /// Finds or creates the configured topic. Returns its limit on the size of a message, in bytes.
     pub(crate) async fn ensure_destination_topic(
         &self,
         arn: &str,
@@ -98,6 +100,7 @@ impl Admin<'_> {
             Err(error) => return Err(self.error_of("ListSubscriptionsByTopic")(error)),
         };
 
+        // An unconfirmed subscription has a placeholder instead of an ARN, and gets no messages.
         let mut arns = page.subscriptions().iter().filter_map(|it| it.subscription_arn());
         let has_subscriber = arns.any(|arn| arn.starts_with("arn:")) || page.next_token().is_some();
         let text = format!(
@@ -116,12 +119,12 @@ impl Admin<'_> {
         Ok(response.map(|response| response.attributes.unwrap_or_default()))
     }
 
-    /// A topic can be in another region than its queue.
+    /// The SNS client for the region in this ARN. A topic can be in another region than its queue.
     fn sns(&self, arn: &str) -> aws_sdk_sns::Client {
         self.sqs.for_resource(arn).sns
     }
 
-    /// Returns the topic's ARN, also if it already exists.
+    /// Creates the topic unless it exists, and returns its ARN.
     async fn create_topic(&self, name: &str) -> Result<String, ProvisionError> {
         let mut request = self.sqs.sns.create_topic().name(name);
         if is_fifo(name) {
@@ -131,7 +134,8 @@ impl Admin<'_> {
         Ok(response.topic_arn.unwrap_or_default())
     }
 
-    /// Returns the problem, if there is one.
+    /// Checks that the queue's access policy lets the topic send, and adds a missing policy if
+    /// `may_create` is true. Returns the problem, if there is one.
     async fn ensure_access_policy(
         &self,
         topic: &str,
@@ -154,7 +158,8 @@ impl Admin<'_> {
         })
     }
 
-    /// Returns the problem, if there is one.
+    /// Checks the queue's subscription to the topic, and creates a missing one if `may_create` is
+    /// true. Returns the problem, if there is one.
     async fn ensure_subscription(
         &self,
         topic: &str,

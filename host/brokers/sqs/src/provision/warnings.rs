@@ -1,4 +1,5 @@
-//! Attributes that can lose messages, but don't keep a queue from being used.
+//! Warnings about attributes of queues and subscriptions that can lose messages, but don't keep a
+//! queue from being used.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,14 +11,15 @@ use super::queue::{Admin, Queue};
 use crate::ProvisionError;
 use crate::name::is_fifo;
 
-/// A shorter retention doesn't outlast an outage overnight.
+/// We warn about a shorter retention, because an outage overnight would lose messages.
 const MIN_RETENTION: Duration = Duration::from_hours(24);
-/// Everybody in the account may use this key through SQS, but other services may not.
+/// The KMS key that AWS manages for SQS. Everybody in the account may use it through SQS, but other
+/// services, such as SNS, may not.
 const AWS_MANAGED_KEY: &str = "alias/aws/sqs";
 /// The size of the largest message that a topic takes by default.
 const SNS_MAX_MESSAGE_BYTES: usize = 256 * 1024;
 
-/// For sources and destinations.
+/// The warnings that apply to any queue, whether it is a source or a destination.
 pub(crate) fn of_queue(queue: &Queue) -> Vec<Warning> {
     let mut warnings = Vec::from_iter(of_retention(queue));
     if queue.attribute(&KmsMasterKeyId).is_some_and(|key| !key.ends_with(AWS_MANAGED_KEY)) {
@@ -37,7 +39,8 @@ fn of_retention(queue: &Queue) -> Option<Warning> {
     )))
 }
 
-/// For a policy that the configuration doesn't describe. The host needs no access to its target.
+/// Checks the dead-letter queue of a redrive policy that the configuration doesn't describe. The
+/// host works without access to that queue, so a missing permission is only a warning.
 pub(super) async fn of_redrive_policy(
     admin: &Admin<'_>,
     queue: &Queue,
@@ -54,7 +57,9 @@ pub(super) async fn of_redrive_policy(
     }
 }
 
-/// A message keeps its age when SQS moves it, except between FIFO queues.
+/// Warns if the dead-letter queue `target` keeps messages too briefly. A message keeps its age when
+/// SQS moves it, except between FIFO queues. So the target needs at least the retention of its
+/// source.
 pub(super) fn of_redrive_target(queue: &Queue, target: &Queue) -> Option<Warning> {
     let (needed, actual) = (queue.properties().retention?, target.properties().retention?);
     if actual >= needed || is_fifo(queue.name()) {
@@ -67,7 +72,8 @@ pub(super) fn of_redrive_target(queue: &Queue, target: &Queue) -> Option<Warning
     )))
 }
 
-/// `attributes` are those of the queue's subscription to the topic.
+/// The warnings for a queue that is subscribed to a topic. `attributes` are those of the
+/// subscription.
 pub(super) fn of_subscription(
     topic: &str,
     queue: &Queue,

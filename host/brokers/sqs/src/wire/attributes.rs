@@ -33,7 +33,7 @@ impl Attribute {
         Self { name: name.into(), data_type: data_type(&value).to_owned(), value }
     }
 
-    /// What SQS counts towards the message's size.
+    /// The bytes that the attribute adds to the message's size, as SQS counts them.
     pub(crate) fn size(&self) -> usize {
         self.name.len() + self.data_type.len() + self.value.len()
     }

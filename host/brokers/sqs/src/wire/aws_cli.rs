@@ -46,7 +46,8 @@ struct Attribute {
 }
 
 impl AwsCliMessage {
-    /// Decodes it like a source that reads dead letters. The delivery can't be settled.
+    /// Decodes the message as the host decodes a dead letter that it reads from a queue. The
+    /// delivery has no receipt handle, so it can't be acknowledged or released.
     ///
     /// # Errors
     /// An attribute or the body's encoding is invalid.
@@ -90,7 +91,8 @@ pub fn decode_sns_record(mut sns: Map<String, Value>) -> Result<Message, TextErr
     Ok(Message::clone(&decode(message.build(), Envelope::Enveloped)?.message))
 }
 
-/// AWS's own sample event has a binary attribute that isn't base64. Its text becomes its bytes.
+/// Encodes the value of a binary attribute in base64, unless it already is. AWS's own sample event
+/// has plain text there.
 fn encode_placeholder(attribute: &mut Value) {
     if attribute.get("Type").is_some_and(|data_type| data_type == "Binary")
         && let Some(Value::String(text)) = attribute.get_mut("Value")

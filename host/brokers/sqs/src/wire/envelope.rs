@@ -66,7 +66,8 @@ pub(crate) fn parse(body: &[u8]) -> Result<SnsMessage, TextError> {
         (sns_headers::TOPIC_ARN, Some(envelope.topic_arn)),
         (sns_headers::SUBJECT, envelope.subject),
     ] {
-        // A sender's attribute must not pass for SNS's own value.
+        // Remove a sender's attribute with this name, so that it isn't mistaken for SNS's own
+        // value.
         attributes.retain(|other| other.name != name);
         attributes.extend(value.map(|text| Attribute::new(name, text.into())));
     }

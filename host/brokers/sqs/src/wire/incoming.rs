@@ -20,8 +20,8 @@ pub(crate) fn has_id_and_receipt(message: &SqsMessage) -> bool {
     message.message_id().is_some() && message.receipt_handle().is_some()
 }
 
-/// Reads the count from SQS's own field, without allocating (C-6). Every receive requests this
-/// field, so a message without it is [`BrokerCount::Unreadable`].
+/// Reads the delivery count from `ApproximateReceiveCount`, without allocating (C-6). Every receive
+/// requests this field, so a message without it is [`BrokerCount::Unreadable`].
 #[must_use]
 pub fn broker_count(message: &SqsMessage) -> BrokerCount {
     system_attribute(message, &SystemAttribute::ApproximateReceiveCount)
@@ -36,7 +36,7 @@ fn system_timestamp(message: &SqsMessage, name: &SystemAttribute) -> Option<Time
     system_attribute(message, name)?.parse().ok().map(Timestamp)
 }
 
-/// The message must have an id and a receipt handle.
+/// Converts a received message, which must have an id and a receipt handle.
 pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope) -> Delivery {
     let mut message = Message {
         id: sqs.message_id.take().unwrap_or_default(),
@@ -54,13 +54,14 @@ pub(crate) fn to_delivery(mut sqs: SqsMessage, lease: Lease, envelope: Envelope)
     attributes.sort_unstable_by(|a, b| a.name.cmp(&b.name));
 
     let packed = take_packed(&mut attributes).unwrap_or_default();
-    // A dead letter that was moved back to this queue has no SNS envelope: we removed it before
-    // making the copy.
+    // A message with rejection metadata is a dead letter that somebody has moved back to this
+    // queue. It has no SNS envelope, because we removed the envelope before we wrote the dead
+    // letter.
     let envelope = if packed.metadata.is_empty() { envelope } else { Envelope::Raw };
     let mut metadata = LambdaMetadata::default();
     let decoded = decode_body(&mut message, &mut attributes, &mut metadata, envelope);
-    // Add packed headers last, so that `decode_body` doesn't act on a `pumphouse-encoding` among
-    // them.
+    // Add the headers from the dead letter's JSON last, so that `decode_body` doesn't act on a
+    // `pumphouse-encoding` among them.
     attributes.extend(packed.headers);
     if let Some(header) = system_attribute(&sqs, &SystemAttribute::AwsTraceHeader) {
         metadata.added_headers = add_trace(&mut attributes, header);
@@ -98,9 +99,11 @@ fn with_system_attributes(metadata: LambdaMetadata, sqs: SqsMessage) -> LambdaMe
     }
 }
 
-/// Decodes what is still encoded in a rejected message.
+/// For a redrive: removes the SNS envelope and the body's encoding from a dead letter that still
+/// has them, for example because it was undecodable when it was rejected.
 pub(crate) fn decode_again(mut message: Message, envelope: Envelope) -> Result<Message, TextError> {
-    // What is inside an envelope may look like another one.
+    // Never remove a second envelope. The sender's body may look like one, and could then forge
+    // SNS's fields.
     let was_unwrapped = message.headers.get(sns_headers::MESSAGE_ID).is_some();
     let envelope = if was_unwrapped { Envelope::Raw } else { envelope };
 
@@ -128,7 +131,8 @@ fn decode_body(
         metadata.sns_signature = inner.signature;
     }
     if let Some(encoding) = take_text(attributes, ENCODING) {
-        // A body that stays encoded keeps its label, so that its dead letter is complete.
+        // If decoding fails, put the attribute with the encoding back, so that the message's dead
+        // letter still has it.
         let keep_label =
             |_: &TextError| attributes.push(Attribute::new(ENCODING, encoding.as_str().into()));
         message.body = body::decode(&message.body, &encoding).inspect_err(keep_label)?;

@@ -45,6 +45,7 @@ fn text(body: &str) -> aws_sdk_sqs::types::builders::MessageBuilder {
     SqsMessage::builder().message_id("m").receipt_handle("handle").body(body)
 }
 
+/// A dead letter, which these tests call a copy, with headers that SQS can't store as they are.
 fn copy() -> Outgoing {
     let headers: Headers = [
         ("binary", HeaderValue::Binary(Bytes::from_static(b"\0\xff"))),
@@ -70,7 +71,7 @@ fn copy() -> Outgoing {
     }
 }
 
-/// Also C-7.
+/// A dead letter keeps the original's content (C-11) and its delivery count (C-7).
 #[test]
 fn c_11_a_copy_is_read_as_the_original_with_its_metadata() {
     for is_fifo in [false, true] {
@@ -252,7 +253,7 @@ fn an_x_ray_header_becomes_a_traceparent() {
     }
 }
 
-/// The copy of a message, with all metadata or with none.
+/// The dead letter of a message, with all rejection metadata or with none.
 fn copy_of(message: &Message, has_metadata: bool) -> Outgoing {
     let mut copy = Outgoing { rejection: Some(sample_metadata()), ..message.clone().into() };
     while !has_metadata && copy.reduce_metadata() {}

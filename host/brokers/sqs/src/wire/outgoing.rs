@@ -1,5 +1,9 @@
 //! Converts messages to what SQS accepts: ten attributes, its character set, and the queue's size
 //! limit.
+//!
+//! A dead letter has its rejection metadata in one attribute with JSON. Headers that don't fit are
+//! *packed* into that JSON too. A *bare copy* is a dead letter that has no space for the JSON, and
+//! so has only what the original had.
 
 use std::time::Duration;
 
@@ -16,8 +20,9 @@ use crate::wire::attributes::{Attribute, MAX_ATTRIBUTES, from_headers};
 use crate::wire::packed::{Packed, REDRIVE_HEADERS, entry_length};
 use crate::wire::{body, xray};
 
-/// FIFO queues require a group. A message without an ordering key gets a separate one that starts
-/// like this. Such messages then don't hide each other, and readers know that the group isn't a key.
+/// The prefix of the message group for a message without an ordering key. FIFO queues require a
+/// group, so each such message gets a separate one, and doesn't wait for the others. The prefix
+/// tells readers that the group isn't an ordering key.
 pub(crate) const UNORDERED_GROUP: &str = "pumphouse-unordered-";
 
 /// SQS's maximum length of message group ids and deduplication ids.
@@ -85,8 +90,8 @@ pub(crate) fn encode(message: Outgoing, limits: QueueLimits) -> Result<WireMessa
         trace_header,
     };
     if is_bare_copy || is_redriven {
-        // There is no JSON to hold the key. Standard queues accept a group too, and it doesn't
-        // count towards the size.
+        // These messages have no JSON that could hold the ordering key, so send it as the message
+        // group. Standard queues accept a group too, and it doesn't count towards the size.
         wire.group_id = wire.group_id.or(message.ordering_key.as_deref().map(to_fifo_id));
         pack_redrive_headers(&mut wire, &mut headers);
         let encode = if is_redriven { encode_redriven } else { encode_bare_copy };
@@ -114,8 +119,8 @@ fn take_trace_header(headers: &mut Vec<Attribute>) -> Option<String> {
     headers.remove(index).value.as_str().map(str::to_owned)
 }
 
-/// Removes trace headers from a message that doesn't fit, the least useful first. The `traceparent`
-/// then travels as an X-Ray header, unless the message has one.
+/// Removes trace headers from a message that doesn't fit, the least useful first. A removed
+/// `traceparent` travels as an X-Ray header instead, unless the message already has such a header.
 fn make_room(wire: &mut WireMessage, headers: &mut Vec<Attribute>, limits: QueueLimits) {
     let max_bytes = limits.max_message_bytes.unwrap_or(MAX_MESSAGE_BYTES);
     for name in [TRACESTATE, TRACEPARENT] {
@@ -142,7 +147,8 @@ fn to_delay_seconds(delay: Duration, limits: QueueLimits) -> Result<i32, TextErr
     Ok(saturating_i32(ceil_seconds(delay)))
 }
 
-/// Packs a redrive's headers into one attribute, if the sender's leave no room for all of them.
+/// Packs the headers that a redrive adds into one attribute, if they and the sender's headers
+/// together exceed ten attributes.
 fn pack_redrive_headers(wire: &mut WireMessage, headers: &mut Vec<Attribute>) {
     if wire.attributes.len() + headers.len() <= MAX_ATTRIBUTES {
         return;
@@ -154,7 +160,8 @@ fn pack_redrive_headers(wire: &mut WireMessage, headers: &mut Vec<Attribute>) {
     }
 }
 
-/// Keeps all of the sender's attributes, or fails.
+/// Encodes a message that a redrive returns to its source. Keeps all of the sender's attributes, or
+/// fails.
 fn encode_redriven(
     mut wire: WireMessage,
     mut headers: Vec<Attribute>,
@@ -163,24 +170,26 @@ fn encode_redriven(
     if wire.attributes.len() + headers.len() > MAX_ATTRIBUTES
         && let Some(derived) = wire.trace_header.as_deref().and_then(xray::to_traceparent)
     {
-        // The source has added this one, and will add it again.
+        // Free an attribute: the host derived this `traceparent` from the X-Ray header when it
+        // received the message, and will do so again.
         headers.retain(|it| it.name != TRACEPARENT || it.value.as_str() != Some(&derived));
     }
-    // Our check of numbers is stricter than SQS, which has accepted these before.
+    // Numbers skip our check, which is stricter than SQS's. SQS has already accepted them once.
     wire.attributes.extend(headers.extract_if(.., |it| matches!(it.value, HeaderValue::Number(_))));
     encode_plain(wire, headers, limits, false)
 }
 
-/// Encodes a copy that has no space for new metadata. Keeps the original's attributes, even one
-/// named `pumphouse`.
+/// Encodes a dead letter that has no space for new metadata. Keeps the original's attributes, even
+/// one named `pumphouse`.
 fn encode_bare_copy(
     wire: WireMessage,
     mut headers: Vec<Attribute>,
     limits: QueueLimits,
 ) -> Result<WireMessage, TextError> {
     encode_plain(wire.clone(), headers.clone(), limits, true).or_else(|_| {
-        // The `traceparent` may come from the original's X-Ray header, which didn't count towards
-        // its size. The fields of an SNS envelope weren't among its ten attributes.
+        // Try again without the headers that the host may have added when it received the original.
+        // The `traceparent` may come from the X-Ray header, which didn't count towards the
+        // original's size. The fields of an SNS envelope weren't among its ten attributes.
         let is_added = |name: &str| {
             [AWS_TRACE_HEADER, TRACEPARENT].contains(&name) || sns_headers::ALL.contains(&name)
         };
@@ -198,7 +207,8 @@ fn encode_plain(
 ) -> Result<WireMessage, TextError> {
     for (index, header) in headers.iter().enumerate() {
         let is_duplicate = headers.iter().take(index).any(|other| other.name == header.name);
-        // The original may be a copy, or have a body that couldn't be decoded.
+        // A bare copy may keep our reserved names. Its original has them if it was a dead letter
+        // itself, or if its body couldn't be decoded.
         let is_ours = [PACKED, ENCODING].contains(&header.name.as_str());
         let is_taken =
             is_duplicate || wire.attributes.iter().any(|other| other.name == header.name);
@@ -210,7 +220,8 @@ fn encode_plain(
     wire.attributes.extend(headers);
     let count = wire.attributes.len();
     if count > MAX_ATTRIBUTES {
-        // The list shows the attributes that the host has added.
+        // List the names, because the handler's author may not know about the attributes that the
+        // host adds.
         let names: Vec<_> = wire.attributes.iter().map(|header| header.name.as_str()).collect();
         let names = shorten(&names.join(", "), MAX_LIST_BYTES);
         return Err(text_error!(
@@ -265,7 +276,8 @@ fn header_problem(attribute: &Attribute, is_duplicate: bool) -> Option<&'static 
     attribute.problem()
 }
 
-/// Messages without an id get a random one, so that SQS doesn't drop a message with the same body.
+/// The deduplication id for a FIFO queue. A message without one gets a random id, so that SQS
+/// doesn't drop it as a duplicate of another message with the same body.
 fn deduplication_id(id: Option<&str>) -> String {
     id.map_or_else(|| format!("{:032x}", rand::random::<u128>()), to_fifo_id)
 }

@@ -17,7 +17,8 @@ fn packed_in(wire: &WireMessage) -> Packed {
     unpack(attribute.value.as_str().expect("a text")).expect("metadata")
 }
 
-/// The copy also has a media type and a trace header.
+/// A "copy" in these tests is a dead letter. This one has two more headers than `count`: a media
+/// type and a `traceparent`.
 #[test]
 fn a_copy_has_at_most_ten_attributes_and_loses_none() {
     for count in 7..=10 {
@@ -26,6 +27,7 @@ fn a_copy_has_at_most_ten_attributes_and_loses_none() {
         let wire = encode(sample_copy(headers, b"\0"), QUEUE).expect("it fits");
         assert!(wire.attributes.len() <= MAX_ATTRIBUTES, "{count}: {}", wire.attributes.len());
         let packed = packed_in(&wire);
+        // Two attributes are ours: the packed JSON and the body's encoding.
         let custom = wire.attributes.len() - 2 + packed.headers.len();
         assert_eq!(custom, count + 2, "{count}");
         let plain = |name: &str| wire.attributes.iter().any(|one| one.name == name);
@@ -51,7 +53,7 @@ fn c_11_invalid_attributes_are_packed() {
     assert_eq!(packed, ["no name", "empty", "control", "n", "fine", PACKED]);
 }
 
-/// C-11: the key isn't lost if the destination has no message groups.
+/// The ordering key isn't lost if the destination has no message groups (C-11).
 #[test]
 fn c_11_the_key_is_the_group_of_a_fifo_queue_and_packed_elsewhere() {
     let wire = encode(sample_copy(Headers::new(), b"text"), FIFO).expect("it fits");
@@ -110,7 +112,7 @@ fn an_ordinary_message_is_sent_unchanged_or_refused() {
     assert!(text.contains("4 bytes") && text.contains("limit 3"), "{text}");
 }
 
-/// C-11: if nothing else fits, the copy has only what the original had.
+/// If nothing else fits, the dead letter has only what the original had (C-11).
 #[test]
 fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
     let plain = Outgoing { rejection: None, ..sample_copy(numbered_headers(2), b"text") };
@@ -127,13 +129,15 @@ fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
     }
 }
 
-/// C-11: a source may add headers that don't count towards the original's size, and the original
-/// may be a copy itself.
+/// A dead letter without metadata must fit wherever its original did (C-11). Two things make that
+/// hard: the host may have added a `traceparent` that didn't count towards the original's size, and
+/// the original may already be a dead letter, with the attribute `pumphouse`.
 #[test]
 fn c_11_a_copy_without_metadata_is_no_larger_than_its_original() {
     let earlier = r#"{"rejectionReason":"None"}"#;
     let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     let sent = [(PACKED, earlier), ("traceparent", traceparent)];
+    // The body and the attribute `pumphouse` take 45 bytes, and the `traceparent` takes 72.
     for limit in [45, 45 + 72] {
         let headers: Headers = sent.into_iter().collect();
         let body = Bytes::from_static(b"text");
@@ -173,7 +177,7 @@ fn header() -> impl Strategy<Value = (String, HeaderValue)> {
 const OVERHEAD: usize = 4_096;
 
 proptest! {
-    /// C-11: a copy keeps everything, and fits if the queue has room for the metadata.
+    /// A dead letter keeps everything, and fits if the queue has room for the metadata (C-11).
     #[test]
     fn c_11_every_copy_fits(
         headers in proptest::collection::vec(header(), 0..12),

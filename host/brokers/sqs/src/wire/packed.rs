@@ -144,7 +144,7 @@ mod tests {
         assert_eq!(unpack(text), Some(expected));
     }
 
-    /// C-7: a rejection reason identifies a copy.
+    /// Only a rejection reason marks the JSON as the metadata of a dead letter (C-7).
     #[test]
     fn c_7_json_without_a_reason_is_not_metadata() {
         for foreign in ["", "7", "{}", "not json", r#"{"deliveryCount":"3"}"#] {

@@ -1,5 +1,5 @@
-//! A receipt contains the handle and the time of the receive, because SQS limits delays to 12 hours
-//! after it.
+//! Our receipt for a delivery. It contains SQS's receipt handle and the time of the receive. A
+//! release needs that time, because SQS hides a message for at most 12 hours after its receive.
 
 use std::time::Duration;
 

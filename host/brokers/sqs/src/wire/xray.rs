@@ -20,7 +20,8 @@ pub(super) fn is_valid(header: &str) -> bool {
         && header.split(';').all(is_valid_field)
 }
 
-/// `None` if the header is malformed, or has no parent.
+/// Converts an X-Ray header to a W3C `traceparent`. `None` if the header is malformed, or has no
+/// parent.
 pub(super) fn to_traceparent(header: &str) -> Option<String> {
     let trace = trace_id(field(header, "Root")?)?;
     let parent = field(header, "Parent").filter(|parent| is_hex(parent, 16))?;
@@ -28,7 +29,7 @@ pub(super) fn to_traceparent(header: &str) -> Option<String> {
     Some(format!("00-{trace}-{parent}-{flags}").to_ascii_lowercase())
 }
 
-/// `None` if the `traceparent` is malformed.
+/// Converts a W3C `traceparent` to an X-Ray header. `None` if the `traceparent` is malformed.
 pub(super) fn from_traceparent(traceparent: &str) -> Option<String> {
     let context = TraceContext::parse(traceparent)?;
     let trace = context.trace().to_string();

@@ -1,4 +1,5 @@
-//! SQS in the configuration. `tests/config` uses it for the rules that all brokers share.
+//! Tests SQS's own keys in the configuration. The tests of the crate `pumphouse-config` cover the
+//! rules that all brokers share.
 
 use pumphouse_config::Code;
 use pumphouse_contract::Rule;

@@ -1,4 +1,5 @@
-//! Servers, connections and calls of other programs, for the tests of this crate.
+//! Helpers for this crate's tests: two emulators of SQS (fauxqs and ElasticMQ), connections to
+//! them, and requests that bypass this crate.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Receiving and settling, against both servers.
+//! Tests receiving, deleting and releasing messages, against two emulators of SQS.
 
 use std::time::{Duration, Instant};
 
@@ -73,7 +73,7 @@ async fn plain_messages_of_other_programs_are_read(endpoint: &str) {
     let got = receive_one(source.as_ref(), LEASE).await;
     assert_eq!(got.message.headers.text("id"), Some("u"));
     assert_eq!(got.message.headers.get("n"), Some(&HeaderValue::Number("7".into())));
-    // Copies keep the custom types.
+    // A message that is published with these headers keeps the custom data types.
     let sink = sink(&sqs, &queue).await;
     let copy = Outgoing { headers: got.message.headers.clone(), ..outgoing("copy") };
     sink.publish(copy).await.expect("published");

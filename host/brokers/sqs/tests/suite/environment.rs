@@ -26,7 +26,7 @@ fn run_in_child(test: &str, variables: &[(&str, &str)]) {
     run_path_in_child(&format!("environment::{test}"), variables);
 }
 
-/// The same for a test of any module.
+/// Like `run_in_child`, but takes the test's full path, so that other modules can use it.
 pub(crate) fn run_path_in_child(path: &str, variables: &[(&str, &str)]) {
     let binary = std::env::current_exe().expect("this binary");
     let mut child = Command::new(binary);

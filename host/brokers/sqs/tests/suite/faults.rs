@@ -39,7 +39,8 @@ impl Fixture {
         Self::with_timeouts(endpoint, Timeouts::default()).await
     }
 
-    /// Shorten only the timeout that the test waits for: a busy machine can exceed a short one.
+    /// Callers should shorten only the timeout that their test waits for, because a busy machine
+    /// could exceed any other short timeout.
     async fn with_timeouts(endpoint: &str, timeouts: Timeouts) -> Self {
         let queue = unique("faults");
         common::sink(&connect(endpoint).await, &queue).await;
@@ -106,7 +107,7 @@ async fn entries_of_a_batch_fail_separately(endpoint: &str) {
     }
 }
 
-/// The pump can then release only this message.
+/// The receive still succeeds, so the host can release this one message and handle the others.
 async fn c_6_a_missing_count_is_unreadable(endpoint: &str) {
     let fixture = Fixture::new(endpoint).await;
     fixture.sink.publish(outgoing("uncounted")).await.expect("published");
@@ -153,7 +154,8 @@ async fn an_unanswered_settlement_times_out(endpoint: &str) {
     assert!(fixture.source.settle(batch(&got, Action::Remove)).await.iter().all(Result::is_ok));
 }
 
-/// C-9: an unknown result counts as a failure, even if the message was published.
+/// An unknown result counts as a failure, even if the message was published. The host must not
+/// remove an original before its dead letter is confirmed (C-9).
 async fn an_unconfirmed_publish_fails(endpoint: &str) {
     let timeouts = Timeouts { publish: Duration::from_secs(3), ..Timeouts::default() };
     let fixture = Fixture::with_timeouts(endpoint, timeouts).await;
@@ -229,6 +231,7 @@ async fn polls_never_keep_a_settlement_waiting(endpoint: &str) {
         source.receive(request(1, Duration::from_secs(20), LEASE)).await
     };
     let polls: Vec<_> = (0..20).map(|_| tokio::spawn(poll(fixture.source.clone()))).collect();
+    // The 20 polls, and the receive in `with_deliveries`.
     assert!(fixture.proxy.wait_for("ReceiveMessage", 21, Duration::from_secs(60)).await);
     assert!(fixture.source.settle(batch(&got, Action::Remove)).await.iter().all(Result::is_ok));
     for poll in polls {

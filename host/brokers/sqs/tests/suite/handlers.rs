@@ -38,7 +38,8 @@ async fn receive_raw(endpoint: &str, queue: &str, count: usize) -> Vec<Value> {
     messages
 }
 
-/// The tests have one thread, so all messages wait before the first batch is sent.
+/// Publishes concurrently. A test has only one thread, so all messages are queued before the first
+/// batch is sent.
 async fn publish_all(
     sink: &dyn Sink,
     messages: impl IntoIterator<Item = Outgoing>,

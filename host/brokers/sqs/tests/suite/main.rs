@@ -1,4 +1,5 @@
-//! Tests against fauxqs, ElasticMQ and moto. The delivery rules are tested in the conformance suite.
+//! Tests against three emulators of AWS services: fauxqs, ElasticMQ and moto. The delivery rules
+//! are tested in the conformance suite.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,4 @@
-//! Creating and checking queues, against both servers.
+//! Creating and checking queues, against two emulators of SQS: fauxqs and ElasticMQ.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ async fn a_queue_can_be_configured_by_name_url_or_arn(endpoint: &str) {
     }
 }
 
-/// F-2 and F-7 need these settings.
+/// The host also reads the policy's limit, to warn if it isn't above `max_deliveries` (F-2).
 async fn a_redrive_policy_is_created_only_if_configured(endpoint: &str) {
     for stem in ["native", "native.fifo"] {
         let (sqs, queue) = (connect(endpoint).await, unique(stem));
@@ -170,7 +170,8 @@ async fn a_sink_notices_a_raised_size_limit() {
     sink.publish(large()).await.expect("published");
 }
 
-/// Nobody asks for the depth of a handler's destination.
+/// Reading the depth also updates the limit, but the host never reads the depth of a queue that a
+/// handler publishes to. Such a sink relies on the check.
 #[tokio::test]
 async fn checking_a_queue_again_updates_the_size_limit_of_its_sinks() {
     let endpoint = common::fauxqs().await;

@@ -1,4 +1,5 @@
-//! Publishing, and the copies of rejected messages, against both servers.
+//! Tests publishing, against two emulators of SQS: fauxqs and ElasticMQ. A "copy" is the dead
+//! letter that the host writes for a rejected message.
 
 use std::time::Duration;
 
@@ -112,8 +113,8 @@ async fn c_11_a_copy_fits_the_queues_own_size_limit() {
     assert!(matches!(&refused, PublishError::Refused(_, why) if why.contains("2048")), "{refused}");
 }
 
-/// Messages with the same body have separate copies, but a copy that is published twice arrives
-/// once. The queue has no content-based deduplication.
+/// Two messages with the same body get separate dead letters, but a dead letter that is published
+/// twice arrives once. The queue has no content-based deduplication.
 async fn a_fifo_destination_gets_group_and_deduplication_id(endpoint: &str) {
     let sqs = connect(endpoint).await;
     let (queue, dead) = (unique("moved.fifo"), unique("moved-dead.fifo"));
@@ -160,7 +161,7 @@ async fn publishing_to_a_missing_queue_fails_and_does_not_create_it(endpoint: &s
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 }
 
-/// S-7: SQS doesn't report the age of the oldest message.
+/// The age is `None`, because SQS doesn't report the age of the oldest message (S-7).
 async fn a_depth_counts_waiting_leased_and_delayed_messages(endpoint: &str) {
     let (sqs, queue) = (connect(endpoint).await, unique("depth"));
     let (source, sink) = (source(&sqs, &queue).await, sink(&sqs, &queue).await);

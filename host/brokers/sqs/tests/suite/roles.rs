@@ -1,4 +1,5 @@
-//! Assumes roles at moto, which checks signatures and the external id.
+//! Tests assuming IAM roles against moto, an emulator of AWS that checks signatures and the
+//! external id. Each test runs itself again in a child process, to give it environment variables.
 
 use std::time::{Duration, Instant, SystemTime};
 

@@ -1,4 +1,5 @@
-//! What the host makes of each attribute that somebody else can set, against fauxqs.
+//! Tests how the host reacts to each attribute that somebody else can set on a queue or a
+//! subscription. Runs against fauxqs, an emulator of SQS and SNS.
 
 use pumphouse_sqs::SqsBroker;
 use pumphouse_test_brokers::raw;
@@ -10,7 +11,7 @@ use crate::common::{call_raw, connect, fauxqs, unique, url};
 use crate::decisions::Decision::{self, Missing, Refuses, Unverified, Warns};
 use crate::decisions::{Subject, WORKS};
 
-/// What has the attribute.
+/// The queue or subscription on which a test sets the attribute.
 #[derive(Debug, Clone, Copy)]
 enum Place {
     Source,

@@ -1,4 +1,4 @@
-//! Queues that are subscribed to SNS topics, and publishing to topics, against fauxqs.
+//! Queues that are subscribed to SNS topics, and publishing to topics, against the emulator fauxqs.
 
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ async fn raw_and_enveloped_deliveries_are_decoded_alike() {
     }
 }
 
-/// Such a message can still be settled.
+/// Such a message can still be acknowledged.
 #[tokio::test]
 async fn a_body_without_an_envelope_is_undecodable() {
     let endpoint = common::fauxqs().await;
@@ -138,7 +138,8 @@ async fn every_difference_of_topic_and_subscription_is_named() {
         if policy.contains("Policy") && subscription.contains("the subscription of queue")),
         "{found:?}"
     );
-    // If only the subscription's form differs, it is reported and not changed, even with `Create`.
+    // If only the subscription's `RawMessageDelivery` differs, it is reported and not changed, even
+    // with `Create`.
     open(&sqs, &spec).await;
     for provision in [Provision::Validate, Provision::Create] {
         let other = SourceSpec { envelope: Envelope::Enveloped, provision, ..spec.clone() };
