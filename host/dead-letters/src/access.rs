@@ -1,4 +1,5 @@
-//! Stops a tenant's job if the tenant loses its token or one of the job's destinations.
+//! Stops a tenant's dead-letter job if the tenant loses access while the job runs: its API token is
+//! revoked, or one of the job's destinations (dead-letter queues) is no longer the tenant's alone.
 
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ pub(crate) async fn watch(context: &Context, job: &Job, destinations: &[Destinat
     let mut first_hash = None;
 
     loop {
-        // If the store fails, the job stops at its next write.
+        // An error of the store is ignored here. If it lasts, the job stops at its next write.
         if let Ok(tokens) = context.tokens.list().await {
             let hash = tokens.into_iter().find(|token| token.name == *name).map(|token| token.hash);
             if hash.is_none_or(|hash| *first_hash.get_or_insert_with(|| hash.clone()) != hash) {

@@ -1,4 +1,5 @@
-//! What jobs need to know about the host's configuration.
+//! The trait through which dead-letter jobs learn about the host's configuration and reach its
+//! brokers. The runtime implements it. A *destination* is a queue or topic with dead letters.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,15 +25,17 @@ pub trait Catalog: Send + Sync {
     /// destinations concurrently.
     fn depth<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, Option<u64>>;
 
-    /// Whether a broker moves messages to a destination unchanged, so that their senders can forge
-    /// rejection metadata. Asks the broker, because the configuration may not mention its policy.
+    /// Whether a broker's own dead-letter policy moves messages to a destination. The broker keeps
+    /// their headers, so a sender can forge the headers that describe a rejection. This method asks
+    /// the broker, because the configuration may not mention the policy.
     fn is_native<'a>(&'a self, destination: &'a str) -> BoxFuture<'a, bool>;
 
     /// Describes a subscription. `None` if it doesn't exist.
     fn target(&self, subscription: &str) -> Option<Target>;
 
-    /// Opens a subscription's source for publishing. Fails if its broker knows other readers, or
-    /// can't tell (D-1).
+    /// Opens a subscription's source, so that a redrive can publish to it. Fails if the broker
+    /// reports other readers of the source, who would get the message too, or if it can't tell
+    /// (D-1).
     fn open_publisher<'a>(
         &'a self,
         subscription: &'a str,
@@ -42,9 +45,10 @@ pub trait Catalog: Send + Sync {
 /// A queue or topic with dead letters.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DestinationInfo {
-    /// The broker, and the queue or topic.
+    /// Names the broker, and the queue or topic.
     pub name: String,
-    /// The subscriptions whose messages go there. Only they can get its dead letters (D-3).
+    /// The subscriptions that send their rejected messages here. A dead letter from this
+    /// destination can only be redriven to one of them (D-3).
     pub subscriptions: Vec<String>,
     /// Whether these subscriptions belong to different tenants.
     pub has_several_tenants: bool,
@@ -63,14 +67,14 @@ pub struct Target {
     pub handlers: Vec<String>,
     /// Its source, as configured.
     pub source: String,
-    /// The topic of its source, if the source is a subscription to one. A dead letter names either
-    /// of the two.
+    /// The topic behind its source, if the source is a broker's subscription to a topic, as in
+    /// Pub/Sub. A dead letter's metadata may name the source or this topic as its origin.
     pub topic: Option<String>,
     /// Whether the source keeps messages with the same key in order.
     pub is_ordered: bool,
     /// Whether a redrive can publish to the source.
     pub publishing: Publishing,
-    /// Its pump, if it has started.
+    /// The pump that receives its messages and calls its handlers. `None` until it has started.
     pub pump: Option<Arc<Pump>>,
 }
 
@@ -79,7 +83,8 @@ impl Target {
         self.handlers.first().map_or("", |handler| tenant_of(handler))
     }
 
-    /// Whether its dead letters can name this handler: one that it lists, or `TENANT/*`.
+    /// Whether `name`, the handler in a dead letter's metadata, is valid for this subscription. It
+    /// must be one of `handlers`, or `TENANT/*`, which stands for all of them.
     pub(crate) fn has_handler(&self, name: &str) -> bool {
         self.handlers.iter().any(|handler| handler == name) || name == all_handlers(self.tenant())
     }
@@ -89,8 +94,8 @@ impl Target {
 /// other reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Publishing {
-    /// It does, as far as the configuration shows.
+    /// The message reaches only this subscription, as far as the configuration shows.
     Safe,
-    /// It doesn't, for this reason.
+    /// The message may miss the subscription or reach another reader. The text says why.
     Unsafe(&'static str),
 }

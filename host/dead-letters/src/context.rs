@@ -1,4 +1,9 @@
-//! What all jobs and queries of a host share.
+//! The state that all dead-letter jobs and queries of a host share, with their common lookups.
+//!
+//! A *destination* is a queue or topic with dead letters. The store's *index* has an *entry* for
+//! each dead letter that a host has seen, usually with a copy of the message. A job reads through a
+//! destination in a *pass*. A dead letter is *missing* if the index has it, but a pass didn't find
+//! it.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -17,13 +22,15 @@ use crate::overflow::Overflow;
 
 /// How many destinations one job reads at a time.
 pub(crate) const MAX_CONCURRENT_DESTINATIONS: usize = 16;
-/// How many entries one request reads from the index. Rejections wait meanwhile.
+/// How many entries one request reads from the index. A long read would delay the recording of new
+/// rejections.
 pub(crate) const PAGE_SIZE: usize = 1_000;
 
 pub(crate) const NO_ROOM: &str = "the host has no room for its message; select fewer dead letters \
     and add --scan, or free space in host.state";
 
-/// All passes together may use a quarter of the host's memory, and so one pass an eighth.
+/// Divides the host's memory to give the size of `Context::bookkeeping`. All passes together may
+/// use that quarter, and a single pass half of it.
 const BOOKKEEPING_DIVISOR: u64 = 4;
 
 /// The result of a step that needs a broker or the index. An error ends the job or the pass.
@@ -31,13 +38,14 @@ pub(crate) type JobResult<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
 pub(crate) struct Context {
     pub(crate) index: Arc<dyn Index>,
+    /// The messages that jobs need, but that the index had no room for.
     pub(crate) overflow: Mutex<Overflow>,
     pub(crate) catalog: Arc<dyn Catalog>,
     pub(crate) clock: Arc<dyn Clock>,
-    /// Has the locks of the destinations.
+    /// Holds the locks that let only one job at a time read a destination.
     pub(crate) keys: Arc<dyn KeyStore>,
     pub(crate) tokens: Arc<dyn Tokens>,
-    /// For what all passes remember about the dead letters that they have seen.
+    /// The memory budget for the notes that passes keep about each dead letter that they have seen.
     pub(crate) bookkeeping: MessageMemory,
 }
 
@@ -78,7 +86,8 @@ impl Context {
         Owner { tenant: tenant.to_owned(), destinations }
     }
 
-    /// The dead letter with this id, if the host has its message. Never matches a message's id.
+    /// The dead letter with this id, if the index or `overflow` has its message. Unlike
+    /// `Index::get`, this doesn't accept the id of the original message.
     pub(crate) async fn letter(&self, id: &str) -> Result<Option<DeadLetter>, StoreError> {
         match self.index.get(id.to_owned()).await? {
             Some(letter) if letter.entry.id == id => Ok(Some(letter)),
@@ -86,14 +95,15 @@ impl Context {
         }
     }
 
-    /// The destinations that may have dead letters that match the filter. The index has some in
-    /// those that `with_matches` names.
+    /// The destinations that may have dead letters that match the filter. `with_matches` names the
+    /// destinations for which the index already lists a match.
     pub(crate) fn destinations_for(
         &self,
         filter: &Filter,
         with_matches: &HashSet<String>,
     ) -> Vec<DestinationInfo> {
-        // Missing dead letters are all in the index, and a group belongs to one destination.
+        // Sometimes no destination outside `with_matches` can match: missing dead letters exist
+        // only in the index, and all dead letters of a group (same cause) are in one destination.
         let is_located = filter.missing || (filter.group.is_some() && !with_matches.is_empty());
         let may_match = |subscription: &String| {
             let has_handler =
@@ -119,7 +129,7 @@ impl Context {
         let mut former = Vec::from_iter(names.difference(&configured));
         former.sort();
 
-        // Nothing says any more which tenants shared it.
+        // The configuration no longer says which tenants used it, so assume that it was shared.
         let describe = |name: &String| DestinationInfo {
             name: name.clone(),
             has_several_tenants: true,
@@ -135,8 +145,9 @@ impl Context {
 
     /// Visits the entries of one destination or of all, oldest first.
     ///
-    /// The dead letters of a renamed or removed destination appear as missing, so that an operator
-    /// can still save and erase their copies. They wait again if the name returns.
+    /// The dead letters of a renamed or removed destination appear as `Missing`, so that an
+    /// operator can still export or erase the index's copies. The stored state doesn't change, so
+    /// they appear as `Waiting` again if the destination's name returns to the configuration.
     pub(crate) async fn for_each_entry(
         &self,
         destination: Option<&str>,

@@ -1,4 +1,5 @@
-//! Takes the number and the age of dead letters from the index, if a broker doesn't report them.
+//! Reports the *depth* of a dead-letter queue: the number of its messages and the age of the
+//! oldest. Where the broker doesn't report them, they come from the store's index of dead letters.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use tokio::time::{Instant, timeout};
 
 /// How long counts are reused, so that one request serves all subscriptions.
 const MAX_AGE: Duration = Duration::from_secs(10);
-/// How long a silent index can delay what the broker has reported.
+/// The time limit for the index's answer. Without it, an index that hangs would also hold up the
+/// figures that the broker has reported.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The depths of all destinations according to the index.
@@ -23,16 +25,18 @@ pub struct IndexedDepths {
 }
 
 impl IndexedDepths {
-    /// Doesn't ask the index yet.
+    /// Creates an empty cache. The index is first asked when a depth needs it.
     #[must_use]
     pub fn new(index: Arc<dyn Index>, clock: Arc<dyn Clock>) -> Self {
         Self { index, clock, last: Mutex::default() }
     }
 
-    /// Adds what the broker hasn't reported. If the index fails, uses its last answer, so that no
-    /// alert ends during an outage.
+    /// Returns the depth that the broker has `reported`, with its gaps filled from the index. If
+    /// the index fails, its last answer is used, so that an outage of the store doesn't silence an
+    /// alert about dead letters.
     pub async fn complete(&self, destination: &str, reported: Depth) -> Depth {
-        // An empty destination has no age, even if the index still has entries for it.
+        // The index isn't needed if the broker has reported both figures, or that the destination
+        // is empty. An empty destination has no age, even if the index still has entries for it.
         if let Depth { messages: Some(0), .. } | Depth { messages: Some(_), oldest_age: Some(_) } =
             reported
         {

@@ -1,4 +1,4 @@
-//! A running job: its request, its rate and its audit log (D-9).
+//! A running dead-letter job: its request, its rate limit and its audit log (D-9).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +17,8 @@ const DUPLICATE: &str = "a message with the same `deduplicate.key` has been hand
 const UNKNOWN_ID: &str = "no dead letter with this id was found; it may already have been \
     redriven or discarded, or another reader may hold it";
 
-/// One scan, redrive or discard. Its passes share it.
+/// One redrive, discard or scan (which only refreshes the index of dead letters). The job reads
+/// each dead-letter queue in a separate *pass*, and all its passes share this value.
 pub(crate) struct Job {
     pub(crate) request: JobRequest,
     pub(crate) started_at: Timestamp,
@@ -98,15 +99,16 @@ impl Job {
         if self.progress.stopping.is_cancelled() { None } else { allowed }
     }
 
-    /// Waits for one dead letter's own start time, so that they are evenly spaced.
-    /// [`Job::wait_for_round`] only admits a group of them, slightly early.
+    /// Waits until the rate limit lets the next dead letter start. This spaces them evenly, because
+    /// [`Job::wait_for_round`] admits a whole group at a time, and slightly early.
     pub(crate) async fn wait_for_rate(&self) {
         if let Some(rate_limiter) = &self.rate_limiter {
             rate_limiter.wait_to_call().await.start_call();
         }
     }
 
-    /// Reports the ids that matched nothing, and wakes the waiting requests.
+    /// Ends the job, and wakes the requests that wait for it. An id in the filter that still has no
+    /// result is reported as not found, unless an error may have kept the job from seeing it.
     pub(crate) fn end(&self) {
         let has_read_all = self.progress.summary().errors.is_empty();
         let unfinished_ids = std::mem::take(&mut *self.unfinished_ids.lock());
@@ -125,7 +127,8 @@ impl Job {
         self.unfinished_ids.lock().remove(id);
     }
 
-    /// Whether a further dead letter could match the filter. Only a list of ids can be exhausted.
+    /// Whether a dead letter that the job hasn't seen yet could still match the filter. False only
+    /// if the filter lists ids, and each of them has a result.
     pub(crate) fn may_select_more(&self) -> bool {
         self.request.filter.ids.is_none() || !self.unfinished_ids.lock().is_empty()
     }
@@ -143,7 +146,8 @@ impl Job {
         );
     }
 
-    /// Records a step of a dead letter. Omits error texts, which may quote the message.
+    /// Writes to the audit log that the work on a dead letter has started, or its result. Omits
+    /// error texts, which may quote the message.
     pub(crate) fn log_step(&self, entry: &Entry, result: &str) {
         let Some(operation) = self.audited_operation() else { return };
         tracing::info!(

@@ -1,4 +1,5 @@
-//! The jobs that a host has started, and how long it keeps their results.
+//! Tracks the dead-letter jobs that a host has started. It limits how many run at a time, and how
+//! long the results of ended jobs stay in memory.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,14 +10,16 @@ use crate::progress::Progress;
 
 /// The maximum number of the operator's running jobs.
 const MAX_RUNNING: usize = 16;
-/// The same for each tenant, so that none can use up the jobs of the others.
+/// The maximum number of running jobs of each tenant. Each tenant is counted separately, so that
+/// one tenant can't keep the others from starting jobs.
 const MAX_RUNNING_PER_TENANT: usize = 4;
-/// A job is forgotten after this many later jobs. [`JobRegistry::finish`] says which jobs count.
+/// An ended job is forgotten when this many later jobs have ended. [`JobRegistry::finish`] says
+/// which jobs count.
 const MAX_LATER_JOBS: usize = 100;
 /// A job is also forgotten when the results of the later jobs reach this size.
 const MAX_LATER_BYTES: usize = 32 << 20;
-/// The limit for the results of all tenants. The job that has ended last doesn't count, because its
-/// client may still be reading them.
+/// The limit for the results of all ended jobs together. The job that has ended last doesn't count,
+/// because its client may still be reading its results.
 const MAX_TOTAL_BYTES: usize = 48 << 20;
 
 #[derive(Default)]
@@ -27,7 +30,8 @@ pub(crate) struct JobRegistry {
 }
 
 impl JobRegistry {
-    /// Returns false if the job's tenant, or the operator, has too many running jobs.
+    /// Adds a running job. Returns false instead if the job's tenant, or the operator, already has
+    /// too many.
     pub(crate) fn try_add(&mut self, job: &Arc<Progress>) -> bool {
         let tenant = tenant_of_job(&job.id);
         let max = if tenant.is_some() { MAX_RUNNING_PER_TENANT } else { MAX_RUNNING };
@@ -49,8 +53,9 @@ impl JobRegistry {
 
     /// Records a job's end. Forgets older jobs to make room, and returns their ids.
     ///
-    /// A job displaces only jobs of the same tenant. Dry runs and scans never displace a redrive or
-    /// discard, whose results can't be produced again. Only [`MAX_TOTAL_BYTES`] overrides that.
+    /// A job displaces only jobs of the same tenant and the same sort: real redrives and discards
+    /// (*actions*), or dry runs and scans. So a dry run never displaces an action, whose results
+    /// can't be produced again. Only [`MAX_TOTAL_BYTES`] can displace any job.
     pub(crate) fn finish(&mut self, job: &Arc<Progress>) -> Vec<String> {
         self.running.retain(|other| other.id != job.id);
         self.ended.push(job.clone());
@@ -75,8 +80,9 @@ impl JobRegistry {
         forgotten
     }
 
-    /// The id of a job to forget, if all results together are too large. It is the largest job of
-    /// the tenant that uses the most. Dry runs and scans go first.
+    /// The id of a job to forget, if all results together are too large. The job belongs to the
+    /// tenant whose results use the most memory. It is that tenant's largest dry run or scan, or
+    /// else its largest redrive or discard. The job `last` is never chosen.
     fn find_excess(&self, last: &Progress) -> Option<String> {
         let earlier = || self.ended.iter().filter(|it| it.id != last.id && it.result_bytes() > 0);
         let mut by_tenant = HashMap::<_, usize>::new();
@@ -137,6 +143,8 @@ mod tests {
             (job.id.clone(), jobs.finish(&job))
         };
 
+        // The first three jobs have 51 MiB of results, 31 of them acme's. That exceeds the limit of
+        // 48 MiB once a fourth job ends, because the latest job doesn't count.
         finish("globex", false, 20);
         let (action, _) = finish("acme", false, 16);
         let (preview, _) = finish("acme", true, 15);

@@ -1,11 +1,13 @@
-//! Lists, redrives and discards dead letters (D-1 to D-9).
+//! Lists, redrives and discards dead letters. Codes such as D-1 in this crate refer to the rules in
+//! `docs/how-it-works/rules.md`.
 //!
 //! A *dead letter* is a message in a rejection *destination*, which is a queue or a topic. The
 //! store keeps an *index* with an *entry* for each dead letter that a host saw. Lists come from the
 //! index.
 //!
-//! A *job* is a redrive, a discard or a *scan*. A scan refreshes the index, and the command
-//! `export` prints the index after one. A job reads through each destination in a *pass*.
+//! A *job* is a redrive, a discard or a *scan*. A scan only refreshes the index. The command
+//! `export` runs a scan, and then prints the index. A job reads through each destination in a
+//! *pass*.
 //!
 //! ```
 //! use std::time::Duration;

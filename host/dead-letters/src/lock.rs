@@ -1,7 +1,9 @@
-//! Lets only one job read a destination, on any host. Two would hide messages from each other.
+//! Lets only one dead-letter job at a time read a destination (a dead-letter queue), across all
+//! hosts. A job leases the messages that it reads, so two jobs would hide messages from each other.
 //!
-//! Jobs take turns. A waiting job holds a lock on a second key, `next`. That lock shows the
-//! reading job that another one waits, and keeps it from taking the destination back first.
+//! Jobs take turns. While a job waits for the destination's lock, it holds a second lock, `next`.
+//! The reading job checks `next` to learn that another job waits. A job must also get `next` before
+//! the destination's lock, so a job that has just given up its turn can't overtake the waiting one.
 
 use std::time::Duration;
 
@@ -16,7 +18,8 @@ use crate::context::JobResult;
 
 /// The delay between attempts to lock a destination that another job reads.
 const BUSY_PAUSE: Duration = Duration::from_millis(200);
-/// An older answer proves nothing: the host may have been frozen while it waited.
+/// If the store takes longer than this to confirm the lock, it is asked again. The host may have
+/// been frozen while it waited, and the lock may have expired since the answer was sent.
 const MAX_ANSWER_AGE: Duration = Duration::from_secs(10);
 /// How long a redrive works before it lets a waiting job read the destination.
 const TURN: Duration = Duration::from_secs(5);
@@ -25,7 +28,7 @@ const TURN: Duration = Duration::from_secs(5);
 pub(crate) struct DestinationLock<'a> {
     keys: &'a dyn KeyStore,
     lock: KeyLock,
-    /// The job that reads the destination next holds this key.
+    /// The key of the lock `next`, which a waiting job holds.
     next_key: Key,
     turn_ends_at: Mutex<Option<Instant>>,
 }
@@ -51,16 +54,19 @@ impl<'a> DestinationLock<'a> {
         }
 
         *self.turn_ends_at.lock() = Some(now + TURN);
+        // If `next` is free, no job waits. The lock that this check gets is dropped immediately.
         Ok(!matches!(self.keys.lock(&self.next_key).await?, LockResult::Granted(_)))
     }
 
-    /// For writes to the index, which checks the lock itself.
+    /// The store's lock. Each write to the index of dead letters takes it, and fails if it has
+    /// expired.
     pub(crate) fn key_lock(&self) -> &KeyLock {
         &self.lock
     }
 
-    /// Fails if another job may have the destination by now. Call it before each call, publish and
-    /// removal. Concurrent calls share one request to the store.
+    /// Renews the lock. Fails if it has expired, because another job may have the destination by
+    /// now. Call this before calling a handler, publishing a message or removing one. Concurrent
+    /// confirmations share one request to the store.
     pub(crate) async fn confirm(&self) -> JobResult {
         loop {
             let asked_at = Instant::now();

@@ -1,14 +1,16 @@
-//! Keeps selected dead letters in memory if the index has no room for them.
+//! Keeps dead letters in memory if the store's index has no room for their messages. A redrive or
+//! an export normally reads a message from the index, and falls back to this buffer.
 
 use std::collections::HashMap;
 
 use pumphouse_store::dead_letters::DeadLetter;
 
 const MAX_BYTES: usize = 32 << 20;
-/// An estimate for the entry.
+/// An estimate of the memory that a dead letter needs in addition to its message.
 const OVERHEAD_BYTES: usize = 4 << 10;
 
-/// A dead letter stays until a job has a result for it, or another job needs the room.
+/// The buffered dead letters of all jobs. Each stays until a job has a result for it, or until
+/// another job needs the room.
 #[derive(Default)]
 pub(crate) struct Overflow {
     /// By the dead letter's id.
@@ -23,7 +25,8 @@ struct Buffered {
 }
 
 impl Overflow {
-    /// Drops the dead letter if this job's earlier ones use all the room.
+    /// Buffers a dead letter that `job` has read. If there is no room, evicts the dead letters of
+    /// all other jobs. If there is still no room, drops the new dead letter.
     pub(crate) fn insert(&mut self, job: &str, letter: DeadLetter) {
         self.remove(&letter.entry.id);
 

@@ -1,4 +1,7 @@
-//! Checks whether a dead letter belongs to the tenant that its metadata names (D-3).
+//! Checks whether a dead letter really belongs to the tenant that its metadata names (D-3).
+//!
+//! The metadata is in the message's headers. If several tenants share a destination (a dead-letter
+//! queue), and a broker moves messages there unchanged, a sender can forge those headers.
 
 use pumphouse_contract::TextError;
 use pumphouse_store::dead_letters::{DeadLetter, Entry, Filter};
@@ -13,7 +16,8 @@ const UNKNOWN_OWNER: &str = "it may belong to another tenant; if not, select it 
 pub(crate) struct OwnerCheck<'a> {
     context: &'a Context,
     destination: &'a DestinationInfo,
-    /// Whether a broker moves messages to the destination.
+    /// Whether a broker's own dead-letter policy moves messages to the destination. The broker is
+    /// asked only once.
     is_native: OnceCell<bool>,
 }
 
@@ -34,13 +38,15 @@ impl<'a> OwnerCheck<'a> {
             || *self.is_native.get_or_init(ask_broker).await
     }
 
-    /// Fails if the filter selects the dead letter by an owner that its sender may have forged.
+    /// Fails if the filter selects the dead letter by its subscription, handler or group, and the
+    /// message's sender may have forged that metadata. Selecting by id is always allowed.
     pub(crate) async fn check_selection(
         &self,
         filter: &Filter,
         entry: &Entry,
     ) -> Result<(), TextError> {
-        // A group belongs to one handler.
+        // A group (dead letters with the same cause) belongs to one handler, so it names an owner
+        // too.
         let owners = [&filter.subscription, &filter.handler, &filter.group];
         let is_by_owner = filter.ids.is_none() && owners.into_iter().any(Option::is_some);
         if !is_by_owner || entry.subscription.is_none() || !self.destination.has_several_tenants {

@@ -1,4 +1,5 @@
-//! Uses the index to choose the destinations that a job must read.
+//! Plans a dead-letter job: which destinations (dead-letter queues) it must read, and which dead
+//! letters it selects there. The plan is based on the store's index of known dead letters.
 
 use std::collections::{HashMap, HashSet};
 
@@ -16,13 +17,15 @@ pub(crate) struct Plan<'a> {
 }
 
 impl<'a> Plan<'a> {
-    /// Fails if the filter has a message id that belongs to several dead letters.
+    /// Plans the job. A filter's id can be that of a dead letter or of its original message. A
+    /// redrive or discard fails here if such a message id belongs to several dead letters.
     pub(crate) async fn new(context: &Context, job: &'a Job) -> JobResult<Self> {
         let (request, filter) = (&job.request, &job.request.filter);
         let (started_at, dated_ahead) = (job.started_at, find_dated_ahead(context, job).await?);
         let selection = |known_ids| Selection { request, started_at, dated_ahead, known_ids };
         if request.is_scan() && filter.missing {
-            // Missing dead letters are only in the index.
+            // A missing dead letter is one that only the index still has, so there is nothing to
+            // read.
             return Ok(Self { selection: selection(HashSet::new()), destinations: Vec::new() });
         }
 
@@ -51,7 +54,8 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// The dead letters in the index whose times are later than the job's start.
+/// The ids of the indexed dead letters whose rejection times are later than the job's start. They
+/// existed before the job, but were rejected by a host whose clock is ahead.
 async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<String>> {
     let (since, missing) = (Some(job.started_at), job.request.filter.missing);
     let filter = Filter { since, missing, ..Filter::default() };
@@ -68,16 +72,17 @@ async fn find_dated_ahead(context: &Context, job: &Job) -> JobResult<HashSet<Str
     }
 }
 
-/// What the index knows about a filter.
+/// The matches that the index has for a filter.
 #[derive(Default)]
 struct Matches {
-    /// The destinations that a job can read. What an earlier job has left in others stays there.
+    /// The destinations in the configuration, which are the only ones that a job can read. In any
+    /// other destination, a dead letter that was resolved but not removed has to stay.
     configured: HashSet<String>,
     /// The destinations with matching dead letters.
     destinations: HashSet<String>,
-    /// The filter's ids that are ids of dead letters.
+    /// Those of the filter's ids that identify a dead letter, as opposed to an original message.
     known_ids: HashSet<String>,
-    /// The number of dead letters that match by each of the filter's message ids.
+    /// For each message id in the filter, the number of dead letters that match it.
     by_message_id: HashMap<String, usize>,
 }
 
@@ -102,9 +107,10 @@ impl Matches {
         }
     }
 
-    /// Marks the ids of removed dead letters as known, so that they aren't matched against message
-    /// ids. Otherwise a sender could copy an id from a dry run, and get its own message selected
-    /// after another job has removed that dead letter.
+    /// Adds the ids of already removed dead letters to `known_ids`, so that they aren't matched
+    /// against message ids. Otherwise a sender could take a dead letter's id from a dry run and use
+    /// it as a message id. Once that dead letter was removed, the id would select the sender's
+    /// message.
     async fn add_removed_ids(&mut self, context: &Context, filter: &Filter) -> JobResult {
         let mut unknown = Vec::from_iter(filter.ids.iter().flatten().cloned());
         unknown.retain(|id| !self.known_ids.contains(id));

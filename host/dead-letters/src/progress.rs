@@ -1,4 +1,5 @@
-//! The part of a job that requests can reach: its status, its results, and the way to stop it.
+//! The part of a dead-letter job that API requests can reach: its status, its results, and the way
+//! to stop it.
 
 use std::time::Duration;
 
@@ -7,7 +8,8 @@ use pumphouse_store::dead_letters::{DeadLetterReport, JobRequest, JobStatus};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// It outlives the job, so it doesn't have the request, which can be large.
+/// A job's status and results. They are kept after the job has ended, so they don't include the
+/// job's request, which can be large.
 pub(crate) struct Progress {
     pub(crate) id: String,
     /// Cancelled when the job must start no more dead letters.
@@ -17,7 +19,7 @@ pub(crate) struct Progress {
 }
 
 struct Reported {
-    /// Without the results.
+    /// Its field `results` stays empty. The method `status` fills in one page.
     status: JobStatus,
     results: Vec<DeadLetterReport>,
     result_bytes: usize,
@@ -41,8 +43,8 @@ impl Progress {
         }
     }
 
-    /// Waits until the job ends, for at most `wait`. Returns its status without the first `skip`
-    /// results. Doesn't wait if it has a full page of them.
+    /// Waits until the job ends, for at most `wait`. Returns its status with the page of results
+    /// after the first `skip`. Doesn't wait if that page is already full.
     pub(crate) async fn wait(&self, skip: usize, wait: Duration) -> JobStatus {
         let unread = self.reported.lock().results.len().saturating_sub(skip);
         if unread < JobStatus::MAX_RESULTS {
@@ -53,7 +55,8 @@ impl Progress {
 
     /// The status without the first `skip` results.
     pub(crate) fn status(&self, skip: usize) -> JobStatus {
-        // Read first, so that no result can follow a status that is done.
+        // Check for the end before reading the results. In the other order, the job could add a
+        // result and end in between, and a status that says `done` would lack that result.
         let has_ended = self.has_ended();
 
         let reported = self.reported.lock();
@@ -69,6 +72,7 @@ impl Progress {
         self.reported.lock().status.clone()
     }
 
+    /// Whether the job redrives or discards, and isn't a dry run.
     pub(crate) fn is_action(&self) -> bool {
         self.reported.lock().status.is_action()
     }
@@ -97,7 +101,7 @@ impl Progress {
         }
     }
 
-    /// Wakes the waiting requests.
+    /// Records that the job has ended, and wakes the requests that wait for it.
     pub(crate) fn end(&self) {
         self.ended.cancel();
     }

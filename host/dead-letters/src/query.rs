@@ -1,4 +1,6 @@
-//! Answers summaries and lists from the index.
+//! Answers requests for a summary or a list of dead letters. The answers come from the store's
+//! *index*, which has an *entry* for each dead letter that a host has seen. A summary also asks the
+//! brokers for the *depth* (the number of messages) of each dead-letter queue, or *destination*.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -25,6 +27,8 @@ const RECORD_DELAY: Duration = Duration::from_millis(200);
 /// The brokers' counts, by destination.
 type Depths = HashMap<String, Option<u64>>;
 
+/// Groups and counts the dead letters that match. If a broker counts more than the index, the index
+/// may only be lagging, so it is read once more after a short delay.
 pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summary, StoreError> {
     let depths = read_depths(context).await;
     let summary = count(context, filter, &depths).await?;
@@ -36,7 +40,8 @@ pub(crate) async fn summarize(context: &Context, filter: &Filter) -> Result<Summ
     count(context, filter, &depths).await
 }
 
-/// Asks for all at the same time, so that a silent broker can't keep the others from answering.
+/// Asks for the depths of all destinations concurrently, so that a broker that hangs can't hold up
+/// the others. Omits those that don't answer in time.
 async fn read_depths(context: &Context) -> Depths {
     let requests = context.destination_names().into_iter().map(|name| async move {
         let depth = context.catalog.depth(&name).await;
@@ -61,14 +66,15 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let groups = context.index.groups(query_for(context, filter));
     let (groups, mut entry_counts) = try_join(groups, context.index.counts()).await?;
 
-    // Resolved entries come last, because their share of the broker's count is what remains.
+    // Count the resolved entries last, because that needs the number of waiting ones.
     entry_counts.sort_by_key(|entries| entries.state == EntryState::Resolved);
     for EntryCount { destination, state, count: entries, .. } in entry_counts {
         let count = counts.entry(destination).or_insert_with_key(new_count);
         match state {
             EntryState::Waiting if count.is_configured => count.indexed += entries,
             EntryState::Waiting | EntryState::Missing => count.missing += entries,
-            // A removal that wasn't confirmed may have succeeded. The broker's count shows that.
+            // These were redriven or discarded, but their removal wasn't confirmed, so they may be
+            // gone. Count only as many as the broker has in addition to the waiting ones.
             EntryState::Resolved => {
                 let unknown = count.depth.map(|depth| depth.saturating_sub(count.indexed));
                 count.indexed += entries.min(unknown.unwrap_or(entries));
@@ -80,14 +86,15 @@ async fn count(context: &Context, filter: &Filter, depths: &Depths) -> Result<Su
     let mut total: u64 = groups.iter().map(|group| group.count).sum();
     let mut with_matches: HashSet<_> = groups.iter().map(|it| it.destination.clone()).collect();
     if groups.len() == MAX_GROUPS {
-        // The index may have omitted groups. A job may also have removed dead letters since, but
-        // the total must not be less than the sum of the groups.
+        // The index may have omitted groups, so count the matches separately. That count can be
+        // lower than the sum of the groups, if a job has just removed some. Use the higher number.
         let matches = context.index.count_matches(query_for(context, filter)).await?;
         total = total.max(matches.values().sum());
         with_matches.extend(matches.into_keys());
     }
     if *filter == Filter::default() {
-        // Also tells the operator about the copies from a renamed or removed destination.
+        // Without a filter, also show the destinations with dead letters that only the index still
+        // has, such as a destination that was renamed or removed.
         let with_missing = counts.values().filter(|count| count.missing > 0);
         with_matches.extend(with_missing.map(|count| count.name.clone()));
     }
@@ -117,7 +124,8 @@ pub(crate) async fn list(
     Ok(Page { entries, next, withheld })
 }
 
-/// The dead letters that may not belong to the owner that the filter selects, and why.
+/// The entries that the filter selects by subscription, handler or group, although a sender may
+/// have forged that metadata. Returns the reason to withhold each, by its id.
 async fn find_unknown_owners(
     context: &Context,
     filter: &Filter,

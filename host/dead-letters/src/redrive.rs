@@ -1,6 +1,11 @@
-//! Hands one dead letter back to the subscription that rejected it (D-1 to D-5).
+//! Hands one dead letter back to the subscription that rejected it. It either calls the handler
+//! (`--via handler`), or publishes the message to the subscription's source (`--via source`).
 //!
-//! Errors tell the operator why the dead letter stays.
+//! A *destination* is a dead-letter queue. A *pump* runs one subscription, and a *binding* is one
+//! of its handlers. A *mark* records that a handler has handled a message, so that a repeat is
+//! skipped. Codes such as D-1 refer to `docs/how-it-works/rules.md`.
+//!
+//! Each error here tells the operator why the dead letter stays in its destination.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,7 +30,7 @@ use crate::owner::OwnerCheck;
 
 /// The time limit for publishing one message (D-6).
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(30);
-/// For an error in a result.
+/// The maximum length of an error or a name that a result quotes.
 const MAX_TEXT_BYTES: usize = 1024;
 const NOT_STARTED: &str = "the subscription has not started; `pumphouse status` says why";
 const UNMATCHED: &str =
@@ -42,7 +47,7 @@ pub(crate) struct Redriver<'a> {
     options: &'a Redrive,
     destination: &'a DestinationInfo,
     lock: &'a DestinationLock<'a>,
-    /// By subscription.
+    /// The sources that were opened for `--via source`, by subscription.
     publishers: Mutex<HashMap<String, Publisher>>,
 }
 
@@ -58,7 +63,8 @@ impl<'a> Redriver<'a> {
         Some(Self { context, request, options, destination, lock, publishers: Mutex::default() })
     }
 
-    /// Returns after the handler or the source has confirmed the message.
+    /// Redrives one dead letter. Succeeds only after the handler has acknowledged the message, or
+    /// the source has accepted it. A dry run only makes the checks.
     pub(crate) async fn redrive(
         &self,
         entry: &Entry,
@@ -67,8 +73,9 @@ impl<'a> Redriver<'a> {
         let letter = self.context.letter(&entry.id).await;
         let letter = letter.map_err(Unresolved::failed)?.ok_or(Failed(NO_ROOM.into()))?;
         let is_committed = letter.entry.is_committed;
-        // An earlier redrive found this to be a duplicate. Trust that, because the mark may have
-        // expired since, or been lost in a rename.
+        // An earlier redrive found this to be a duplicate. Don't check again: the mark that showed
+        // it may have expired since, or been lost in a rename, and the message would then be
+        // handled twice.
         if letter.entry.is_duplicate && !self.options.force {
             return Err(Duplicate);
         }
@@ -93,7 +100,8 @@ impl<'a> Redriver<'a> {
         }
     }
 
-    /// How many concurrent calls the limits of a dead letter's subscription allow, if it runs.
+    /// How many concurrent calls the dead letter's subscription allows. `None` if that subscription
+    /// is unknown or hasn't started.
     pub(crate) fn max_calls(&self, entry: &Entry) -> Option<usize> {
         Some(self.pump(self.subscription_for(entry).ok()?)?.max_calls())
     }
@@ -122,8 +130,9 @@ impl<'a> Redriver<'a> {
         self.context.catalog.target(subscription)?.pump
     }
 
-    /// Prefers the subscription that the dead letter names. If that is gone, uses `--to`. Without
-    /// `--to`, returns the missing name anyway, so that `check_target` reports it.
+    /// The name of the subscription that gets the dead letter. That is the one in its metadata, if
+    /// it still exists, and otherwise `--to`. Without `--to`, the name of a removed subscription is
+    /// returned anyway, so that `check_target` reports it.
     fn subscription_for<'e>(&'e self, entry: &'e Entry) -> Result<&'e str, Unresolved> {
         let own = entry.subscription.as_deref();
         let existing = own.filter(|name| self.context.catalog.target(name).is_some());
@@ -174,8 +183,10 @@ impl<'a> Redriver<'a> {
         Ok(target)
     }
 
-    /// Fails if the redrive would repeat a committed transaction. Also fails if a mark would skip
-    /// the call, so that `--with-body` had no effect (T-7).
+    /// Looks for the message's mark in the handler's database, and fails in two cases (T-7). If
+    /// there is a mark, the call would be skipped, so `--with-body` would have no effect. If there
+    /// is none, although the handler's transaction `is_committed`, the redrive would apply it
+    /// twice.
     async fn check_mark(
         &self,
         pump: &Pump,
@@ -196,8 +207,9 @@ impl<'a> Redriver<'a> {
         Err(Unresolved::failed(why))
     }
 
-    /// Chooses handlers if the dead letter's own is unknown or gone. `None` means: use its own. The
-    /// host never guesses, because some handlers may have succeeded (D-3).
+    /// Chooses the handlers for a dead letter whose metadata names no handler, or one that is gone.
+    /// Returns `None` if the handler in the metadata can be used. If the subscription has several
+    /// handlers, the operator must choose, because some may have handled the message already (D-3).
     fn choose_handlers(
         &self,
         entry: &Entry,
@@ -217,9 +229,9 @@ impl<'a> Redriver<'a> {
             })
         };
 
-        // If a dead letter's handler is gone, the operator must name one `--to-handler`, and select
-        // by `--handler`, `--group` or id. Otherwise, the dead letters of all missing handlers
-        // would go to the same new one.
+        // To replace a handler that is gone, the operator must give exactly one `--to-handler`, and
+        // select by `--handler`, `--group` or id. Without that selection, the dead letters of all
+        // removed handlers would go to the same new handler.
         let (named, filter) = (&self.options.to_handlers, &self.request.filter);
         let may_redirect = named.len() == 1
             && (filter.handler.is_some() || filter.group.is_some() || filter.ids.is_some());
@@ -240,8 +252,9 @@ impl<'a> Redriver<'a> {
         }
     }
 
-    /// Decodes the message with the subscription's current settings, which may have been wrong when
-    /// it was rejected.
+    /// Decodes the message again, with the source's current settings. The settings may have been
+    /// wrong when the message was rejected. Fails if the body still can't be decoded, and isn't
+    /// replaced.
     fn decode(&self, letter: DeadLetter, pump: &Pump) -> Result<DeadLetter, Unresolved> {
         let error = match pump.subscription().source.decode_again(&letter.message) {
             Some(Ok(message)) => return Ok(DeadLetter { message, ..letter }),
@@ -286,8 +299,9 @@ impl<'a> Redriver<'a> {
             Err(RedriveError::Host(error)) => Err(Failed(error.into())),
             Err(RedriveError::Unknown(error)) => Err(Unknown(error.into())),
             Err(RedriveError::Duplicate) => {
-                // If its handler has committed but not published, don't label it a duplicate.
-                // `discard --duplicates` would remove it, and the publishing would never happen.
+                // Don't record a duplicate if the handler has committed its transaction, but its
+                // outgoing messages weren't published. `discard --duplicates` would remove the dead
+                // letter, and those messages would never be published.
                 if !entry.is_committed {
                     self.record_failure(entry, RedriveFailure::Duplicate).await;
                 }
@@ -306,7 +320,8 @@ impl<'a> Redriver<'a> {
         }
     }
 
-    /// If the index fails, the operator still sees the error in the result.
+    /// Stores in the index why the redrive failed. An error of the index is ignored, because the
+    /// operator still sees the reason in the job's result.
     async fn record_failure(&self, entry: &Entry, failure: RedriveFailure) {
         let (index, lock) = (&self.context.index, self.lock.key_lock());
         let _ = index.add_failure(lock, entry.id.clone(), failure).await;
@@ -345,7 +360,8 @@ impl<'a> Redriver<'a> {
         ))
     }
 
-    /// Opens each subscription's source only once.
+    /// Opens a subscription's source for publishing. Later calls get the same result, even an
+    /// error.
     async fn publisher(&self, subscription: &str) -> Publisher {
         let mut publishers = self.publishers.lock().await;
         if let Some(publisher) = publishers.get(subscription) {
@@ -381,16 +397,18 @@ fn check_metadata(letter: &DeadLetter, name: &str, target: &Target) -> Result<()
     Ok(())
 }
 
-/// The handlers that get a dead letter (D-3).
+/// The handlers that get a dead letter (D-3). `chosen` is the result of `choose_handlers`.
 fn recipients<'a>(
     entry: &'a Entry,
     message: &Message,
     chosen: Option<&'a [String]>,
 ) -> Recipients<'a> {
     match (chosen, entry.handler.as_deref()) {
-        // The store lists a message's finished handlers by id. If Pumphouse has rejected this
-        // message, the rejecting handler is listed under the original id, so use the dead letter's
-        // id. If the broker has moved it, the list under the original id is still right.
+        // The store records by message id which handlers are done with a message, and the redrive
+        // skips those. If Pumphouse rejected the message, the rejecting handler counts as done
+        // under the original id, and would be skipped. So use the dead letter's id then. If a
+        // broker moved the message, no handler has rejected it, so the records under the original
+        // id still apply.
         (Some(handlers), _) if is_dead_letter(&message.headers) => {
             Recipients::Named { handlers, id: &entry.id }
         }
@@ -400,7 +418,8 @@ fn recipients<'a>(
     }
 }
 
-/// The names of the handlers that match a message, as a text. `None` if none does.
+/// The names of the handlers whose `when` matches the message, joined by commas. `among` limits
+/// them to a list. `None` if no handler matches.
 fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -> Option<String> {
     let mut fields = MessageFields::new(message);
     let bindings = pump.subscription().bindings.iter();
@@ -411,15 +430,17 @@ fn matching_handlers(pump: &Pump, message: &Message, among: Option<&[String]>) -
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Publishing removes the dead letter before any handler has run. So this fails if the message
-/// could then be dropped, or reach other readers or handlers (D-1). It also fails if the new
-/// message id would defeat deduplication (T-7).
+/// Checks that `--via source` is safe for this message. The dead letter is removed once the message
+/// is published, before any handler has run. So this fails if the message could then be dropped, or
+/// reach other readers or handlers (D-1). It also fails if the new message id would defeat
+/// deduplication (T-7).
 fn check_publishing(target: &Target, pump: &Pump, message: &Message) -> Result<(), Unresolved> {
     let refuse = |why| {
         Err(Failed(format!("can't publish to {}, because {why}; use --via handler", target.source)))
     };
 
-    // During a reload, the configuration is ahead of the pump.
+    // Both the running pump and the configuration must have exactly one handler. They can differ
+    // during a reload.
     let subscription = pump.subscription();
     let ([binding], [_]) = (&*subscription.bindings, &*target.handlers) else {
         return refuse("the subscription has several handlers");

@@ -9,11 +9,12 @@ pub(crate) struct Selection<'a> {
     pub(crate) request: &'a JobRequest,
     /// When the job started.
     pub(crate) started_at: Timestamp,
-    /// The dead letters that the index had at the start, although their times are later. The hosts
-    /// that rejected them have faster clocks.
+    /// The ids of the dead letters that the index already had at the job's start, although their
+    /// rejection times are later. They come from hosts whose clocks are ahead.
     pub(crate) dated_ahead: HashSet<String>,
-    /// The ids in the filter that the index knows as ids of dead letters. They never select by a
-    /// message's id, which a sender may have chosen.
+    /// Those of the filter's ids that identify a dead letter in the index. A filter can also name
+    /// the id of an original message. But these ids are never compared with message ids, because a
+    /// sender could choose such an id to get its message selected.
     pub(crate) known_ids: HashSet<String>,
 }
 
@@ -23,7 +24,8 @@ impl Selection<'_> {
         let filter = &self.request.filter;
         let is_eligible = match &filter.ids {
             Some(ids) => self.names_of(entry).any(|name| ids.contains(name)),
-            // A later rejection may be a message that this job has redriven.
+            // Skip later rejections. One may be a message that this job has redriven, and the job
+            // would then redrive it again and again.
             None => !self.is_after_start(entry),
         };
         !self.request.is_scan() && is_eligible && filter.matches(entry)
@@ -34,7 +36,8 @@ impl Selection<'_> {
         entry.rejected_at > self.started_at && !self.dated_ahead.contains(&entry.id)
     }
 
-    /// The ids by which the filter can name a dead letter.
+    /// The ids by which the filter can name a dead letter: its own, and usually that of its
+    /// message.
     pub(crate) fn names_of<'e>(&self, entry: &'e Entry) -> impl Iterator<Item = &'e String> {
         let message_id = (!self.known_ids.contains(&entry.message_id)).then_some(&entry.message_id);
         [&entry.id].into_iter().chain(message_id)

@@ -1,4 +1,5 @@
-//! The entry point: starts and stops jobs, and forwards queries.
+//! The crate's entry point, which the admin API calls. It starts and stops the jobs that scan,
+//! redrive or discard dead letters, and forwards queries.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::{access, pass, query, sharing};
 /// The dead letters of a host. Use it through the trait [`DeadLetters`].
 pub struct DeadLetterService {
     context: Arc<Context>,
-    /// `None` unless the store is shared.
+    /// The other hosts. `None` unless they share a store with this one.
     cluster: Option<Arc<dyn Cluster>>,
     jobs: Arc<Mutex<JobRegistry>>,
     tasks: TaskTracker,
@@ -116,7 +117,8 @@ impl DeadLetters for DeadLetterService {
         Box::pin(async {
             let job = Job::new(request, self.context.clock.wall());
             let id = job.progress.id.clone();
-            // The next request for the job may reach another host.
+            // Save the job before returning its id, because the client's next request about it may
+            // reach another host.
             if let Some(cluster) = &self.cluster {
                 cluster.jobs().save(&job.progress.summary()).await?;
             }
@@ -136,7 +138,8 @@ impl DeadLetters for DeadLetterService {
                 None => Vec::new(),
             };
 
-            // The store lags behind this host's own jobs.
+            // For this host's own jobs, the store lags behind. Replace them with their current
+            // status.
             let own = self.jobs.lock();
             running.retain(|job| own.get(&job.id).is_none());
             running.extend(own.running().map(|job| job.summary()));
@@ -174,7 +177,7 @@ impl DeadLetters for DeadLetterService {
     }
 }
 
-/// Runs a job: one pass over each destination that may have selected dead letters.
+/// Runs a job: reads through each dead-letter queue that may have dead letters for it.
 async fn run(context: &Context, job: &Job) {
     job.log_start();
 
@@ -186,7 +189,9 @@ async fn run(context: &Context, job: &Job) {
                 .collect();
             let passes = stream::iter(passes).buffer_unordered(MAX_CONCURRENT_DESTINATIONS);
             let watch = access::watch(context, job, &destinations).then(|()| pending::<()>());
-            // A stopped job still finishes the dead letters that it has begun.
+            // `watch` never completes, even after it has told the job to stop. If it did, `select!`
+            // would drop the passes before they have finished the dead letters that they have
+            // begun.
             tokio::select! {
                 _ = passes.count() => {}
                 () = watch => {}

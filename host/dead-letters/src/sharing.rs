@@ -1,7 +1,8 @@
-//! Connects a job with the requests that reach other hosts, through the shared store.
+//! Lets any host answer requests about a dead-letter job that runs on another host.
 //!
-//! The job's host saves its progress several times a second. Each answer says whether another
-//! host has cancelled it.
+//! The job's host saves its progress to the shared store several times a second, and the other
+//! hosts poll it there. The store's answer to each save says whether another host has cancelled the
+//! job.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,8 +22,10 @@ const NOT_SAVED: &str = "its host was frozen or couldn't reach the store";
 const HOST_LOST: &str = "stopped early, because its host died or can't reach the store; its last \
     results may be missing; repeat it for the rest";
 
-/// Saves a job until the store has its last result, or takes no more. `tasks` is closed when the
-/// host stops.
+/// Saves a job's progress repeatedly, until the store has its last result. If the store has given
+/// the job up, because no save arrived for too long, this stops the job.
+///
+/// `tasks` is closed when the host stops. The last save is then not retried.
 pub(crate) async fn keep_saving(cluster: Arc<dyn Cluster>, job: Arc<Progress>, tasks: TaskTracker) {
     let (mut saved_results, mut saved_at) = (0, Instant::now());
 

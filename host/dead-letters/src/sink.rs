@@ -1,4 +1,5 @@
-//! Adds dead letters to the index when they are published.
+//! Adds each dead letter that this host publishes to the store's index, from which dead letters are
+//! listed without asking a broker.
 
 use std::sync::Arc;
 
@@ -6,13 +7,14 @@ use pumphouse_contract::ports::{BoxFuture, Depth, PublishError, Sink};
 use pumphouse_contract::{Message, Outgoing, RejectionMetadata, TextError};
 use pumphouse_store::dead_letters::{DeadLetter, Index};
 
-/// A rejection destination that records each confirmed dead letter in the index.
+/// Wraps the publisher of a dead-letter queue. It records each dead letter in the index, once the
+/// broker has confirmed it.
 pub struct IndexingSink {
-    /// The destination.
+    /// Publishes to the dead-letter queue.
     pub sink: Arc<dyn Sink>,
-    /// Its name in the index.
+    /// The queue's name in the index.
     pub destination: String,
-    /// The index.
+    /// The store's index of dead letters.
     pub index: Arc<dyn Index>,
 }
 
@@ -22,7 +24,8 @@ impl IndexingSink {
         let Some(metadata) = rejection else { return };
         let now = metadata.timestamp;
 
-        // The index gets all metadata, even if the destination had no room for it.
+        // A broker's limit on headers may have cut the rejection metadata down to `kept` fields.
+        // The index gets all of them.
         for (name, value) in (RejectionMetadata { kept: usize::MAX, ..metadata }).pairs() {
             headers.set(name, value);
         }

@@ -1,4 +1,9 @@
-//! What a pass has seen, and what it still has to do. There is no I/O and no clock here.
+//! Tracks what a pass has seen, and what it still has to do. There is no I/O and no clock here.
+//!
+//! A *pass* is one job's read through one *destination*, which is a queue with dead letters. The
+//! job *selects* the dead letters that it must redrive or discard; a *scan* selects none. The
+//! store's *index* has an *entry* for each dead letter that a host has seen. A *leftover* is a dead
+//! letter that an earlier job has redriven or discarded, but failed to remove.
 //!
 //! The pass calls the `add_` methods and [`Checklist::finish`] to record events. The other methods
 //! say what to do next.
@@ -22,29 +27,32 @@ use super::coverage::Coverage;
 use super::gap::{Gap, InitialDepth};
 use crate::selection::Selection;
 
-/// The maximum number of dead letters that run concurrently, and that a crash can thus repeat.
+/// The maximum number of dead letters in a *round*, whose members are processed concurrently. It
+/// also limits how many are redriven twice after a crash.
 const MAX_ROUND_SIZE: usize = 32;
 
 /// Roughly the bytes that a pass keeps for each entry of the index, in addition to its ordering key.
 const INDEXED_BYTES: usize = 256;
-/// The same for each dead letter that has arrived. That includes its lease.
+/// Roughly the bytes that a pass keeps for each dead letter that it has received, including its
+/// lease.
 const RECEIVED_BYTES: usize = 1024;
 
 pub(super) struct Checklist<'a> {
     selection: &'a Selection<'a>,
     /// The subscriptions that must get dead letters with the same key in order.
     ordered_subscriptions: HashSet<String>,
+    /// Which dead letters the index lists, and which the broker has delivered.
     coverage: Coverage,
     /// The dead letters that the pass isn't done with, by id.
     pending: HashMap<String, Pending>,
     next_sequence: usize,
-    /// Roughly the memory that all of this takes.
+    /// Roughly the memory that this checklist uses.
     bytes: usize,
     failures: Failures,
     /// Whether the broker can count the destination's messages.
     reports_depth: bool,
 
-    // The other fields are the evidence for `gap`.
+    // `gap` uses the remaining fields to decide whether the pass may have overlooked dead letters.
     /// Whether a discard has kept dead letters, because they appeared only after others were
     /// removed.
     has_kept_newly_visible: bool,
@@ -63,7 +71,7 @@ pub(super) struct Checklist<'a> {
 pub(super) struct Failures {
     /// The ids of the selected dead letters whose result isn't a success.
     ids: HashSet<String>,
-    /// The first dead letter of each ordering group that failed or is missing.
+    /// For each ordering group, its earliest dead letter that failed or wasn't found.
     first_of_group: HashMap<OrderingGroup, Entry>,
 }
 
@@ -73,7 +81,8 @@ struct Pending {
     entry: Entry,
 }
 
-/// Dead letters that must be redriven one after another.
+/// Identifies dead letters that must be redriven one after another: those with the same
+/// subscription and ordering key.
 #[derive(PartialEq, Eq, Hash)]
 struct OrderingGroup {
     subscription: Option<String>,
@@ -82,10 +91,10 @@ struct OrderingGroup {
 
 /// A dead letter that the broker has delivered.
 pub(super) struct Received {
-    /// With the state that the index has for it.
+    /// Its entry, with the state that the index has for it.
     pub(super) entry: Entry,
-    /// Whether the message has an ordering key in the destination. The entry can't say, because it
-    /// may have the key that the message had in its source.
+    /// Whether the message has an ordering key in the destination. `entry.ordering_key` doesn't
+    /// answer that, because it may be the key that the message had in its original source.
     pub(super) has_ordering_key: bool,
 }
 
@@ -137,7 +146,8 @@ impl<'a> Checklist<'a> {
         self.failures
     }
 
-    /// Whether the pass works on the index alone, because it selects missing dead letters.
+    /// Whether the job has `--missing`, and so selects dead letters that an earlier pass didn't
+    /// find. The pass then works on the index alone, and receives nothing.
     pub(super) fn is_index_only(&self) -> bool {
         self.selection.request.filter.missing && !self.selection.request.is_scan()
     }
@@ -146,8 +156,9 @@ impl<'a> Checklist<'a> {
     pub(super) fn add_indexed(&mut self, entry: Entry) -> bool {
         let is_missing = entry.state == EntryState::Missing;
         if is_missing && !self.is_index_only() {
-            // Don't wait for it again. But it may still be at the broker, so remember it as a
-            // possible gap if it matches the filter, ignoring its state.
+            // An earlier pass didn't find this dead letter, so this pass doesn't wait for it. But
+            // it may still be at the broker. If the filter would select it as a waiting dead
+            // letter, remember it, so that `gap` can warn if it doesn't arrive.
             let waiting = Entry { state: EntryState::Waiting, ..entry };
             if self.selection.request.filter.matches(&waiting) {
                 self.bytes += INDEXED_BYTES;
@@ -187,12 +198,13 @@ impl<'a> Checklist<'a> {
             batch.read += 1;
             batch.is_progress |= !self.selection.is_after_start(&entry);
 
-            // Before this call, the pass has added the message to the index, which resets `Missing`
-            // to `Waiting`. So any other state means that only the removal is left.
+            // The pass has already added the message to the index, which turns `Missing` back into
+            // `Waiting`. So any state other than `Waiting` means that only the removal is left.
             if entry.state != EntryState::Waiting && !self.selection.request.dry_run {
                 batch.leftovers.push(entry);
             } else if !self.selects(&entry) {
-                // If the pass was looking for it, finding it was all there was to do.
+                // A scan may have been looking for this dead letter, and has nothing more to do
+                // with it.
                 self.remove_pending(&entry);
             } else if self.must_keep_newly_visible(&entry) {
                 self.has_kept_newly_visible = true;
@@ -201,8 +213,9 @@ impl<'a> Checklist<'a> {
             } else {
                 let is_new = self.add_pending(entry.clone());
                 batch.selected += usize::from(is_new);
-                // An unordered destination may deliver a later dead letter of a group first. So
-                // groups wait until all have arrived, and `remaining` sorts them.
+                // An unordered destination may deliver the dead letters of an ordering group in the
+                // wrong order. So those stay pending until all have arrived, and `remaining` then
+                // sorts them.
                 if self.coverage.is_ordered || self.ordering_group(&entry).is_none() {
                     batch.ready.push(entry);
                 }
@@ -232,8 +245,8 @@ impl<'a> Checklist<'a> {
         if !result.is_success() {
             self.failures.ids.insert(entry.id.clone());
         }
-        // An unhandled dead letter stops the later ones of its group. Duplicates and failed
-        // removals are already handled, so they stop nothing.
+        // A dead letter that may not have been handled stops the later ones of its ordering group.
+        // After a duplicate or a failed removal, the message was handled, so the group continues.
         let may_be_unhandled = matches!(
             result,
             DeadLetterResult::Failed | DeadLetterResult::Unknown | DeadLetterResult::NotFound
@@ -271,8 +284,9 @@ impl<'a> Checklist<'a> {
         sorted(self.pending.values().filter(|pending| self.selects(&pending.entry)))
     }
 
-    /// How many of the first dead letters in `queue` may run concurrently: one of each group, and
-    /// no more than `max_calls` allows for each one's subscription. At least 1.
+    /// How many dead letters from the front of `queue` may be processed concurrently. It is at
+    /// least 1. The round ends before a second dead letter of the same ordering group, and before
+    /// one whose subscription allows no further concurrent call (`max_calls`).
     pub(super) fn round_size(
         &self,
         queue: &[Entry],
@@ -290,19 +304,22 @@ impl<'a> Checklist<'a> {
         count.max(1)
     }
 
-    /// The id of an unsuccessful dead letter that this one must not overtake.
+    /// The id of an earlier dead letter with the same ordering key that has failed or wasn't found.
+    /// If there is one, `entry` must not be redriven, because it would overtake that dead letter.
     pub(super) fn failed_predecessor(&self, entry: &Entry) -> Option<&str> {
         let failed = self.failures.first_of_group.get(&self.ordering_group(entry)?)?;
 
-        // If we still hold `failed`, we have received and tried it first, so it is the earlier one.
-        // Otherwise, compare the times of their rejections, which may come from different clocks.
+        // If this pass holds a lease on `failed`, it has received and tried `failed` first, which
+        // proves the order. Otherwise, compare the times of their rejections. Those are less
+        // reliable, because they may come from the clocks of different hosts.
         let is_earlier =
             self.coverage.has_leased(&failed.id) || failed.rejected_at <= entry.rejected_at;
         is_earlier.then_some(&failed.id)
     }
 
-    /// Whether the broker has counted more messages than the pass has found. If so, count again
-    /// for [`gap`](Self::gap): the others may have been removed, or the count may have lagged.
+    /// Whether the broker counted more messages at the start than the pass has found. If so, the
+    /// caller must ask for a second count, and give it to [`gap`](Self::gap). The extra messages
+    /// may have been removed since, or the first count may have been out of date.
     pub(super) fn needs_recount(&self, depth: InitialDepth) -> bool {
         match depth {
             InitialDepth::Counted { messages, at } => {
@@ -312,8 +329,8 @@ impl<'a> Checklist<'a> {
         }
     }
 
-    /// Why the pass may not have seen every selected dead letter. Call it after the last receive,
-    /// when the overdue ones are finished.
+    /// Why the pass may not have seen every selected dead letter, or `None` if there is no such
+    /// doubt. Call it after the last receive, once the `overdue` dead letters have their results.
     pub(super) fn gap(&self, depth: InitialDepth, recount: Option<u64>) -> Option<Gap> {
         let request = self.selection.request;
         if self.is_index_full && request.is_scan() {
@@ -339,19 +356,22 @@ impl<'a> Checklist<'a> {
         }
     }
 
-    /// If the broker can't count, the leased messages and the index are the only evidence.
+    /// The gap if the broker can't count messages. The leased messages and the index are then the
+    /// only evidence.
     fn gap_without_count(&self) -> Option<Gap> {
         if self.may_block_selected() {
             return Some(Gap::Blocked);
         }
 
-        // Report a gap where no `NotFound` result shows it: in a scan, which has no results, and
-        // for entries that were already missing.
+        // A dead letter that wasn't found normally gets the result `NotFound`, which fails the job.
+        // Two cases have no such result, and need a gap instead: a scan, which reports no results,
+        // and entries that were already missing before this pass.
         let has_scan_missed = self.has_missing && self.selection.request.is_scan();
         (has_scan_missed || !self.missing_earlier.is_empty()).then_some(Gap::Missing)
     }
 
-    /// The first count was higher than what the pass has found. `recount` is the second one.
+    /// The gap if the broker's first count was higher than the number of messages that the pass has
+    /// found. `recount` is the broker's second count.
     fn gap_after_recount(&self, recount: Option<u64>) -> Option<Gap> {
         if recount.is_some_and(|messages| messages <= self.coverage.count_now()) {
             None
@@ -362,8 +382,8 @@ impl<'a> Checklist<'a> {
         }
     }
 
-    /// Whether selected dead letters may wait behind a leased one. Ignores the unsuccessful ones,
-    /// whose results already fail the job.
+    /// Whether selected dead letters may be hidden behind a leased one with the same ordering key.
+    /// Ignores leased dead letters that have failed, because their results already fail the job.
     fn may_block_selected(&self) -> bool {
         let until = self.selection.request.filter.until.unwrap_or(self.selection.started_at);
         let mut blocking = self.coverage.blocking();
@@ -371,8 +391,8 @@ impl<'a> Checklist<'a> {
             .any(|(id, position)| position.rejected_at <= until && !self.failures.ids.contains(id))
     }
 
-    /// Whether the job must process this dead letter. One that has failed gets no second attempt,
-    /// although the job's next pass receives it again.
+    /// Whether the job must process this dead letter. False if it has already failed in this job:
+    /// the job's next pass receives it again, but must not make a second attempt.
     fn selects(&self, entry: &Entry) -> bool {
         self.selection.includes(entry) && !self.failures.ids.contains(&entry.id)
     }
@@ -383,15 +403,15 @@ impl<'a> Checklist<'a> {
         matches!(request.operation, Operation::Discard) && request.filter.ids.is_none()
     }
 
-    /// A discard by filter keeps a dead letter that appeared only after an earlier one with its key
-    /// was removed. The operator can't have previewed or exported it.
+    /// Whether a discard by filter must keep this dead letter, because it appeared only after an
+    /// earlier one with its key was removed. The operator can't have previewed or exported it.
     fn must_keep_newly_visible(&self, entry: &Entry) -> bool {
         self.discards_by_filter() && self.coverage.appeared_after_unblocking(entry)
     }
 
-    /// If the broker can't count its messages, an export can miss some without failing. A dead
-    /// letter that wasn't in the index at the start can't have been exported, so a discard keeps
-    /// it.
+    /// Whether a discard by filter must keep this dead letter, because the index didn't list it at
+    /// the start, so no export has saved it. This applies only if the broker can't count its
+    /// messages, because an export can then miss dead letters without reporting an error.
     fn must_keep_unindexed(&self, entry: &Entry) -> bool {
         !self.reports_depth
             && self.discards_by_filter()
@@ -399,7 +419,8 @@ impl<'a> Checklist<'a> {
             && !self.coverage.was_indexed(&entry.id)
     }
 
-    /// `None` if the dead letter needs no order.
+    /// The dead letter's ordering group. `None` if it needs no order: it has no key, the job isn't
+    /// a redrive, or the subscription isn't ordered.
     fn ordering_group(&self, entry: &Entry) -> Option<OrderingGroup> {
         let key = entry.ordering_key.as_ref()?;
         // A redrive gives it to its own subscription, or to the one that `--to` names.
@@ -411,7 +432,7 @@ impl<'a> Checklist<'a> {
             .then(|| OrderingGroup { subscription: entry.subscription.clone(), key: key.clone() })
     }
 
-    /// Returns false if the dead letter is pending already.
+    /// Makes the dead letter pending. Returns false if it already was.
     fn add_pending(&mut self, entry: Entry) -> bool {
         if self.pending.contains_key(&entry.id) {
             return false;
@@ -432,7 +453,7 @@ fn key_bytes(entry: &Entry) -> usize {
     entry.ordering_key.as_ref().map_or(0, String::len)
 }
 
-/// A pending entry counts twice, because [`sorted`] copies it.
+/// Roughly the memory of a pending entry. It counts twice, because [`sorted`] copies it.
 fn pending_bytes(entry: &Entry) -> usize {
     let texts = [&entry.id, &entry.destination, &entry.message_id, &entry.error].into_iter();
     let optional = [&entry.version, &entry.first_error, &entry.redrive_error, &entry.ordering_key];
@@ -440,7 +461,7 @@ fn pending_bytes(entry: &Entry) -> usize {
     2 * (size_of::<Pending>() + text_bytes)
 }
 
-/// In the order of their rejection.
+/// Copies the entries, and sorts them in the order of their rejection.
 fn sorted<'a>(pending: impl Iterator<Item = &'a Pending>) -> Vec<Entry> {
     let mut pending: Vec<_> = pending.collect();
     pending.sort_by_key(|pending| (pending.entry.rejected_at, pending.sequence));

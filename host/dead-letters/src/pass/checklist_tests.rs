@@ -1,8 +1,14 @@
-//! Each case is one line: a job, what the index knows, what the broker delivers, and the outcome.
+//! Tests the decisions of a pass, which is one job's read through a dead-letter queue. Each case is
+//! one line: a job, the entries of the store's index, what the broker delivers, and the outcome.
 //!
-//! A dead letter is written as its id. The digit is the time of its rejection, and a letter before
-//! it is its ordering key: `k1`, `k2`, `3`. Jobs start at 5. A suffix gives the state in the index:
-//! `!` for resolved and `?` for missing.
+//! A dead letter is written as its id, such as `k1`, `k2` or `3`. The digit is the time of its
+//! rejection, and a letter before the digit is its ordering key. Jobs start at time 5. A suffix
+//! gives the state in the index:
+//! - `!` is resolved: an earlier job has redriven or discarded it, but not removed it (a
+//!   *leftover*).
+//! - `?` is missing: an earlier job didn't find it in the queue.
+//!
+//! A prefix such as `d_1` in a test's name is a rule in `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::DeadLetterResult::{
     Duplicate, Failed, Handled, NotFound, NotRemoved, Planned, Unknown,
@@ -87,7 +93,7 @@ fn receive(pass: &mut Checklist<'_>, text: &str) -> Batch {
 }
 
 /// Receives dead letters one by one, and finishes those that are ready, as a pass does if nothing
-/// fails. Then finishes the missing ones.
+/// fails. Then reports those that should have arrived as not found.
 fn read_all(pass: &mut Checklist<'_>, text: &str) {
     for text in text.split_whitespace() {
         for entry in receive(pass, text).ready {
@@ -111,12 +117,12 @@ fn a_received_dead_letter_is_processed_removed_or_leased() {
         ("redrive", "1 k2", "1 k2", ""),
         ("redrive 2", "1 2", "2", ""),
         ("scan", "1 2", "", ""),
-        // Only its id selects a rejection after the job's start.
+        // A dead letter that was rejected after the job's start is selected only by its id.
         ("redrive", "5 6", "5", ""),
         ("redrive 6", "5 6", "6", ""),
         // The broker delivers a message twice.
         ("redrive", "1 1", "1", ""),
-        // D-7: every job removes what was redriven earlier, except a dry run.
+        // Every job except a dry run removes the leftovers that it receives (D-7).
         ("redrive", "1! 2", "2", "1"),
         ("discard 2", "1! 2", "2", "1"),
         ("scan", "1!", "", "1"),
@@ -182,7 +188,7 @@ fn a_dead_letter_that_is_not_delivered_is_missing_unless_a_leased_one_blocks_it(
         ("redrive", "k1 j2", "k1", "j2"),
         // A later message can't block an earlier one.
         ("redrive", "k1 k2", "k2", "k1"),
-        // Every job looks for leftovers, and none for what an earlier job didn't find.
+        // Every job looks for leftovers. No job looks for what an earlier job didn't find.
         ("redrive 3", "1! 2? 3", "3", "1"),
     ] {
         let actual = with_pass(command, indexed, |pass| {
@@ -297,14 +303,15 @@ fn d_1_no_dead_letter_overtakes_a_failed_one_with_its_key() {
         ("redrive", "k1", "k1", Failed, "j2", None),
         ("redrive", "1", "1", Failed, "2", None),
         ("discard", "k1", "k1", Failed, "k2", None),
-        // The handler has got it.
+        // With the next two results, the message was handled, so it holds nothing back.
         ("redrive", "k1", "k1", NotRemoved, "k2", None),
         ("redrive", "k1", "k1", Duplicate, "k2", None),
         ("redrive", "k1", "k1", Unknown, "k2", Some("k1")),
-        // A missing one holds back only later ones, and the earliest one counts.
+        // A dead letter that wasn't found holds back only later ones. If there are several, the
+        // earliest decides.
         ("redrive", "", "k3", NotFound, "k2", None),
         ("redrive", "", "k3 k1 k4", NotFound, "k2", Some("k1")),
-        // The broker's order counts more than the clocks of the hosts.
+        // The broker delivered `k3` first. That outweighs the times, which come from hosts' clocks.
         ("redrive", "k3", "k3", Failed, "k2", Some("k3")),
     ] {
         with_pass(command, "", |pass| {
@@ -329,11 +336,13 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("scan", "", "1", counted(2), Some(2), Some(Gap::Leased)),
         ("scan", "", "1", counted(2), None, Some(Gap::Leased)),
         ("scan", "", "k1", counted(2), Some(2), Some(Gap::Blocked)),
-        // The index knows the blocked one.
+        // The second message is `k2`. The index lists it, and it is known to wait behind `k1`.
         ("scan", "k2", "k1", counted(2), None, None),
         // The first count was out of date.
         ("scan", "", "1", counted(2), Some(1), None),
-        // Neither a later rejection nor a removed message explains a count.
+        // Message 6 was rejected after the first count, so it can't be the second message that was
+        // counted. In the next case, the redrive has removed message 1, so the recount found
+        // another.
         ("scan", "", "1 6", counted(2), Some(3), Some(Gap::Leased)),
         ("redrive", "", "1", counted(2), Some(1), Some(Gap::Leased)),
         ("redrive 1", "", "1", counted(2), None, None),
@@ -345,7 +354,8 @@ fn a_pass_says_why_it_may_not_have_seen_everything() {
         ("redrive", "", "k1", Unsupported, None, None),
         ("redrive", "", "k6", Unsupported, None, None),
         ("scan", "1", "", Unsupported, None, Some(Gap::Missing)),
-        // What an earlier job didn't find counts until it returns, unless a count settles it.
+        // A dead letter that an earlier job didn't find is a gap until it arrives, or until the
+        // broker's count shows that it is gone.
         ("scan", "1?", "", Unsupported, None, Some(Gap::Missing)),
         ("redrive", "1?", "", Unsupported, None, Some(Gap::Missing)),
         ("scan", "1?", "1", Unsupported, None, None),

@@ -1,4 +1,6 @@
-//! Tracks which messages of a destination a pass has seen, and which it can't have seen.
+//! Tracks which messages a pass has seen, and which it can't have seen. A *pass* is one job's read
+//! through a *destination* (a dead-letter queue). The store's *index* lists the dead letters that
+//! the pass expects to find there.
 //!
 //! An ordered destination delivers a message only after the earlier ones with its key are removed.
 //! So a dead letter that the index knows and the broker doesn't deliver is either *blocked* by a
@@ -26,11 +28,11 @@ impl From<&Entry> for Position {
 pub(super) struct Coverage {
     /// Whether the destination delivers messages with the same key in order.
     pub(super) is_ordered: bool,
-    /// What the index had at the start.
+    /// The dead letters that the index had at the start of the pass.
     indexed: HashMap<String, Position>,
-    /// What the broker has delivered.
+    /// The dead letters that the broker has delivered.
     received: HashMap<String, Position>,
-    /// What was delivered and not removed.
+    /// The dead letters that were delivered and not removed.
     leased: HashSet<String>,
     /// The leased messages that keep back later ones with their key.
     blocking: HashSet<String>,
@@ -43,7 +45,7 @@ impl Coverage {
         self.indexed.insert(entry.id.clone(), entry.into());
     }
 
-    /// Returns whether this is the dead letter's first delivery in this pass.
+    /// Records a delivery. Returns whether it is the dead letter's first in this pass.
     pub(super) fn add_received(&mut self, entry: &Entry, has_ordering_key: bool) -> bool {
         self.leased.insert(entry.id.clone());
         if self.is_ordered && has_ordering_key {
@@ -84,7 +86,8 @@ impl Coverage {
     /// The ids of the indexed dead letters that the broker hasn't delivered, although nothing keeps
     /// them back.
     pub(super) fn overdue(&self) -> Vec<&String> {
-        // For each key, the time of the first leased message. It blocks only the later ones.
+        // For each key, the time at which its earliest leased message was rejected. That message
+        // blocks only those that were rejected at the same time or later.
         let mut blocked_since = HashMap::new();
         for (_, Position { ordering_key, rejected_at }) in self.blocking() {
             let since = blocked_since.entry(ordering_key).or_insert(*rejected_at);

@@ -1,5 +1,6 @@
-//! A *gap* is a reason to doubt that a pass has seen every selected dead letter. It fails the job,
-//! so that an incomplete export doesn't look complete.
+//! A *gap* is a reason to doubt that a pass (one job's read through a dead-letter queue, the
+//! *destination*) has seen every dead letter that the job selects. A gap fails the job, so that an
+//! incomplete export doesn't look complete.
 //!
 //! The best evidence is the destination's *depth*: the number of messages that its broker counts.
 
@@ -23,10 +24,10 @@ pub(super) enum InitialDepth {
 /// Why a destination may have selected dead letters that the pass hasn't processed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Gap {
-    /// The index had no room for some entries.
+    /// The store's index of dead letters had no room for some entries.
     DiskFull,
-    /// The pass had no memory to keep track of them all. If it has removed some, the next pass gets
-    /// further.
+    /// The pass ran out of memory to keep track of the dead letters. If it has removed some,
+    /// repeating the job gets further.
     TooMany { has_removed_some: bool },
     /// A discard has kept dead letters that appeared only after it had removed others.
     KeptNewlyVisible,
@@ -38,7 +39,8 @@ pub(super) enum Gap {
     NotCounted,
     /// Dead letters may wait behind a leased message with the same ordering key.
     Blocked,
-    /// The broker counts more than it has delivered, although nothing blocks them.
+    /// The broker counts more messages than it has delivered, and no ordering key explains that.
+    /// Another reader has probably leased them.
     Leased,
 }
 

@@ -1,17 +1,19 @@
-//! Decides when a pass stops receiving. Most brokers never say that a queue is empty.
+//! Decides when a pass (one job's read through a dead-letter queue) stops receiving. That takes a
+//! timer, because most brokers never say that a queue is empty.
 //!
-//! A pass is *idle* if no receive has made progress for a while. It then stops, unless the index
-//! lists dead letters that should have arrived. For those, it waits longer.
+//! A pass is *idle* if no receive has made progress for a while. It then stops, unless dead letters
+//! are *overdue*: the store's index lists them, but they haven't arrived. For those, it waits
+//! longer.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// A pass becomes idle after at least this long without progress. New rejections don't count as
-/// progress, so that happens even if no receive is ever empty.
+/// A pass becomes idle after at least this long without progress. Messages that were rejected after
+/// the job's start don't count as progress, so a steady stream of them can't keep the pass going.
 const MIN_IDLE_TIME: Duration = Duration::from_secs(2);
-/// How long a pass waits for dead letters that the index knows. Some brokers need several seconds
-/// to deliver a released message again.
+/// How long a pass waits for overdue dead letters. Some brokers need several seconds to deliver a
+/// released message again.
 const OVERDUE_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct IdleTimer {
@@ -21,8 +23,9 @@ pub(super) struct IdleTimer {
 }
 
 impl IdleTimer {
-    /// `max_silence` is how long the broker may deliver nothing although it has messages.
-    /// `old_lease` is how long an earlier pass may still hide messages, if it didn't release them.
+    /// Starts the timer. `max_silence` is how long the broker may deliver nothing although it has
+    /// messages. `old_lease` is how long messages may stay hidden because an earlier pass leased
+    /// them and didn't release them.
     pub(super) fn new(now: Instant, max_silence: Duration, old_lease: Duration) -> Self {
         Self {
             idle_time: max_silence.max(MIN_IDLE_TIME),
@@ -61,7 +64,7 @@ mod tests {
         let start = Instant::now();
         let seconds = Duration::from_secs;
 
-        // In seconds: max_silence, the old lease, the last progress, now.
+        // The numbers are seconds. `progress` and `now` count from the start of the pass.
         for (max_silence, old_lease, progress, now, is_idle, wait) in [
             (0, 0, 0, 1, false, 14),
             (0, 0, 0, 2, true, 13),

@@ -1,15 +1,19 @@
-//! Keeps a pass within its part of the host's memory. It has a few bodies at a time, but it must
-//! remember something about every dead letter that it has seen. All sizes are bytes.
+//! Keeps a pass (one job's read through a dead-letter queue) within its part of the host's memory.
+//!
+//! A pass has two budgets, both in bytes. `bodies` is for the few messages that it holds at a time.
+//! `bookkeeping` is for the notes that it keeps about every dead letter that it has seen.
 
 use pumphouse_contract::message_memory::MessageHolder;
 
 use crate::catalog::DestinationInfo;
 use crate::context::Context;
 
-/// The limit for one receive or one round, even on a large host.
+/// The most bytes of messages in one receive, or in one group of concurrent redrives, even on a
+/// large host.
 pub(super) const MAX_BYTES: usize = 16 << 20;
 
-/// The index may take three quarters of a pass's bookkeeping, so that it can still receive.
+/// Entries that are loaded from the store's index may fill this much of `bookkeeping`. The rest is
+/// kept for the dead letters that the pass then receives.
 const INDEX_PERCENT: usize = 75;
 
 pub(super) struct PassMemory {
@@ -18,14 +22,16 @@ pub(super) struct PassMemory {
 }
 
 impl PassMemory {
-    /// All pumps share the host's memory for messages. Without a pump, only [`MAX_BYTES`] applies.
+    /// Registers the pass with both budgets. Bodies count against the host's memory for messages,
+    /// which is reached through the pump of any subscription that uses the destination. If no such
+    /// pump runs, only [`MAX_BYTES`] limits them.
     pub(super) fn new(context: &Context, destination: &DestinationInfo) -> Self {
         let pump = destination.subscriptions.iter().find_map(|it| context.catalog.target(it)?.pump);
         let bodies = pump.map(|it| it.subscription().message_memory.add_holder());
         Self { bodies: bodies.unwrap_or_default(), bookkeeping: context.bookkeeping.add_holder() }
     }
 
-    /// Replaces the count of what the pass remembers.
+    /// Sets how many bytes of `bookkeeping` the pass uses now.
     pub(super) fn set_bookkeeping(&self, bytes: usize) {
         self.bookkeeping.set(bytes);
     }
@@ -38,8 +44,9 @@ impl PassMemory {
         self.bookkeeping.held() < self.bookkeeping.limit() / 100 * INDEX_PERCENT
     }
 
-    /// Reserves memory for the first messages of these sizes, and returns how many fit. The first
-    /// one always does, so that every pass can go on. Replaces the earlier reservation.
+    /// Reserves memory for as many messages as fit, in the order of `sizes`, and returns their
+    /// number. The first message is always accepted, so that every pass can go on. Replaces the
+    /// earlier reservation.
     pub(super) fn reserve(&self, sizes: impl IntoIterator<Item = usize>) -> usize {
         let limit = self.bodies.limit().min(MAX_BYTES);
         let (mut count, mut bytes) = (0, 0_usize);

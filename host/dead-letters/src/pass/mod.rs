@@ -2,7 +2,8 @@
 //!
 //! A job *selects* the dead letters that it must redrive or discard. Brokers can't look up a
 //! message, so a pass receives until it has them all. It keeps each message leased, so that the
-//! next receive returns others.
+//! next receive returns others. The store's *index* has an *entry* for each dead letter that a host
+//! has seen, which tells the pass what to expect.
 //!
 //! ```text
 //! lock the destination, and load its entries from the index
@@ -33,9 +34,10 @@
 //! A dead letter is *overdue* if the index has it and nothing blocks it, but it doesn't arrive.
 //!
 //! A frozen host can lose its lock to another job. The index then refuses the pass's writes.
-//! Brokers and handlers don't know the lock, so the pass confirms it before each call, publish and
-//! removal. A freeze just after that does no harm: a late call or publish is only a duplicate, and
-//! a late removal removes what is already resolved.
+//! Brokers and handlers can't check the lock, so the pass confirms it before it calls a handler,
+//! publishes or removes. If the host freezes just after the confirmation, no message is lost: a
+//! late call or publish only causes a duplicate, and a late removal removes what is already
+//! resolved.
 //!
 //! This file and `process` do the I/O. [`Checklist`] decides, and [`Reader`] has the leases.
 
@@ -67,7 +69,7 @@ use crate::owner::OwnerCheck;
 use crate::redrive::Redriver;
 use crate::selection::Selection;
 
-/// For opening a destination, and for counting its messages.
+/// The time limit for opening a destination, and for counting its messages.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 const RECEIVE_WAIT: Duration = Duration::from_secs(1);
 
@@ -113,7 +115,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Returns `None` if the job stops first, or if the store fails.
+/// Waits for the destination's lock. Returns `None` if the job stops first, or if the store fails.
 async fn lock_destination<'a>(
     context: &'a Context,
     job: &Job,
@@ -141,8 +143,9 @@ struct Pass<'a> {
     memory: PassMemory,
     /// Whether the pass ends early, because another job waits for the destination.
     is_turn_over: bool,
-    /// Whether the pass has left out entries or dead letters, because they don't fit into memory. It
-    /// then can't tell which are missing, nor which comes first in its group.
+    /// Whether the pass has left out entries or dead letters, because they don't fit into memory. A
+    /// partial pass can't tell which dead letters are missing, nor which is the first of its
+    /// ordering key.
     is_partial: bool,
     has_removed_some: bool,
 }
@@ -183,6 +186,7 @@ impl<'a> Pass<'a> {
         if self.checklist.is_index_only() {
             let mut entries = self.checklist.remaining();
             if self.is_partial {
+                // An earlier dead letter with the same ordering key may be among those left out.
                 entries.retain(|entry| !self.checklist.needs_order(entry));
             }
             self.process(None, &entries).await?;
@@ -196,8 +200,9 @@ impl<'a> Pass<'a> {
         let mut reader = self.open_reader().await?;
         self.checklist.set_ordered(reader.is_ordered());
 
-        // A pass that crashes leaves *old leases*, which hide messages until they end. So each pass
-        // sets a flag in the index, and clears it only if it leaves no message hidden.
+        // A pass that crashes leaves *old leases*, which hide messages until they end. To warn the
+        // next pass, each pass sets a flag in the index, and clears it only if it leaves no message
+        // hidden.
         let has_old_leases = self.swap_leased_flag(true).await?;
         let old_lease = if has_old_leases { reader.lease_length() } else { Duration::ZERO };
         let mut timer = IdleTimer::new(Instant::now(), self.destination.max_silence, old_lease);
@@ -205,8 +210,8 @@ impl<'a> Pass<'a> {
         let result = self.read_all(&mut reader, &mut timer, depth).await;
 
         // Clear the flag if this pass has succeeded and released its messages, and no old lease can
-        // be left. A pass without a filter looks for every dead letter of the index, so it has
-        // already waited for the hidden ones.
+        // be left. A complete pass without a filter has waited for every dead letter in the index,
+        // including those that old leases hid.
         let has_waited_for_all =
             self.job.request.filter.selects_all() && !self.must_stop() && !self.is_partial;
         let are_old_leases_over = has_waited_for_all || timer.are_old_leases_over(Instant::now());
@@ -239,7 +244,8 @@ impl<'a> Pass<'a> {
 
             let letters = reader.receive(RECEIVE_WAIT.min(max_silence), &self.memory).await?;
             if letters.is_empty() && max_silence.is_zero() {
-                // This broker is never silent while it has messages, but old leases can hide some.
+                // On this broker, an empty receive proves that no message is available. Keep trying
+                // only if expected dead letters may still be hidden by old leases.
                 if self.checklist.overdue().is_empty() || timer.are_old_leases_over(Instant::now())
                 {
                     break;
@@ -368,8 +374,9 @@ impl<'a> Pass<'a> {
         overdue == 0 || wait.is_zero()
     }
 
-    /// Gives up on the overdue dead letters. If one is resolved, an earlier job must have removed
-    /// it without recording that.
+    /// Gives up on the overdue dead letters. A waiting one is recorded as `Missing`. A resolved one
+    /// is recorded as `Removed`, because an earlier job must have removed it without updating the
+    /// index.
     async fn finish_overdue(&mut self) -> JobResult {
         let (mut not_found, mut removed) = (Vec::new(), Vec::new());
         for entry in self.checklist.overdue() {

@@ -1,4 +1,8 @@
 //! Redrives or discards the dead letters that a pass has selected, and removes them.
+//!
+//! A *pass* is one job's read through a *destination* (a dead-letter queue). To *resolve* a dead
+//! letter is to redrive it or decide to discard it. The store's *index* records that before the
+//! removal. A *leftover* is a dead letter that an earlier job has resolved, but failed to remove.
 
 use std::collections::HashMap;
 
@@ -21,14 +25,16 @@ struct ReadyToRemove {
 
 impl Pass<'_> {
     /// Redrives or discards dead letters in *rounds*. Those of one round are resolved concurrently,
-    /// and then removed together. `reader` is `None` in an index-only pass.
+    /// and then removed together. `reader` is `None` for a job with `--missing`, which works on the
+    /// index's copies and receives nothing.
     pub(super) async fn process(
         &mut self,
         mut reader: Option<&mut Reader<'_>>,
         mut queue: &[Entry],
     ) -> JobResult {
         while !queue.is_empty() {
-            // Only a real redrive takes turns, because its rate or its handlers can make it slow.
+            // A redrive gives way if another job waits for the destination, because its rate limit
+            // or its handlers can make it slow. Discards and dry runs are quick, so they don't.
             let may_be_slow = self.redriver.is_some() && !self.job.request.dry_run;
             if may_be_slow && self.lock.is_turn_over().await? {
                 self.is_turn_over = true;
@@ -59,7 +65,7 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Returns how many of these dead letters fit in memory together.
+    /// Reserves memory for the messages of a round. Returns how many of `entries` fit together.
     async fn reserve_round(&self, entries: &[Entry]) -> JobResult<usize> {
         // Only a redrive reads the messages, and a single one always fits.
         if self.redriver.is_none() || entries.len() == 1 {
@@ -70,7 +76,7 @@ impl Pass<'_> {
         Ok(self.memory.reserve(self.context.index.message_sizes(ids).await?))
     }
 
-    /// Does everything that comes before a dead letter's removal. The error says why it must stay.
+    /// Resolves one dead letter, but doesn't remove it. The error says why it must stay.
     async fn resolve(
         &self,
         reader: Option<&Reader<'_>>,
@@ -82,13 +88,14 @@ impl Pass<'_> {
         }
 
         self.job.wait_for_rate().await;
-        // Another host may have received it meanwhile.
+        // If the dead letter's lease has ended, another host may have received it.
         if reader.is_some_and(|reader| reader.has_lost(&entry.id)) {
             return Err(Unresolved::failed(
                 "its lease ended before the job reached it; repeat the command",
             ));
         }
-        // A discard must not hit another tenant's dead letter. A redrive has its own check.
+        // In a shared destination, a discard must not remove another tenant's dead letter because
+        // of forged metadata. For a redrive, the `Redriver` checks that.
         if self.is_discard() && entry.state != EntryState::Resolved {
             let filter = &self.job.request.filter;
             self.owners.check_selection(filter, entry).await.map_err(Unresolved::failed)?;
@@ -107,16 +114,17 @@ impl Pass<'_> {
         };
 
         if !self.job.request.dry_run && !self.is_discard_of_missing() {
-            // The message is handled, so a failure here must not prevent its removal. `remove`
-            // writes the state again.
+            // Ignore an error: the message is already handled, so its removal must go ahead.
+            // `remove` writes the state again.
             let _ = self.set_state(vec![entry.id.clone()], EntryState::Resolved).await;
         }
         Ok(resolution)
     }
 
-    /// Whether the job is `discard --missing`, which only deletes entries of the index. It must not
-    /// mark them `Resolved`. If the broker delivered such a message after all, the next job would
-    /// remove it as a leftover, although the operator has only asked to delete its entry.
+    /// Whether the job is `discard --missing`, which only deletes entries of the index. Such a job
+    /// must not set them to `Resolved`. If the broker delivered one of the messages after all, the
+    /// next job would remove it as a leftover, although the operator has only asked to delete its
+    /// entry.
     fn is_discard_of_missing(&self) -> bool {
         self.checklist.is_index_only() && self.is_discard()
     }

@@ -1,6 +1,8 @@
-//! Receives the messages of a destination, and keeps them leased until they are removed or released.
+//! Receives the messages of a destination (a dead-letter queue) for one pass of a job, and keeps
+//! them leased until they are removed or released.
 //!
-//! A [`LeaseTable`] extends their leases and sends the settlements, as it does for a pump.
+//! A [`LeaseTable`] extends the leases, and sends the removals and releases to the broker. Ordinary
+//! subscriptions use the same type.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -23,10 +25,11 @@ use crate::context::Context;
 const LEASE: Duration = Duration::from_secs(60);
 /// The lease on brokers that can't extend it.
 const FIXED_LEASE: Duration = Duration::from_mins(5);
-/// A batch is in memory until the index has stored it.
+/// The most messages in one receive. They stay in memory until the store's index has copied them.
 const MAX_BATCH: usize = 32;
-/// The expected size of the first messages, if a batch may repeat a key. A small batch would hide
-/// the later messages of its keys there.
+/// The first guess at a message's size, on brokers where one receive can return several messages
+/// with the same ordering key. The usual guess is so large that the first receive asks for one
+/// message. On such a broker, that message's lease would hide all later messages with its key.
 const FIRST_SIZE_WITH_SHARED_KEYS: usize = 1 << 20;
 
 const LEASE_SETTINGS: LeaseSettings = LeaseSettings {
@@ -47,8 +50,8 @@ pub(super) struct Reader<'a> {
     /// The messages that were received and not removed, by the dead letter's id.
     leased: HashMap<String, LeasedMessage>,
     next_sequence: usize,
-    /// The size of the largest recent message, because a broker doesn't say beforehand how large the
-    /// next ones are. Each receive of smaller ones halves it.
+    /// A guess at the size of the next messages, which decides how many a receive asks for. It is
+    /// the size of the largest recent message. Each receive of smaller messages halves it at most.
     expected_size: usize,
 }
 
@@ -63,7 +66,7 @@ pub(super) enum RemovalError {
     /// The broker hasn't delivered the message, and only a delivered one can be removed.
     Blocked,
     LeaseEnded,
-    /// The pass has failed before it asked the broker.
+    /// The pass failed before it asked the broker.
     NotAttempted,
     Refused(String),
     /// The message may be gone, for example because only the broker's answer was lost.
@@ -126,7 +129,7 @@ impl<'a> Reader<'a> {
         self.source.capabilities().ordering == Ordering::Key
     }
 
-    /// How long messages stay invisible if the host is killed.
+    /// The length of each lease, and so how long messages stay invisible if the host is killed.
     pub(super) fn lease_length(&self) -> Duration {
         if self.source.capabilities().extends_lease { LEASE } else { FIXED_LEASE }
     }
@@ -152,7 +155,8 @@ impl<'a> Reader<'a> {
 
         let mut letters = Vec::new();
         for mut delivery in deliveries {
-            // A pass may have leased a whole queue, so the table must not keep the bodies.
+            // A pass may lease a whole queue. Take the message out of the delivery, so that the
+            // lease table doesn't keep all the bodies in memory.
             let message = Arc::unwrap_or_clone(std::mem::take(&mut delivery.message));
             let letter = self.identify(message, &delivery).await;
 
@@ -170,8 +174,9 @@ impl<'a> Reader<'a> {
 
     /// Reads a message's rejection metadata, and gives it the id that it has in the index.
     async fn identify(&self, message: Message, delivery: &Delivery) -> DeadLetter {
-        // A job skips what is newer than it is, so a message without a time can't get the current
-        // one. The exception is a redriven message, which may have come back from this job.
+        // A job skips dead letters that were rejected after its start. So a message without any
+        // time gets the job's start time: with the current time, every job would skip it. A message
+        // that was redriven does get the current time, because this job may have just sent it.
         let is_undated = message.published_at.is_none()
             && !is_dead_letter(&message.headers)
             && message.headers.text(names::REDRIVE_COUNT).is_none();
@@ -185,9 +190,10 @@ impl<'a> Reader<'a> {
             letter.entry.is_undecodable = true;
         }
 
-        // On a broker that sets `position`, two messages may share an id. So derive an id
-        // from all fields there. Pumphouse's own messages don't need that: they have rejection
-        // metadata, or are already in the index.
+        // A broker sets `position` if senders choose the message ids, so two messages may have the
+        // same id and body. Tell them apart by an id that is derived from all fields. Dead letters
+        // that Pumphouse wrote keep the usual id. They are recognized by their rejection metadata,
+        // or because the index already has them.
         let senders_choose_ids = delivery.position.is_some();
         let may_share_id = senders_choose_ids && !is_dead_letter(&letter.message.headers);
         if may_share_id && !self.is_indexed(&letter.entry.id).await {
@@ -196,7 +202,8 @@ impl<'a> Reader<'a> {
         letter
     }
 
-    /// Returns false if the index fails. The pass then ends at its next write to the index.
+    /// Whether the index has an entry with this id. Also false if the index fails; the pass then
+    /// ends at its next write to the index.
     async fn is_indexed(&self, id: &str) -> bool {
         let stored = self.context.index.stored(vec![id.to_owned()]).await;
         stored.is_ok_and(|stored| stored != [Stored::Nothing])

@@ -1,4 +1,5 @@
-//! The number and the age of dead letters, for the metrics.
+//! Tests the number and the age of dead letters that the metrics show. If the broker doesn't report
+//! them, they come from the store's index (rule S-7).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,10 +22,13 @@ async fn s_7_the_index_reports_what_the_broker_does_not() {
         let message = Message { id: hours.to_string(), ..Message::default() };
         DeadLetter::new("dead", message, Timestamp(clock.wall().0 - hours * 3_600_000))
     };
+    // Three dead letters, which are 9, 5 and 2 hours old. The oldest is missing, so it doesn't
+    // count.
     let entries = index.add(&any_lock(), None, [9, 5, 2].map(letter).to_vec()).await.unwrap();
     index.set_state(&any_lock(), vec![entries[0].id.clone()], EntryState::Missing).await.unwrap();
     let depths = IndexedDepths::new(index, Arc::new(clock));
 
+    // The queue, what its broker reports, and the expected count and age in hours.
     for (destination, (messages, oldest_age), expected) in [
         ("dead", (None, None), (Some(2), Some(5))),
         ("dead", (Some(7), None), (Some(7), Some(5))),

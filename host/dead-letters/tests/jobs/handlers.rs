@@ -1,4 +1,10 @@
-//! D-3 for a subscription with several handlers, or with conditions.
+//! Tests which handlers get a redriven dead letter, if the subscription has several handlers or
+//! `when` conditions. Only the handler that failed may get it. That is rule D-3 in
+//! `docs/how-it-works/rules.md`, hence the prefix of the tests' names.
+//!
+//! A dead letter's `rejectedBy` has the form `SUBSCRIPTION/TENANT/HANDLER@VERSION`, or
+//! `SUBSCRIPTION/TENANT/*` if the host rejected it for all handlers. A *moved* message has no such
+//! metadata, because the broker's own policy put it in the dead-letter queue.
 
 use std::sync::Arc;
 
@@ -13,7 +19,7 @@ use pumphouse_store::dead_letters::{Filter, JobRequest, Operation, Redrive, Via}
 use crate::host::{Host, TestHandler, job};
 use crate::redrive;
 
-/// Holds for the body `{"for": NAME}`, and for `{"for": "all"}`.
+/// A `when` condition that matches the bodies `{"for": NAME}` and `{"for": "all"}`.
 fn condition(name: &str) -> MessageCondition {
     let values = vec![name.to_owned(), "all".to_owned()];
     MessageCondition([(Field::Body(vec!["for".into()]), values)].into())
@@ -22,7 +28,7 @@ fn condition(name: &str) -> MessageCondition {
 const FOR_ALL: &str = r#"{"for": "all"}"#;
 const FOR_WORK: &str = r#"{"for": "work"}"#;
 
-/// The subscription has `acme/work`, followed by `acme/stock`.
+/// A host whose subscription `work` has the handlers `acme/work` and `acme/stock`, in that order.
 struct TwoHandlers {
     host: Host,
     stock: TestHandler,
@@ -48,12 +54,13 @@ impl TwoHandlers {
         Self { host: host.await, stock, stock_redrives }
     }
 
-    /// The number of calls of each handler.
+    /// The number of calls of `acme/work`, and of `acme/stock`.
     fn calls(&self) -> [usize; 2] {
         [self.host.handler.calls().len(), self.stock.calls().len()]
     }
 }
 
+/// Counts the redrive results in one handler's metrics.
 #[derive(Default)]
 struct Redrives(Mutex<usize>);
 
@@ -63,12 +70,12 @@ impl Observer for Redrives {
     }
 }
 
-/// The texts of a job's results.
+/// Runs a job, and returns the text of each result.
 async fn details(host: &Host, request: JobRequest) -> Vec<String> {
     host.run(request).await.results.into_iter().map(|report| report.detail).collect()
 }
 
-/// Redrives all with `--to work`, and with `--to-handler` for each name.
+/// A job that redrives all dead letters with `--to work`, and with `--to-handler` for each name.
 fn redrive_to(handlers: &[&str]) -> JobRequest {
     let to_handlers = handlers.iter().map(|name| (*name).to_owned()).collect();
     let options = Redrive { to: Some("work".into()), to_handlers, ..Redrive::default() };
@@ -92,7 +99,7 @@ async fn d_3_a_message_id_needs_a_handler_if_two_have_rejected_the_message() {
     assert!(status.errors[0].contains("add --handler"), "{status:?}");
     assert_eq!(two.calls(), [0, 0]);
 
-    // The message matches no condition.
+    // The handler that rejected the message gets it, although the body doesn't match its `when`.
     let filter = Filter { handler: Some("acme/stock".into()), ..by_id };
     assert_eq!(two.host.results(JobRequest { filter, ..job(redrive(), &[]) }).await, [Handled]);
     assert_eq!((two.calls(), *two.stock_redrives.0.lock()), ([0, 1], 1));
@@ -134,7 +141,9 @@ async fn d_3_a_second_redrive_skips_the_handlers_that_acknowledged_the_first() {
 async fn d_3_a_copy_without_room_for_its_handler_reaches_the_one_that_rejected_it() {
     let two = TwoHandlers::start().await;
     two.host.reject_with_less_metadata(FOR_ALL).await;
-    // The original still waits for the other handler.
+    // `acme/work` rejected the message, so the store lists it as done with the original. That
+    // record still exists, because the original waits for `acme/stock`. The redrive must not skip
+    // `acme/work` because of it.
     let original = Message { body: FOR_ALL.into(), ..Message::default() };
     let original = MessageKey::new("acme/work".into(), FOR_ALL, &original);
     two.host.binding_states.save(&original, "acme/work", BindingState::Done).await.unwrap();

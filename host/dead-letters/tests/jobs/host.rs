@@ -1,4 +1,6 @@
-//! A small host: the embedded broker, a real index, and the pump of the subscription `work`.
+//! A small host for the tests of dead-letter jobs. It has the embedded broker, a SQLite store with
+//! its index of dead letters, and the subscription `work`. Rejected messages go to the queue
+//! `dead`, which is called the *destination*.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -35,6 +37,7 @@ pub(crate) struct Host {
     pub(crate) handler: TestHandler,
     pub(crate) index: Arc<dyn Index>,
     pub(crate) binding_states: Arc<dyn BindingStates>,
+    /// The store's locks, which a test can make expire.
     pub(crate) state: Arc<ExpiringLocks>,
     /// Publishes to the destination, and records in the index.
     indexing_sink: Arc<IndexingSink>,
@@ -90,6 +93,7 @@ impl Host {
             settings: settings(),
         };
         change(&mut subscription);
+        // A real host gives an eighth of its memory to messages.
         let host_memory = (subscription.message_memory.capacity() as u64).saturating_mul(8);
         let pump = Pump::start_paused(subscription);
 
@@ -130,7 +134,8 @@ impl Host {
         self.indexing_sink.publish(letter).await.unwrap();
     }
 
-    /// Adds two copies of one dead letter, as a crash does if the destination doesn't deduplicate.
+    /// Adds the same dead letter twice. That happens if a host crashes during a rejection, and the
+    /// destination doesn't deduplicate.
     pub(crate) async fn reject_twice(&self, body: &str) {
         for _ in 0..2 {
             let letter = Outgoing { deduplication_id: None, ..self.dead_letter(None, body) };
@@ -138,13 +143,15 @@ impl Host {
         }
     }
 
-    /// Like [`reject`](Self::reject), with another `rejectedBy`.
+    /// Like [`reject`](Self::reject), with this value of the header `rejectedBy`, which names the
+    /// subscription and the handler.
     pub(crate) async fn reject_by(&self, rejected_by: &str, body: &str) -> Entry {
         self.indexing_sink.publish(self.dead_letter_of(rejected_by, None, body)).await.unwrap();
         self.entries().await.pop().unwrap()
     }
 
-    /// Adds a dead letter that the index doesn't know, and that has no room for `rejectedBy`.
+    /// Adds a dead letter that the index doesn't know. It lacks the header `rejectedBy`, as if the
+    /// broker had allowed too few headers.
     pub(crate) async fn reject_with_less_metadata(&self, body: &str) {
         let mut letter = self.dead_letter(None, body);
         letter.reduce_metadata();
@@ -213,7 +220,7 @@ impl Host {
         status
     }
 
-    /// Runs a job that must have no errors.
+    /// Runs a job, asserts that it has no errors, and returns the result of each dead letter.
     pub(crate) async fn results(&self, request: JobRequest) -> Vec<DeadLetterResult> {
         let status = self.run(request).await;
         assert!(status.errors.is_empty(), "{status:?}");
@@ -221,7 +228,7 @@ impl Host {
     }
 }
 
-/// A job for these dead letters, or for all if there are none.
+/// A job for these dead letters. If `entries` is empty, the job selects all.
 pub(crate) fn job(operation: Operation, entries: &[&Entry]) -> JobRequest {
     let ids = (!entries.is_empty()).then(|| entries.iter().map(|entry| entry.id.clone()).collect());
     let filter = Filter { ids, ..Filter::default() };
@@ -248,7 +255,8 @@ fn settings() -> Settings {
 pub(crate) struct TestCatalog {
     pub(crate) broker: EmbeddedQueues,
     pump: Arc<Pump>,
-    /// Whether the destination has several tenants, and the broker moves messages to it.
+    /// Whether the destination has several tenants, and the broker's own policy moves messages to
+    /// it. Senders can then forge the metadata.
     pub(crate) is_shared: AtomicBool,
     /// Whether the configuration no longer names the destination.
     pub(crate) is_removed: AtomicBool,
@@ -312,21 +320,23 @@ impl Catalog for TestCatalog {
     }
 }
 
-/// What jobs exchange with the destination's broker.
+/// Records the requests that jobs send to the destination's broker, and can make them fail.
 #[derive(Default)]
 pub(crate) struct Traffic {
     pub(crate) received: Vec<Receipt>,
     pub(crate) settled: Vec<Settlement>,
-    /// The most messages of one receive, and that one request has removed.
+    /// The most messages that one receive has returned.
     pub(crate) largest_receive: usize,
+    /// The most messages that one request has removed.
     pub(crate) largest_removal: usize,
-    /// How the next requests to settle fail.
+    /// Each of the next requests to remove or release messages fails with the next of these errors.
     pub(crate) failures: VecDeque<SettleFailure>,
 }
 
 struct TestSource {
     inner: Arc<dyn Source>,
-    /// Like a broker whose senders choose the ids, always choose the same, and set no time.
+    /// Whether to imitate a broker on which senders choose the ids. Every message then has the same
+    /// id, and no time.
     has_same_ids: bool,
     traffic: Arc<Mutex<Traffic>>,
 }

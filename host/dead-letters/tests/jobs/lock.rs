@@ -1,5 +1,6 @@
-//! A pass that loses its lock on the destination. `tests/store` has jobs on two hosts, and the
-//! index that refuses their writes.
+//! Tests a job that loses its lock on the dead-letter queue (the *destination*). `tests/store`
+//! covers jobs on two hosts, and that the store's index refuses the writes of a job without the
+//! lock.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -18,13 +19,14 @@ use pumphouse_store::dead_letters::{EntryState, Operation, Redrive, Via};
 use crate::host::{Host, job};
 use crate::redrive;
 
-/// SQLite's index accepts any lock.
+/// A made-up lock, for writing to the index directly. SQLite's index accepts any lock.
 pub(crate) fn any_lock() -> KeyLock {
     let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
     KeyLock::new(key, 0, || ())
 }
 
-/// The real store, whose locks are lost after a number of commits.
+/// Wraps the real store, and reports every lock as lost after `commits_left` commits. A job commits
+/// each time that it confirms its lock.
 pub(crate) struct ExpiringLocks {
     inner: Arc<dyn KeyStore>,
     commits_left: AtomicUsize,
@@ -73,8 +75,8 @@ impl KeyStore for ExpiringLocks {
 /// destination, and the job's result.
 type Effects = (Option<EntryState>, u64, u64, Option<DeadLetterResult>);
 
-/// Runs a job for one dead letter repeatedly, and takes its lock one step later each time.
-/// Returns the different effects.
+/// Runs a job for one dead letter repeatedly, and makes it lose its lock one step later each time,
+/// until the job succeeds. Returns the effects of the failed runs, without repeats.
 async fn effects_of_losing_the_lock(operation: Operation) -> Vec<Effects> {
     let mut effects = Vec::new();
     for commits in 0.. {
@@ -117,6 +119,8 @@ async fn a_pass_that_has_lost_its_lock_calls_publishes_and_removes_nothing() {
 async fn a_job_for_one_dead_letter_does_not_forget_the_leases_of_a_dead_host() {
     let host = Host::start().await;
     let entry = host.reject(None, "a").await;
+    // Sets the flag that a dead host leaves behind, and returns its previous value. Only a job for
+    // all dead letters may clear the flag early, because only it waits for all hidden messages.
     let mark_as_leased =
         async || host.index.set_leased(&any_lock(), "dead".into(), true).await.unwrap();
     mark_as_leased().await;

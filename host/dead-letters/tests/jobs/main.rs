@@ -1,4 +1,9 @@
-//! Whole jobs on the embedded broker. The conformance suite runs more on every broker.
+//! Tests whole dead-letter jobs on the embedded broker. The conformance suite runs more on every
+//! broker.
+//!
+//! The *destination* is the dead-letter queue, `dead`. The store's *index* lists the dead letters
+//! that the host knows, and a *scan* is a job that only refreshes it. A prefix such as `d_1` in a
+//! test's name is a rule in `docs/how-it-works/rules.md`.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod depth;
@@ -68,6 +73,8 @@ async fn d_1_a_redrive_can_publish_and_a_dry_run_changes_nothing() {
 #[tokio::test]
 async fn t_7_a_redrive_does_not_publish_if_the_new_id_would_change_identities() {
     let host = Host::start_with(|subscription| {
+        // Let the handler publish. The ids of its messages derive from the id of the incoming
+        // message, so a new id would make repeats look like new messages.
         let sink = subscription.sinks.dead_letter.clone().unwrap();
         subscription.bindings[0].grants.destinations.insert("events".into(), sink);
     })
@@ -105,7 +112,8 @@ async fn d_7_a_duplicate_stays_without_holding_back_its_key_and_can_be_selected(
         host.reject_order(order, body).await;
     }
 
-    // The queue doesn't deliver the last one while the duplicate is ahead of it.
+    // `second` is redriven from the index's copy, but can't be removed. It has the same ordering
+    // key as the duplicate, so the queue doesn't deliver it while the duplicate is there.
     assert_eq!(host.results(job(redrive(), &[])).await, [Handled, Duplicate, NotRemoved]);
     assert_eq!(host.handler.calls(), ["first", "second"]);
 
@@ -136,7 +144,8 @@ async fn t_7_two_copies_of_a_dead_letter_cause_one_call_if_the_id_is_the_key() {
     assert_eq!(host.handler.calls(), ["a"]);
     assert!(matches!(*results, [Handled, Duplicate] | [Duplicate, Handled]), "{results:?}");
 
-    // The source would give each copy another id.
+    // `--via source` is refused, because the source would give each copy a different id, and both
+    // would be handled.
     host.reject_twice("b").await;
     let via_source = Operation::Redrive(Redrive { via: Via::Source, ..Redrive::default() });
     let results = host.results(job(via_source, &[])).await;
@@ -201,7 +210,8 @@ async fn the_copies_from_a_removed_destination_are_missing_and_can_be_erased_wit
     assert_eq!((summary.total, former.is_configured, former.missing), (0, false, 1));
     assert_eq!(host.service.list(filter.clone(), None, 9).await.unwrap().entries[0].id, entry.id);
 
-    // The destination may still have it under its new name.
+    // A redrive is refused, because the queue may only have been renamed, and still have the
+    // message.
     assert_eq!(host.results(for_missing(redrive())).await, [Failed]);
     assert_eq!(host.results(for_missing(Operation::Discard)).await, [Discarded]);
     assert_eq!(host.service.get(entry.id).await.unwrap(), None);
@@ -267,7 +277,8 @@ async fn the_ids_of_a_dry_run_select_only_what_it_has_shown() {
     assert_eq!(host.results(preview).await, [Planned, Planned]);
 
     host.results(job(Operation::Discard, &[&gone])).await;
-    // The body is also the message's id, so two of these senders have copied an id.
+    // `reject` uses the body as the message's id. So the first two messages imitate senders who
+    // have copied a dead letter's id from the dry run.
     for body in [&gone.id, &shown.id, "later"] {
         host.reject(None, body).await;
     }
@@ -296,7 +307,9 @@ async fn a_slow_redrive_lets_another_job_read_its_destination_and_then_continues
     let handled_before = discards.iter().filter(|result| **result == NotFound).count();
     assert!(handled_before < others.len());
 
-    // `bad` is called only once, and still holds back `behind`.
+    // The redrive has called the handler for `bad`, for `last`, and for the others that it reached
+    // before the discard. It didn't try `bad` again when it continued, and `bad` still holds back
+    // `behind`.
     let status = host.finish(&slow).await;
     let calls = host.handler.calls();
     assert_eq!((calls.len(), &*calls[0]), (handled_before + 2, "bad"), "{calls:?}");

@@ -1,4 +1,5 @@
-//! How a pass removes and releases messages.
+//! Tests how a pass (one job's read through a dead-letter queue) removes and releases messages, and
+//! how it stays within its memory.
 
 use pumphouse_contract::DeadLetterResult::{Handled, NotRemoved, Removed};
 use pumphouse_contract::message_memory::MessageMemory;
@@ -60,7 +61,9 @@ async fn a_failed_release_tells_the_next_pass_to_wait_unless_the_lease_is_gone()
 
 #[tokio::test]
 async fn a_pass_receives_and_redrives_only_as_many_as_fit_in_memory() {
-    // One holder gets a sixteenth: two messages, but not the 3 KiB that the index adds to each.
+    // A pass may use a sixteenth of this memory: 204,000 bytes. Two messages fit, so a receive asks
+    // for two. A redrive reads the copies in the store's index, which count 3 KiB more each, so
+    // only one at a time is redriven and removed.
     let memory = MessageMemory::new(16 * 204_000);
     let host = Host::start_with(|subscription| subscription.message_memory = memory).await;
     for number in 0..20 {
