@@ -1,4 +1,4 @@
-//! The hosts that share a store.
+//! The part of a shared store through which hosts learn about each other, and coordinate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,9 @@ pub const SILENT_HOST_RETENTION: Duration = Duration::from_hours(1);
 /// The last heartbeat of another host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Heartbeat {
-    /// What the host said about itself.
+    /// The host's description of itself, as it was passed to `Cluster::heartbeat`.
     pub report: String,
-    /// The time since then. Compare it with [`HOST_TIMEOUT`].
+    /// The time since that heartbeat. If it exceeds [`HOST_TIMEOUT`], the host counts as dead.
     pub age: Duration,
 }
 
@@ -30,15 +30,16 @@ pub trait Cluster: Send + Sync {
     /// Records that this host is alive, with a report for the others. Returns the number of living
     /// hosts, including this one.
     ///
-    /// A report is a JSON object that begins with `name`. The first one replaces those with the same
-    /// name, because their host has restarted.
+    /// A report is a JSON object whose first field is the host's `name`. A host's first heartbeat
+    /// removes the other hosts with the same name, because those are its own earlier runs.
     fn heartbeat(&self, report: String) -> StoreResult<'_, u32>;
 
     /// The other hosts that have sent a heartbeat within [`SILENT_HOST_RETENTION`], and
     /// haven't left.
     fn other_hosts(&self) -> StoreResult<'_, Vec<Heartbeat>>;
 
-    /// Asks all hosts to start no calls for a subscription for this long. Never shortens a hold.
+    /// Records a *hold*: a handler's request that no host starts calls for its subscription for
+    /// this long. Never shortens an existing hold.
     fn hold<'a>(&'a self, subscription: &'a str, duration: Duration) -> StoreResult<'a, ()>;
 
     /// Writes a pause that a failover or a restore has lost, with its original revision. Returns

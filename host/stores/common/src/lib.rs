@@ -3,9 +3,10 @@
 //! A single host keeps it in SQLite. Several hosts share it in PostgreSQL, and coordinate only
 //! through it. All times come from the store's clock, never from a host's.
 //!
-//! This crate has the traits that both implement, and their records. [`Store`] lists the parts.
-//! Each has a module here, except for the two that a pump needs, which are in the contract. The
-//! modules don't use each other, but [`cluster`] hands out the parts that only a shared store has.
+//! This crate has the traits that both stores implement, and their records. [`Store`] lists the
+//! parts. Each part has a module here, except `keys` and `binding_states`. Their traits are in
+//! `pumphouse-contract`, because the code that delivers messages needs them. The modules don't use
+//! each other, except that [`cluster`] hands out the parts that only a shared store has.
 
 pub mod cluster;
 pub mod dead_letters;
@@ -35,9 +36,11 @@ use crate::versions::Versions;
 /// The parts of a store.
 #[derive(Clone)]
 pub struct Store {
-    /// Locks, handled messages and unfinished calls.
+    /// Locks, the records of handled messages (*marks*), and the calls that a crash has
+    /// interrupted.
     pub keys: Arc<dyn KeyStore>,
-    /// How far the handlers of a subscription have come with a message.
+    /// For a message that several handlers get: which are done with it, and when the others are
+    /// due.
     pub binding_states: Arc<dyn BindingStates>,
     /// The index of dead letters.
     pub dead_letters: Arc<dyn Index>,
@@ -51,7 +54,7 @@ pub struct Store {
     pub secrets: Arc<dyn Secrets>,
     /// The last log lines of each handler.
     pub logs: Arc<dyn Logs>,
-    /// The last hour, minute by minute.
+    /// The outcomes and queue lengths of the last hour, minute by minute, for charts.
     pub timeline: Arc<dyn Timeline>,
     /// The versions that tenants have uploaded, and the settings that they have set.
     pub versions: Arc<dyn Versions>,

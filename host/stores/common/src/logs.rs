@@ -10,8 +10,8 @@ pub const MAX_LINES: usize = 1_000;
 /// A line in the store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredLine {
-    /// The lines of a handler have consecutive numbers, starting with 1. A line is never readable
-    /// before those with lower numbers.
+    /// The lines of a handler have consecutive numbers, starting with 1. A line never becomes
+    /// readable before those with lower numbers, so a reader can use the number as a cursor.
     pub number: u64,
     /// The line as a host has encoded it, without zero bytes.
     pub text: String,
@@ -19,11 +19,12 @@ pub struct StoredLine {
 
 /// Remembers the last [`MAX_LINES`] lines of each handler.
 pub trait Logs: Send + Sync {
-    /// Adds lines, by the handler's full name. They replace its oldest ones.
+    /// Adds lines, by the handler's full name. If a handler then has too many, its oldest are
+    /// deleted.
     fn append(&self, lines: BTreeMap<String, Vec<String>>) -> StoreResult<'_, ()>;
 
-    /// The lines of a handler with a number above `after`, oldest first. If no line has reached
-    /// `after` yet, for example because a backup was restored, it returns all lines.
+    /// The lines of a handler with a number above `after`, oldest first. If `after` is higher than
+    /// the last line's number, for example because a backup was restored, returns all lines.
     fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>>;
 
     /// Deletes the lines of all handlers of a tenant. Returns whether there were any.

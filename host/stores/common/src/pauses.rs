@@ -1,4 +1,5 @@
-//! The subscriptions that must not call their handlers.
+//! The subscriptions that must not call their handlers. A *pause* lasts until an operator or a
+//! tenant resumes the subscription. A *hold* is requested by a handler, and ends after a set time.
 
 use std::time::Duration;
 
@@ -12,11 +13,11 @@ pub struct PauseState {
     pub subscription: String,
     /// Whether somebody has paused it.
     pub is_paused: bool,
-    /// Who has last paused or resumed it.
+    /// Whether the operator or a tenant has last paused or resumed it.
     pub by: Actor,
     /// Increases with each pause and each resume.
     pub revision: u64,
-    /// The rest of its [hold](crate::cluster::Cluster::hold). Zero if it has none.
+    /// The remaining time of its [hold](crate::cluster::Cluster::hold). Zero if it has none.
     pub held_for: Duration,
 }
 
@@ -25,8 +26,9 @@ pub trait Pauses: Send + Sync {
     /// All paused or held subscriptions, and possibly some that were resumed. In any order.
     fn list(&self) -> StoreResult<'_, Vec<PauseState>>;
 
-    /// Pauses or resumes a subscription, and returns its new revision. Resuming ends a hold. The
-    /// name must come from a configuration, which allows only safe file names.
+    /// Pauses or resumes a subscription, and returns its new revision. Resuming also ends a hold. A
+    /// store may use `subscription` as a file name, so the name must come from a validated
+    /// configuration.
     ///
     /// A tenant can't change the operator's pause. The result is then `None`.
     fn set<'a>(

@@ -12,7 +12,8 @@ use pumphouse_contract::store::StoreResult;
 pub struct StoredSecrets {
     /// `tenant/name`.
     pub handler: String,
-    /// Changes with each write. It is random, so it isn't used again after a backup was restored.
+    /// Changes with each write. It is random, because a counter would repeat its values after a
+    /// backup was restored.
     pub revision: i64,
     /// The secrets, as a text without zero bytes.
     pub document: String,

@@ -1,4 +1,8 @@
-//! What the store knows about a tenant as a whole. See ADR 61.
+//! The store's record of a tenant: whether it is suspended, and its latest reset. See ADR 61.
+//!
+//! A tenant is *suspended* if no living host has it in its configuration. Its handlers and tokens
+//! then don't work. A *reset* makes every host end the tenant's workers and delete its compiled
+//! code.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +12,10 @@ use serde::{Deserialize, Serialize};
 /// The state of a tenant. Most tenants have the default, and no record.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TenantRecord {
-    /// Why its handlers and tokens don't work.
+    /// Why the tenant is suspended. `None` if it isn't.
     pub suspension: Option<Suspension>,
-    /// Identifies its latest reset or erasure. It is random, so it isn't used again after a backup
-    /// was restored.
+    /// Identifies its latest reset or erasure. It is random, because a counter would repeat its
+    /// values after a backup was restored.
     pub reset_id: Option<i64>,
 }
 
@@ -19,9 +23,10 @@ pub struct TenantRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Suspension {
-    /// No living host had the tenant. Its hosts may only have stopped.
+    /// No living host had the tenant in its configuration. Its hosts may only be down, so the
+    /// suspension ends when one of them returns.
     NoHost,
-    /// Its last host has loaded a configuration without it.
+    /// The last host that ran the tenant has loaded a configuration without it.
     Removed,
 }
 
@@ -35,14 +40,16 @@ impl Suspension {
         }
     }
 
-    /// An unknown label counts as a removal, which only the operator can undo.
+    /// The suspension with this label. An unknown label counts as `Removed`, the stricter kind,
+    /// which only the operator can end.
     #[must_use]
     pub fn from_label(label: &str) -> Self {
         if label == Self::NoHost.label() { Self::NoHost } else { Self::Removed }
     }
 }
 
-/// Remembers suspensions and resets. Nothing removes a record, so one that is missing was lost.
+/// Remembers suspensions and resets. No method removes a record. So if a host knows a record that
+/// the store lacks, the store has lost it.
 pub trait TenantRecords: Send + Sync {
     /// All records, by tenant.
     fn list(&self) -> StoreResult<'_, BTreeMap<String, TenantRecord>>;
@@ -50,8 +57,8 @@ pub trait TenantRecords: Send + Sync {
     /// Adds a record, unless the tenant already has one. Returns whether it was added.
     fn add(&self, tenant: String, record: TenantRecord) -> StoreResult<'_, bool>;
 
-    /// Sets or ends a suspension. Returns false, and writes nothing, if the tenant's record has
-    /// another suspension than `expected`.
+    /// Sets or ends a suspension. Returns false, and writes nothing, if the tenant's current
+    /// suspension isn't `expected`.
     fn replace_suspension(
         &self,
         tenant: String,

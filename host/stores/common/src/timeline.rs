@@ -1,6 +1,7 @@
 //! The last hour of all hosts, minute by minute, for charts.
 //!
-//! Minutes are numbered from 1970, by the store's clock.
+//! Minutes are numbered from 1970, by the store's clock. The *depth* of a source is the number of
+//! its messages, including those in progress.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -55,7 +56,7 @@ impl Figures {
         self.depth().map(|depth| depth.saturating_sub(self.in_flight))
     }
 
-    /// Adds another subscription of the same host.
+    /// Adds the figures of another subscription of the same host.
     pub fn add_subscription(&mut self, other: &Self) {
         self.counts.add(&other.counts);
         self.shared_depth = add_known(self.shared_depth, other.shared_depth);
@@ -63,7 +64,8 @@ impl Figures {
         self.in_flight += other.in_flight;
     }
 
-    /// Adds the same subscriptions on another host. A shared source counts once.
+    /// Adds another host's figures for the same subscriptions. Both hosts have measured the same
+    /// shared sources, so `shared_depth` becomes the maximum instead of the sum.
     pub fn add_host(&mut self, other: &Self) {
         self.add_subscription(&Self { shared_depth: None, ..*other });
         self.shared_depth = self.shared_depth.max(other.shared_depth);
@@ -81,20 +83,21 @@ pub struct MinuteRow {
     pub minute: i64,
     /// Names a subscription, or the total of several.
     pub series: String,
-    /// What happened.
+    /// The outcomes and the depths in that minute.
     pub figures: Figures,
 }
 
 /// The arguments of [`Timeline::sum`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SumQuery {
-    /// The series to return, each of them once.
+    /// The names of the series to return. No name may appear twice.
     pub series: Vec<String>,
     /// The minutes to return.
     pub minutes: RangeInclusive<i64>,
-    /// The host that asks.
+    /// The id of the host that asks.
     pub host: i64,
-    /// The sum omits that host's rows from this minute on, because the host adds them from memory.
+    /// The sum omits the asking host's rows from this minute on. The store may or may not have them
+    /// yet, so the host adds them from its memory.
     pub unconfirmed_from: i64,
 }
 
@@ -119,8 +122,9 @@ pub trait Timeline: Send + Sync {
     /// Adds up the rows of all hosts like [`Figures::add_host`]. The result isn't sorted.
     fn sum(&self, query: SumQuery) -> StoreResult<'_, Vec<MinuteRow>>;
 
-    /// Reports the digests that a host has begun to run, by handler. One that differs from the
-    /// handler's last reported digest is a deployment.
+    /// Reports the versions that a host has begun to run, as digests by handler. If a digest
+    /// differs from the last one that any host reported for the handler, the store records a
+    /// deployment.
     fn report_versions(&self, digests: BTreeMap<String, String>) -> StoreResult<'_, ()>;
 
     /// The latest deployments of one tenant or of all, newest first.

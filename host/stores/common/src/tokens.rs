@@ -65,14 +65,15 @@ pub trait Tokens: Send + Sync {
     fn remove<'a>(&'a self, name: &'a str) -> StoreResult<'a, bool>;
 }
 
-/// What the store knows about a code that signs in to the web UI. It never has the code itself.
+/// The store's record of a one-time code that signs in to the web UI. The store never has the code
+/// itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SignInCode {
     /// The [`hash`] of the code.
     pub hash: Vec<u8>,
-    /// The name of the token that has created it.
+    /// The name of the token with which the code was created.
     pub token_name: String,
-    /// That token's secret. Only the code can decrypt it.
+    /// That token's secret, encrypted with a key that is derived from the code.
     pub encrypted_token: Vec<u8>,
 }
 

@@ -1,4 +1,8 @@
-//! Groups, filters and redriven messages.
+//! Tests how dead letters are grouped by their cause, filtered, and turned into redriven messages.
+//!
+//! A *fault* is a call that ended without an outcome, such as an exception. A *copy* is the message
+//! that a host sends to the dead-letter queue. A prefix such as `d_2` in a test's name is a rule in
+//! `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 
@@ -24,6 +28,7 @@ fn a_group_has_the_same_error_whatever_ended_the_retries() {
     let (kind, text) = (FaultKind::Error, "no order A-1 (app.py:17)");
     let (budget, fault) = (Budget::Deliveries(3), Some((kind, text.to_owned())));
     let (age, window) = Default::default();
+    // The message has used up its `max_deliveries`.
     let spent = |is_dead_letter| RejectionCause::Budget {
         deliveries: 3,
         budget,
@@ -117,7 +122,7 @@ fn statuses_separate_groups_but_ids_and_addresses_do_not() {
     }
 }
 
-/// The message in a destination after a rejection.
+/// The message that the dead-letter queue has after a handler has rejected `message`.
 fn reject(message: &Message, now: Timestamp) -> Message {
     reject_with(message, RejectionCause::Handler("no".into()), now)
 }
@@ -148,11 +153,12 @@ fn d_2_the_first_id_and_time_survive_any_number_of_redrives() {
         assert_eq!(redriven.headers.text("firstMessageId"), Some("m-1"));
         assert_eq!(redriven.headers.text("firstPublishedAt"), Some(&*first_time.rfc3339()));
         assert_eq!(redriven.published_at, Some(first_time));
-        // The source gives it another id and time.
+        // After `--via source`, the broker gives the message a new id and time.
         message = Message { id: format!("m-{}", now.0), published_at: Some(now), ..redriven };
     }
 }
 
+/// The index's entry for a message that was rejected with this cause.
 fn entry_after(cause: RejectionCause) -> Entry {
     let message = reject_with(&Message::default(), cause, Timestamp(0));
     DeadLetter::new("dead", message, Timestamp(0)).entry

@@ -1,4 +1,4 @@
-//! Looks at a database's files without SQLite.
+//! Inspects the files of a SQLite database through the file system, without opening the database.
 
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
@@ -38,8 +38,8 @@ impl OpenFiles {
             .is_ok_and(|file| file.len() > 0 && Some(id(&file)) == self.database)
     }
 
-    /// Removes the log of a lost database, because SQLite would apply it to the new one. A log
-    /// that came with the new database stays.
+    /// Removes the write-ahead log of a database that was deleted or replaced, because SQLite would
+    /// apply the old log to the new database. If the log was replaced too, it stays.
     pub fn remove_wal(&mut self) {
         let wal = wal_path(&self.path);
         if self.wal.take_if(|ours| read_id(&wal) == Some(*ours)).is_some()

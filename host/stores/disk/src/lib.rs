@@ -1,4 +1,4 @@
-//! What the SQLite files of the store and of the embedded broker have in common. Every call blocks.
+//! Helpers for SQLite files, which both the store and the embedded broker use. Every call blocks.
 
 mod files;
 mod schema;

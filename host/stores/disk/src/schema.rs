@@ -1,4 +1,5 @@
-//! Creates the tables of a new database, and refuses a database with other tables.
+//! Creates the tables of a new SQLite database. Refuses a database that another program or another
+//! version of Pumphouse wrote.
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,7 +9,8 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, Result, TransactionBehavior};
 
 use crate::files::{file_size, wal_path};
 
-/// A running host locks a file briefly when it closes a connection.
+/// How long a check waits for a locked file. A running host locks it briefly when it closes a
+/// connection.
 const BUSY_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The tables of one file.
@@ -69,7 +71,7 @@ impl Schema {
     /// # Errors
     /// A newer version of Pumphouse wrote the file.
     pub fn refuse_newer(&self, path: &Path) -> Result<(), SchemaMismatch> {
-        // SQLite would delete the log of an empty file.
+        // Don't open an empty file, because SQLite would delete its write-ahead log.
         if file_size(path) == 0 {
             return Ok(());
         }
@@ -81,7 +83,7 @@ impl Schema {
 
     fn mismatch_of_file(&self, path: &Path) -> Result<Option<SchemaMismatch>> {
         match self.mismatch_with_exclusive_lock(path) {
-            // Another program has the file open.
+            // Another process has the file open, so check without the exclusive lock.
             Err(error) if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) => {
                 self.mismatch(&open_for_check(path, BUSY_TIMEOUT)?)
             }
@@ -89,15 +91,15 @@ impl Schema {
         }
     }
 
-    /// With this lock, SQLite doesn't create or change the `-shm` file.
+    /// Reads the file in exclusive mode, in which SQLite doesn't create or change the `-shm` file.
     fn mismatch_with_exclusive_lock(&self, path: &Path) -> Result<Option<SchemaMismatch>> {
         let connection = open_for_check(path, Duration::ZERO)?;
         connection.pragma_update(None, "locking_mode", "EXCLUSIVE")?;
         self.mismatch(&connection)
     }
 
-    /// Creates the tables of a new database. Writes nothing to any other, so that it can be opened
-    /// on a full disk.
+    /// Creates the tables of a new database. Writes nothing to an existing database, so that one
+    /// can still be opened on a full disk.
     ///
     /// # Errors
     /// The file can't be read or written.
@@ -114,8 +116,9 @@ impl Schema {
     }
 }
 
-/// SQLite creates a `-wal` file even for reading. The connection is writable only so that it can
-/// delete that file when it closes. A `-wal` file that already exists stays unchanged.
+/// Opens a file so that no trace remains afterwards. SQLite creates a `-wal` file even for reading,
+/// so the connection is writable, to let it delete that file when it closes. A `-wal` file that
+/// already exists stays unchanged.
 fn open_for_check(path: &Path, busy_timeout: Duration) -> Result<Connection> {
     let has_log = wal_path(path).exists();
     let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;

@@ -10,13 +10,15 @@ use rustix::io::Errno;
 
 use crate::files::file_size;
 
-/// A reserve grows in steps, because an allocation that fails gives back all of its space.
+/// A reserve grows in steps of this size. A single large allocation would get nothing if the disk
+/// had room for only a part of it.
 const STEP_BYTES: usize = 256 << 10;
 
 /// A file that only occupies space.
 ///
-/// Deleting a row also writes to the disk, so a database on a full disk could never make room.
-/// Its owner releases the reserve then, and occupies the space again later.
+/// Deleting a row also writes to the disk, so a database on a full disk could never make room. When
+/// the disk is full, the database's owner releases this reserve, and occupies the space again
+/// later.
 #[derive(Debug, Clone)]
 pub struct Reserve(PathBuf);
 
@@ -47,8 +49,8 @@ impl Reserve {
         is_complete
     }
 
-    /// Occupies as much of `bytes` as it can get. Others may write to the disk at the same time, so
-    /// it allows for as many steps that fail as steps that succeed.
+    /// Occupies as much of `bytes` as it can get. A step may fail because others write to the disk
+    /// at the same time, so this tries up to twice as many steps as it needs.
     pub fn occupy_up_to(&self, bytes: usize) {
         let Ok(file) = File::create(&self.0) else { return };
 
@@ -74,7 +76,7 @@ impl Reserve {
     }
 }
 
-/// Writes zeros if the file system can't allocate space without them.
+/// Allocates a part of the file. Writes zeros if the file system doesn't support `fallocate`.
 fn allocate(file: &File, offset: usize, bytes: usize) -> io::Result<()> {
     match fallocate(file, FallocateFlags::empty(), offset as u64, bytes as u64) {
         Ok(()) => Ok(()),

@@ -12,7 +12,7 @@ pub fn describe(error: &tokio_postgres::Error) -> TextError {
 
 /// Appends what to do about an error, if it comes from a usual mistake.
 pub fn with_advice(text: String) -> TextError {
-    // tokio-postgres has no kinds of errors for these.
+    // Match the text, because tokio-postgres has no error kinds for these cases.
     let advice = if text.contains("UnknownIssuer") {
         "; add `sslrootcert=PATH` to the URL, with the certificate of the server's authority"
     } else if text.contains("server does not support TLS") {

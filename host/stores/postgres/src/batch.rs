@@ -1,4 +1,5 @@
-//! Combines the requests that arrive during a statement into the next one.
+//! Lets many concurrent requests share one SQL statement. The requests that arrive while a
+//! statement runs are collected, and go into the next statement together.
 
 use std::sync::Arc;
 
@@ -19,7 +20,8 @@ pub(crate) struct Batcher<I, O> {
 }
 
 impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
-    /// `run` returns one output for each input, in the same order.
+    /// Starts the task that runs the batches. `run` must return one output for each input, in the
+    /// same order.
     pub(crate) fn spawn<F>(
         database: &Arc<Database>,
         run: impl Fn(Arc<Database>, Vec<I>) -> F + Send + 'static,
@@ -32,7 +34,8 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         tokio::spawn(async move {
             let mut requests = Vec::new();
             while receiver.recv_many(&mut requests, 1).await > 0 {
-                // The other messages of the same receive are probably about to ask.
+                // A broker delivers several messages at a time. Yield, so that the tasks of the
+                // other messages can add their requests to this batch.
                 tokio::task::yield_now().await;
                 while requests.len() < MAX_BATCH
                     && let Ok(request) = receiver.try_recv()
@@ -47,7 +50,8 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         Self { queue, database: database.clone() }
     }
 
-    /// A cancelled request still runs.
+    /// Queues a request, and waits for its result. Once queued, it runs even if the caller stops
+    /// waiting.
     pub(crate) async fn request(&self, input: I) -> Result<O> {
         let stopping = || self.database.failure("the host is stopping");
         let (reply, response) = oneshot::channel();
@@ -55,7 +59,7 @@ impl<I: Send + 'static, O: Send + 'static> Batcher<I, O> {
         response.await.map_err(|_| stopping())?
     }
 
-    /// Doesn't wait for the result. Drops the request if the queue is full.
+    /// Queues a request without waiting for its result. Drops the request if the queue is full.
     pub(crate) fn try_send(&self, input: I) {
         let _ = self.queue.try_send((input, oneshot::channel().0));
     }

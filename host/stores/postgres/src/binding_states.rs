@@ -1,10 +1,12 @@
-//! The states of a message's bindings (C-20).
+//! Remembers how far each handler has come with a message that several handlers get (C-20). A
+//! *binding* is one handler of a subscription. Its state is either done, or due at some time. A
+//! *scope* names the subscription, and a *key* is a hash of the scope and the message.
 //!
-//! Each kind of request shares one statement with the others of its kind. Saves lock their rows in
-//! the order of the primary key, and deletions skip locked rows, so hosts can't deadlock.
+//! Concurrent requests of the same kind share one statement. Saves lock their rows in the order of
+//! the primary key, and deletions skip locked rows, so hosts can't deadlock.
 //!
-//! The statements compare `expires_at` with `clock_timestamp()`. Unlike `now()`, it keeps a plan
-//! from using the index by expiry.
+//! The statements compare `expires_at` with `clock_timestamp()`. With `now()`, the planner might
+//! use the index on `expires_at` instead of looking up the key.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,14 +20,18 @@ use crate::database::{Database, Result, Row};
 use crate::key_hash::{KeyHash, hash_message};
 use crate::parameter::Parameter;
 
-/// `= ANY` leaves only one plan, which looks up each key. `seconds` is negative if it is overdue.
+/// Reads the states for the keys in `$1`. `= ANY` forces a plan that looks up each key, where a
+/// plain `=` would allow other joins. `seconds` is negative if a handler is overdue, and null if it
+/// is done.
 const LOAD: &str = "
     SELECT number, handler, extract(epoch FROM due_at - clock_timestamp())::float8 AS seconds
     FROM unnest($1) WITH ORDINALITY AS request (key, number)
     JOIN pumphouse.binding_states AS states ON states.key = ANY (ARRAY[request.key])
     WHERE expires_at > clock_timestamp()";
 
-/// A statement can change each row only once. It gets a save that says done, or else the last one.
+/// Saves states, but never replaces an unexpired "done", whose `due_at` is null. A statement can
+/// change each row only once. So if a batch has several saves for one row, "done" wins, or else the
+/// last save.
 const SAVE: &str = "
     INSERT INTO pumphouse.binding_states AS states (key, handler, scope, due_at, expires_at)
     SELECT DISTINCT ON (key, handler) key, handler, scope,
@@ -37,13 +43,15 @@ const SAVE: &str = "
     SET due_at = excluded.due_at, expires_at = excluded.expires_at
     WHERE states.due_at IS NOT NULL OR states.expires_at <= clock_timestamp()";
 
-/// Another statement is deleting a locked row, or saving it for another delivery of the message.
+/// Deletes the states for the keys in `$1`. A locked row can be skipped: another statement is
+/// either deleting it, or saving it for another delivery of the message.
 const FORGET: &str = "
     DELETE FROM pumphouse.binding_states WHERE ctid = ANY (ARRAY(
         SELECT ctid FROM pumphouse.binding_states WHERE key = ANY ($1) FOR UPDATE SKIP LOCKED
     ))";
 
-/// Steps through the index from one handler to the next, so it reads one row for each.
+/// Lists the handlers that have states in each scope of `$1`. It steps through the index from one
+/// handler to the next, so it reads only one row for each handler.
 const HANDLERS: &str = r#"
     WITH RECURSIVE found (number, scope, handler) AS (
         SELECT number, scope, '' COLLATE "C"
@@ -70,7 +78,8 @@ pub(crate) struct PostgresBindingStates {
     loads: Batcher<KeyHash, States>,
     saves: Batcher<Save, ()>,
     forgets: Batcher<KeyHash, ()>,
-    /// A host starts all its subscriptions concurrently, and each asks for its handlers.
+    /// The requests for a scope's handlers. They are batched because a host starts all its
+    /// subscriptions concurrently, and each sends one.
     scopes: Batcher<String, Vec<String>>,
 }
 
@@ -84,7 +93,8 @@ impl PostgresBindingStates {
         }
     }
 
-    /// Waits for the earlier calls of `forget`. They are applied in order.
+    /// Waits for the earlier calls of `forget`. Requests are applied in order, so this queues one
+    /// for an unused key, and waits for that.
     pub(crate) async fn flush(&self) {
         let _ = self.forgets.request(KeyHash::default()).await;
     }

@@ -1,4 +1,6 @@
-//! The hosts, and the pauses and holds of their subscriptions.
+//! The heartbeats of the hosts that share the store, and the pauses and holds of their
+//! subscriptions. A *hold* is a handler's request that its subscription starts no calls for a
+//! while.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +18,9 @@ use crate::jobs::PostgresJobs;
 use crate::parameter::Parameter;
 use crate::sign_in_codes::PostgresSignInCodes;
 
-/// Keeps the old value of an unchanged report, so that a large one isn't written again.
+/// Records the heartbeat of host `$1` with the report `$2`, and counts the other living hosts. The
+/// `CASE` reuses the stored value of an unchanged report, so that PostgreSQL doesn't write a large
+/// report again every second.
 const HEARTBEAT: &str = "
     WITH own AS (
         INSERT INTO pumphouse.hosts VALUES ($1, $2, now())
@@ -30,7 +34,8 @@ const SELECT_OTHER_HOSTS: &str = "
     SELECT report, date_part('epoch', now() - seen_at) AS age FROM pumphouse.hosts
     WHERE id != $1 AND seen_at > now() - make_interval(secs => $2)";
 
-/// A living host with the same name adds its row again with its next heartbeat.
+/// Removes the other hosts whose report begins with the same name as `$2`. They are normally
+/// earlier runs of this host. If one is in fact alive, its next heartbeat adds its row again.
 const REMOVE_EARLIER_RUNS: &str = r#"
     DELETE FROM pumphouse.hosts
     WHERE id != $1 AND starts_with(report, substring($2 FROM '^[{]"name":"[^"]*"'))"#;
@@ -48,6 +53,9 @@ const SELECT_PAUSES: &str = "
         coalesce(date_part('epoch', held_until - now()), 0) AS held_for
     FROM pumphouse.pauses";
 
+/// Pauses (`$2`) or resumes the subscription `$1`. `$3` says whether the operator asks. Returns no
+/// row if a tenant tries to change the operator's pause. The revision is the time in microseconds,
+/// so it still increases after a backup was restored.
 const SET_PAUSED: &str = "
     INSERT INTO pumphouse.pauses VALUES ($1, $2, date_part('epoch', now()) * 1000000, $3)
     ON CONFLICT (subscription) DO UPDATE
@@ -183,7 +191,7 @@ fn read_heartbeat(row: &Row<'_>) -> Result<Heartbeat> {
     Ok(Heartbeat { report: row.get("report")?, age: read_seconds(row, "age")? })
 }
 
-/// A negative number becomes zero.
+/// Reads a column of seconds. A negative number becomes zero.
 fn read_seconds(row: &Row<'_>, column: &str) -> Result<Duration> {
     Ok(Duration::try_from_secs_f64(row.get(column)?).unwrap_or_default())
 }

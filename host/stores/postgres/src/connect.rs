@@ -17,13 +17,17 @@ use crate::parameter::Parameter;
 use crate::schema;
 use crate::url::{MAX_CONNECTION_AGE, read_settings};
 
-/// A lock or a mark must survive a crash of the server. Every value but `off` waits for the disk.
+/// Makes each commit wait for the disk, because locks and the records of handled messages must
+/// survive a crash of the server. Every value of `synchronous_commit` but `off` does that, so only
+/// `off` is changed.
 const WAIT_FOR_DISK: &str = "
     SELECT set_config('synchronous_commit', replace(setting, 'off', 'on'), false)
     FROM current_setting('synchronous_commit') AS setting";
 
-/// A plan may be made for an empty table, and still be in use when it has millions of rows. So it
-/// must use an index, even if that looks slower. These settings would harm other statements.
+/// The settings of the connections that plan each statement only once. A plan may be made for an
+/// empty table, and still be in use when the table has millions of rows. So the plan must use an
+/// index, even if that looks slower. Other connections don't get these settings, which would slow
+/// down their statements.
 const KEEP_PLANS: &str = "
     SET plan_cache_mode = force_generic_plan;
     SET enable_seqscan = off;
@@ -67,7 +71,8 @@ pub(crate) struct Connector {
     read_url: ReadUrl,
     /// The server and the database, for errors.
     pub(crate) location: Arc<str>,
-    /// The last schema version that a connection or a heartbeat found. At first, our own.
+    /// The last schema version that a connection or a heartbeat found. Until then, this program's
+    /// version.
     schema_version: Arc<AtomicI32>,
 }
 
@@ -77,7 +82,7 @@ pub(crate) struct StoreConnection {
 }
 
 impl StoreConnection {
-    /// Prepares the statement at its first use.
+    /// Runs a statement, and prepares it first if this connection hasn't yet.
     pub(crate) async fn query_prepared(
         &mut self,
         sql: &'static str,
@@ -115,7 +120,8 @@ impl Connector {
         let mut session = log_in(self.read_url.clone(), timeout).await.map_err(|it| it.text)?;
         let client = &mut session.client;
 
-        // The server gives up first, so that abandoned statements don't pile up behind a lock.
+        // The server's timeouts are shorter than ours. Otherwise statements that this host has
+        // given up on would pile up on the server, waiting for a lock.
         let limit = (timeout * 4 / 5).as_millis();
         let settings = format!(
             "SET statement_timeout = {limit};

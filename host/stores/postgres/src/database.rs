@@ -20,20 +20,21 @@ pub(crate) type Result<T> = std::result::Result<T, StoreError>;
 /// The time limit of most requests.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Lets two batches run concurrently, such as locks and their updates.
+/// The size of the pool `prepared`. Two batches can run concurrently, such as one that takes locks
+/// and one that updates them.
 const MAX_PREPARED_CONNECTIONS: usize = 2;
 
 pub(crate) struct Database {
     pool: Pool<PoolManager>,
-    /// For the statements that run for each message. Planning them takes longer than running a
-    /// small batch, so these connections plan them only once.
+    /// A second pool, for the statements that run for each message. Planning those takes longer
+    /// than running a small batch, so these connections plan each statement only once.
     prepared: Pool<PoolManager>,
     has_failed: Arc<AtomicBool>,
 }
 
 impl Database {
-    /// Opens connections only when they are needed. `timeout` limits the wait for one, and then
-    /// the statement.
+    /// Creates the pools, which open connections only when they are needed. `timeout` applies
+    /// separately to the wait for a connection and to the statement.
     pub(crate) fn new(connector: Connector, max_connections: usize, timeout: Duration) -> Self {
         let manager =
             |keeps_plans| PoolManager { connector: connector.clone(), timeout, keeps_plans };
@@ -44,7 +45,7 @@ impl Database {
         }
     }
 
-    /// Lets the failures of this pool count as those of `other`.
+    /// Shares the failure flag of `other`, so that a failure here also shows in its `has_failed`.
     pub(crate) fn reporting_to(self, other: &Self) -> Self {
         Self { has_failed: other.has_failed.clone(), ..self }
     }
@@ -62,8 +63,9 @@ impl Database {
         rows.inspect_err(|_| self.close_connections(connection))
     }
 
-    /// Like [`query`](Self::query), but keeps the plan. The statement must allow only one way to
-    /// use the indexes, because its table may grow without a new plan.
+    /// Like [`query`](Self::query), but each connection plans the statement only once. Write the
+    /// statement so that only one plan is possible: its table may grow a lot after the plan is
+    /// made.
     pub(crate) async fn query_prepared(
         &self,
         sql: &'static str,
@@ -121,7 +123,8 @@ impl Database {
         Ok(rows.into_iter().map(|raw| Row { raw, database: self }).collect())
     }
 
-    /// After a failover, all open connections may lead to a dead or read-only server.
+    /// Closes the connection that has failed, and all idle ones. After a failover, they may all
+    /// lead to a dead or read-only server.
     fn close_connections(&self, failed: Object<PoolManager>) {
         drop(Object::take(failed));
         self.pool.retain(|_, _| false);

@@ -1,4 +1,6 @@
-//! The first message that has published with each key (P-3).
+//! Remembers, for each deduplication key, the id of the first message whose handler published
+//! something. The idempotency keys of outgoing messages depend on that id, so they stay the same if
+//! a duplicate with another id is handled later (P-3).
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -9,7 +11,10 @@ use pumphouse_contract::store::IdHash;
 use crate::database::{Database, Result};
 use crate::key_hash::KeyHash;
 
-/// The keys must be sorted and distinct. A row isn't extended, so it never outlasts its key's mark.
+/// Stores each key's id, unless the key has one that hasn't expired. Returns the id that each key
+/// then has. The keys must be sorted and distinct.
+///
+/// An existing row keeps its expiry, so it never outlasts the record that its message was handled.
 const RECORD: &str = "
     INSERT INTO pumphouse.first_ids AS stored
     SELECT unnest($1), unnest($2), now() + make_interval(secs => unnest($3))

@@ -7,8 +7,12 @@ use pumphouse_store::dead_letters::{JobSignals, JobStatus, Jobs, SavedJob};
 use crate::database::{Database, Result, Row};
 use crate::parameter::{Parameter, to_bigint};
 
-/// Changes nothing and returns no row if the job has ended, or if a poll may have said so. So
-/// neither a delayed save nor a host that was frozen can undo the end.
+/// Saves a job's status and its new results. The parameters are the id, the status, whether the job
+/// has ended, the number of its results so far, the latest results, and `HOST_TIMEOUT` in seconds.
+///
+/// Changes nothing and returns no row if the job has ended, or wasn't saved for `HOST_TIMEOUT`. A
+/// poll may already have reported such a job as ended, and neither a delayed save nor a host that
+/// was frozen may undo that.
 const SAVE: &str = "
     WITH job AS (
         INSERT INTO pumphouse.jobs VALUES ($1, $2, $3, now())
@@ -23,7 +27,8 @@ const SAVE: &str = "
     )
     TABLE job";
 
-/// The lock keeps a concurrent save from reviving a job that this statement reports as lost.
+/// Reads a job's status and a page of its results. `FOR SHARE` keeps a concurrent save from
+/// reviving a job whose host this statement reports as lost.
 const POLL: &str = "
     SELECT status,
         NOT has_ended AND saved_at < now() - make_interval(secs => $4) AS is_host_lost,
@@ -38,7 +43,7 @@ const RUNNING: &str = "
     SELECT status FROM pumphouse.jobs
     WHERE NOT has_ended AND saved_at > now() - make_interval(secs => $1)";
 
-/// Leaves the rows to [`PURGE`], which deletes them in short steps.
+/// Makes the job look expired. [`PURGE`] later deletes its rows, in short steps.
 const FORGET: &str = "UPDATE pumphouse.jobs SET saved_at = '-infinity' WHERE id = $1";
 
 const CANCEL: &str = "
@@ -87,7 +92,8 @@ impl PostgresJobs {
         Ok(SavedJob { status: JobStatus { done, results, next, ..saved }, is_host_lost })
     }
 
-    /// Omits the error's text, which may quote a result.
+    /// The error for a stored job that can't be parsed. Omits the parser's text, which may quote a
+    /// result.
     fn invalid(&self, error: &serde_json::Error) -> StoreError {
         self.database.failure(format!("a job has invalid JSON at column {}", error.column()))
     }

@@ -1,5 +1,5 @@
-//! Keys as the database stores them. The hashes are part of the schema: changing one forgets all
-//! rows that use it.
+//! Hashes the keys of locks and messages to the 16 bytes that the database stores. The hash
+//! functions are part of the schema: after a change, no existing row would be found again.
 
 use pumphouse_contract::routing::MessageKey;
 use pumphouse_contract::store::{Key, KeyKind};
@@ -13,7 +13,8 @@ pub(crate) fn hash(key: &Key) -> KeyHash {
         KeyKind::Suspect => "s",
         KeyKind::Destination => "j",
     };
-    // A scope consists of configured names, so it never contains a zero byte.
+    // The zero byte separates the scope from the name. A scope consists of names from the
+    // configuration, so it never contains one.
     let digest = Sha256::new().chain_update(kind).chain_update(&*key.scope).chain_update([0]);
     digest.chain_update(&key.name).finalize().first_chunk().copied().unwrap_or_default()
 }

@@ -1,12 +1,13 @@
-//! Locks, marks and unfinished calls.
+//! Locks, marks and unfinished calls. A *mark* records that the message with a key was handled. An
+//! *unfinished call* began, but its host died. A message that may have caused that is a *suspect*.
 //!
 //! A message that is deduplicated needs two statements, which it shares with the other messages in
-//! progress. The first locks its key, and the second turns the lock into a mark. Hosts can't
-//! deadlock: the first inserts all new keys before it takes over expired ones, and each step visits
-//! its rows in the order of the keys. `= ANY` reads the index in that order.
+//! progress. `LOCK` locks its key before the call, and `UPDATE` turns the lock into a mark
+//! afterwards. A key's lock is a row with a random token, so it outlasts the statement, unlike
+//! PostgreSQL's own row locks. A mark is a row whose token is null.
 //!
-//! The lock of a key is a row with a token, and outlasts the statement. PostgreSQL's own row locks
-//! don't.
+//! Hosts can't deadlock. `LOCK` inserts all new keys before it takes over expired ones, and each
+//! step visits its rows in the order of the keys, because `= ANY` reads the index in that order.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -29,16 +30,17 @@ use crate::key_hash::{KeyHash, hash};
 const LOCK_TTL: Duration = Duration::from_secs(15);
 /// Locks that are older than this are renewed this often.
 const RENEW_INTERVAL: Duration = Duration::from_secs(2);
-/// PostgreSQL can't store every time that a `Duration` reaches.
+/// The longest lifetime of a mark. A `Duration` can be longer than PostgreSQL's timestamps allow.
 const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Returns the keys that are granted, and those that are marked. The keys must be sorted and
-/// distinct.
+/// Tries to lock the keys `$1` with the tokens `$2`, for `$3` seconds. Returns the keys that it has
+/// locked (`granted`), and those that have a mark. The keys must be sorted and distinct.
 ///
-/// Inserts first, and looks up only the keys that conflict. `is_marked` is null for an expired row,
-/// and false for a locked one. `ON CONFLICT DO UPDATE` would take a row lock on each conflict, and
-/// so wait for a job that holds the row `FOR SHARE`.
+/// It inserts first, and looks up only the keys that conflict. `is_marked` is null for an expired
+/// row, and false for a locked one. A simpler `ON CONFLICT DO UPDATE` would take a row lock on each
+/// conflict. It would then wait for any dead-letter job that is checking its own lock with
+/// `FOR SHARE`.
 ///
 /// `width_bucket` finds a value's position in a sorted array, which costs less than a join.
 const LOCK: &str = "
@@ -81,6 +83,7 @@ const UPDATE: &str = "
 const SELECT_CALLS: &str =
     "SELECT calls FROM pumphouse.unfinished_calls WHERE key = $1 AND expires_at > now()";
 
+/// Sets the number of unfinished calls of key `$1` to `$3`, if its lock still has the token `$2`.
 const SET_CALLS: &str = "
     INSERT INTO pumphouse.unfinished_calls
     SELECT $1, $3, CASE WHEN $3 = 0 THEN now() ELSE now() + interval '14 days' END
@@ -127,7 +130,7 @@ impl UpdateKind {
 pub(crate) struct PostgresKeyStore {
     database: Arc<Database>,
     for_suspects: Database,
-    /// Only for [`KeyStore::flush`].
+    /// Kept only so that [`KeyStore::flush`] can wait for their deletions too.
     binding_states: Arc<PostgresBindingStates>,
     held: Arc<HeldLocks>,
     locks: Batcher<Key, LockResult>,
@@ -199,7 +202,7 @@ impl KeyStore for PostgresKeyStore {
         })
     }
 
-    /// Locks and marks a key, as a message does.
+    /// Tests the store by locking and marking a random key, as a message does.
     fn check(&self) -> StoreResult<'_, ()> {
         Box::pin(async {
             let name = rand::random::<u64>().to_string();
@@ -217,7 +220,8 @@ impl KeyStore for PostgresKeyStore {
         self.database.has_failed()
     }
 
-    /// Batches run in order, so this waits for an update that matches no lock.
+    /// Waits until the queued releases are done. Batches run in order, so this queues one more
+    /// update, which matches no lock, and waits for that.
     fn flush(&self) -> BoxFuture<'_, ()> {
         let last = Update { key: KeyHash::default(), token: 0, kind: UpdateKind::Release };
         let both = async { tokio::join!(self.updates.request(last), self.binding_states.flush()) };
@@ -225,7 +229,8 @@ impl KeyStore for PostgresKeyStore {
     }
 }
 
-/// Creates locks. If the caller has stopped waiting for one, dropping it releases the key.
+/// Takes locks in the database, and wraps each in a `KeyLock` that releases it when dropped. So a
+/// lock is also released if its caller has stopped waiting for it.
 #[derive(Clone)]
 struct Granter {
     held: Arc<HeldLocks>,
@@ -274,7 +279,8 @@ async fn run_lock(
     Ok((read_keys(&rows, "granted")?, read_keys(&rows, "marked")?))
 }
 
-/// Usually runs one statement. A second update of a key goes into a later one.
+/// Applies a batch of updates, usually in one statement. A statement can change a row only once, so
+/// a second update of the same key goes into a further statement.
 async fn update(database: Arc<Database>, updates: Vec<Update>) -> Result<Vec<CommitResult>> {
     let mut results = vec![CommitResult::LockLost; updates.len()];
     let mut waiting = Vec::from_iter(updates.iter().zip(&mut results));

@@ -14,13 +14,16 @@
 //! Two rules keep one host from harming the others. Each request is a single statement, so a frozen
 //! host holds no row locks. Each expiry uses the database's clock, so the hosts' clocks don't matter.
 //!
-//! Each `ON CONFLICT` names its columns, so that it fails if their index is missing. A restore
-//! creates the indexes last, and would fail if a host had inserted a duplicate row.
+//! Each `ON CONFLICT` names its columns, so that the statement fails if their unique index is
+//! missing. That protects a restore from a backup, which creates the indexes last. Without the
+//! failure, a host could insert a duplicate row meanwhile, and the restore couldn't create the
+//! index.
 //!
 //! From the bottom up: `url`, `login`, `schema` and `connect` open connections. `database` runs a
-//! statement on a pool of them, and `batch` lets many messages share one. Above that, each part of the
-//! store has a module: `keys` has the locks and marks, and `cluster` the hosts, pauses and holds. The
-//! tables are in `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
+//! statement on a pool of them, and `batch` lets many messages share one statement. Above that,
+//! each part of the store has a module. For example, `keys` has the locks and the records of
+//! handled messages (*marks*), and `cluster` has the hosts and pauses. The tables are in
+//! `schema.sql`. The tests are in `tests/store` of the workspace, and also run on SQLite.
 
 pub mod advice;
 mod batch;
@@ -70,11 +73,14 @@ use crate::tokens::PostgresTokens;
 pub use crate::url::check_url;
 use crate::versions::PostgresVersions;
 
-// Each kind of work has its own pool, so that it can't keep the others waiting.
-/// For the purge. Locks and marks have two more, with prepared statements.
+// Each kind of work has its own pool, so that it can't keep the others waiting. These are the
+// pools' sizes. Each pool can also open two connections for prepared statements.
+/// For deleting expired rows. Locks and marks use this pool's connections for prepared statements.
 const KEY_CONNECTIONS: usize = 1;
+/// For counting the calls of messages that may have crashed a host.
 const SUSPECT_CONNECTIONS: usize = 1;
-/// Binding states use only their two connections with prepared statements.
+/// For each handler's progress with a message. That uses only the connections for prepared
+/// statements.
 const BINDING_STATE_CONNECTIONS: usize = 0;
 /// For heartbeats, pauses and the status.
 const CLUSTER_CONNECTIONS: usize = 3;
@@ -83,9 +89,9 @@ const TOKEN_CONNECTIONS: usize = 1;
 const SIGN_IN_CONNECTIONS: usize = 1;
 /// For secrets, and for the tenants' records.
 const TENANT_CONNECTIONS: usize = 1;
-/// For writing log lines, and as many for reading them.
+/// For writing log lines. A second pool of this size reads them.
 const LOG_CONNECTIONS: usize = 1;
-/// For writing the last hour, and as many for reading it.
+/// For writing the figures of the last hour. A second pool of this size reads them.
 const TIMELINE_CONNECTIONS: usize = 1;
 
 /// Connects to a database, and creates the schema `pumphouse` in it. If the database is
@@ -108,7 +114,8 @@ pub async fn open(
     connector.check_schema()?;
 
     tokio::spawn(purge::run(Arc::downgrade(&database)));
-    // A failed heartbeat stops the subscriptions that deduplicate before they receive more.
+    // A failed heartbeat also counts as a failure of the locks and marks. So the subscriptions that
+    // deduplicate learn of an outage early, and stop before they receive more messages.
     let for_cluster = pool(CLUSTER_CONNECTIONS).reporting_to(&database);
     let jobs = PostgresJobs { database: pool(JOB_CONNECTIONS) };
     let codes = PostgresSignInCodes(pool(SIGN_IN_CONNECTIONS));

@@ -1,4 +1,5 @@
-//! Logs in to the server of a URL. If it has several, chooses the one that allows writes.
+//! Logs in to the PostgreSQL server that a URL names. If the URL names several servers, chooses the
+//! one that allows writes.
 
 use std::time::Duration;
 
@@ -49,7 +50,8 @@ impl From<TextError> for LoginError {
     }
 }
 
-/// Reads the URL as it is now, and logs in. The caller must give up after `timeout`.
+/// Reads the URL as it is now, and logs in. `timeout` is the caller's own time limit, which the
+/// caller must enforce. This function uses it only to divide the time between attempts.
 ///
 /// # Errors
 /// The URL is invalid, or no server accepts the connection.
@@ -103,7 +105,8 @@ async fn log_in_to(
     if config.get_application_name().is_none() {
         config.application_name("pumphouse");
     }
-    // Leaves time for the next address, if the server's name has several.
+    // Use only half of the time, so that the next address can be tried if the server's name has
+    // several.
     if config.get_connect_timeout().is_none() {
         config.connect_timeout(timeout / 2);
     }

@@ -7,9 +7,13 @@ use pumphouse_store::logs::{Logs, MAX_LINES, StoredLine};
 
 use crate::database::{Database, Result, Row};
 
-/// A handler's row in `logs` stays locked until the commit, so its lines become visible in the
-/// order of their numbers. A sequence wouldn't guarantee that. All hosts lock the rows in the same
-/// order, which prevents deadlocks.
+/// Appends the lines `$2` of the handlers `$1`. Each handler has a ring of `$3` rows in
+/// `log_lines`, in which a new line overwrites the oldest. `later_lines` counts the handler's lines
+/// that follow a line in this batch.
+///
+/// A handler's counter in `logs` stays locked until the commit, so its lines become visible in the
+/// order of their numbers. A sequence wouldn't guarantee that. All hosts lock the counters in the
+/// same order, which prevents deadlocks.
 const APPEND: &str = "
     WITH lines AS (
         SELECT handler, line,
@@ -26,7 +30,9 @@ const APPEND: &str = "
     FROM lines JOIN counters USING (handler) WHERE later_lines < $3
     ON CONFLICT (handler, slot) DO UPDATE SET number = excluded.number, line = excluded.line";
 
-/// Reads no lines if there are no new ones, because a reader who follows asks again and again.
+/// Reads the lines of handler `$1` after number `$2`, or all its lines if no line has that number
+/// yet. Clients poll this, so it compares the counter first, and reads no lines if there are no new
+/// ones.
 const SELECT_LINES: &str = "
     WITH counter AS (SELECT last_number FROM pumphouse.logs WHERE handler = $1)
     SELECT number, line FROM pumphouse.log_lines
@@ -34,7 +40,7 @@ const SELECT_LINES: &str = "
         AND handler = $1 AND (number > $2 OR $2 > (SELECT last_number FROM counter))
     ORDER BY number";
 
-/// Returns a row if there were lines.
+/// Deletes the lines of tenant `$1`. Returns a row if there were any.
 const ERASE_TENANT: &str = "
     WITH counters AS (
         DELETE FROM pumphouse.logs WHERE starts_with(handler, $1 || '/') RETURNING handler
@@ -43,7 +49,7 @@ const ERASE_TENANT: &str = "
     )
     SELECT FROM counters LIMIT 1";
 
-/// Has two pools, so that readers can't make the host drop lines.
+/// Has separate pools, so that slow readers can't delay writes until the host has to drop lines.
 pub(crate) struct PostgresLogs {
     pub(crate) writer: Database,
     pub(crate) reader: Database,

@@ -1,5 +1,5 @@
-//! The parameters of statements. A statement needs only one round trip if the client says their
-//! types, so each Rust type stands for one SQL type.
+//! The parameters of statements. A statement needs only one round trip if the client names the SQL
+//! type of each parameter. So this module maps each Rust type to one SQL type.
 
 use tokio_postgres::types::{ToSql, Type};
 
@@ -31,7 +31,7 @@ impl<T: Scalar> Typed for Option<Vec<T>> {
 
 /// A single value.
 pub(crate) trait Scalar: ToSql + Sync {
-    /// Its type, and that of an array.
+    /// The SQL type of this value, and that of an array of such values.
     const TYPES: (Type, Type);
 }
 
@@ -60,6 +60,8 @@ scalar!(&str, TEXT, TEXT_ARRAY);
 scalar!(Vec<u8>, BYTEA, BYTEA_ARRAY);
 scalar!(&[u8], BYTEA, BYTEA_ARRAY);
 
+/// Converts texts for a `bytea` column. Texts that a sender can choose are stored as bytes, because
+/// PostgreSQL's `text` refuses zero bytes.
 pub(crate) fn all_as_bytes<'a>(texts: impl IntoIterator<Item = &'a String>) -> Vec<&'a [u8]> {
     texts.into_iter().map(String::as_bytes).collect()
 }

@@ -9,7 +9,7 @@ use crate::database::{Database, Result};
 use crate::jobs;
 
 const INTERVAL: Duration = Duration::from_secs(30);
-/// Keeps each statement short.
+/// The most rows that one statement deletes, so that each statement is short.
 const MAX_ROWS: i64 = 5_000;
 
 /// The tables that have `expires_at`, each with a column that identifies a row.
@@ -21,7 +21,7 @@ const EXPIRING: [(&str, &str); 5] = [
     ("binding_states", "ctid"),
 ];
 
-/// Hosts stay for `SILENT_HOST_RETENTION`.
+/// Deletes the hosts without a recent heartbeat. The interval must match `SILENT_HOST_RETENTION`.
 const PURGE_HOSTS: &str = "
     DELETE FROM pumphouse.hosts WHERE id IN (
         SELECT id FROM pumphouse.hosts WHERE seen_at < now() - interval '1 hour'

@@ -1,4 +1,4 @@
-//! Checks a database before a host uses it. Creates and changes nothing.
+//! Checks that a host could use a database as its store, without creating or changing anything.
 
 use pumphouse_contract::TextError;
 use pumphouse_contract::ports::ReadUrl;
@@ -55,7 +55,7 @@ pub async fn rehearse(read_url: ReadUrl) -> Result<(), RehearsalError> {
     result.unwrap_or_else(|_| Err(RehearsalError { text: "no answer".into(), is_outage: true }))
 }
 
-/// Whether each server of the URL answers, and refuses the login.
+/// Whether every server in the URL can be reached, and refuses the login.
 pub async fn is_login_denied(read_url: ReadUrl) -> bool {
     let result = timeout(REQUEST_TIMEOUT, log_in(read_url, REQUEST_TIMEOUT)).await;
     matches!(result, Ok(Err(LoginError { is_denied: true, .. })))

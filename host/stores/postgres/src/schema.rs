@@ -6,10 +6,11 @@ use tokio_postgres::{Client, Error, GenericClient};
 /// Nothing converts an older database yet.
 pub(crate) const VERSION: i32 = 17;
 
-/// The number is "PUMP" in ASCII.
+/// An advisory lock, so that only one host creates the tables. The number is "PUMP" in ASCII.
 const LOCK: &str = "SELECT pg_advisory_xact_lock(1347767632)";
 
-/// `CREATE SCHEMA IF NOT EXISTS` needs the right to create one, even if it exists.
+/// Creates the schema and the table with its version. It avoids `CREATE SCHEMA IF NOT EXISTS`,
+/// which needs the privilege to create schemas even if the schema exists.
 const CREATE_SCHEMA: &str = "
     DO $$ BEGIN
         IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'pumphouse') THEN
@@ -57,8 +58,9 @@ pub(crate) async fn create_if_new(client: &mut Client) -> Result<i32, Error> {
     Ok(VERSION)
 }
 
-/// Returns `None` for a new database, and for one that a restore hasn't filled yet. Creating the
-/// tables fails in the second case, so the host tries again later.
+/// The database's schema version. `None` for a new database, and for one whose restore from a
+/// backup hasn't filled `migrations` yet. In the second case, creating the tables fails because
+/// some exist, and the host tries again later.
 pub(crate) async fn read_version(
     client: &(impl GenericClient + Sync),
 ) -> Result<Option<i32>, Error> {

@@ -14,7 +14,8 @@ const SELECT_REVISIONS: &str = "SELECT handler, revision FROM pumphouse.secrets"
 const SELECT_DOCUMENTS: &str =
     "SELECT handler, revision, document FROM pumphouse.secrets WHERE handler = ANY ($1)";
 
-/// Without an expected revision, the condition is null, and an existing row stays.
+/// Adds a handler's document, or replaces it if it has the expected revision `$4`. If `$4` is null,
+/// the comparison is never true, so an existing row stays.
 const WRITE: &str = "
     INSERT INTO pumphouse.secrets VALUES ($1, $2, $3)
     ON CONFLICT (handler) DO UPDATE SET revision = $2, document = $3

@@ -1,4 +1,5 @@
-//! The sign-in codes of all hosts.
+//! The one-time codes that sign in to the web UI. They are in the store so that any host can accept
+//! them.
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{SignInCode, SignInCodes};
@@ -6,7 +7,8 @@ use pumphouse_store::tokens::{SignInCode, SignInCodes};
 use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
-/// Concurrent inserts can exceed a token's limit. The next insert removes the excess.
+/// Adds a code, and deletes the oldest codes of its token so that at most `$5` remain. Concurrent
+/// inserts can exceed that limit. The next insert removes the excess.
 const INSERT: &str = "
     WITH oldest AS (
         DELETE FROM pumphouse.sign_in_codes WHERE hash IN (

@@ -1,4 +1,5 @@
-//! The suspensions and resets of tenants.
+//! The tenants' records: whether a tenant is suspended, and the id of its latest reset.
+//! `pumphouse_store::tenants` explains both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

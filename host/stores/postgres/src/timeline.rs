@@ -1,4 +1,5 @@
-//! The last hour of all hosts.
+//! The outcomes and queue lengths of the last hour, for charts. Each host adds one row for each
+//! minute and *series*, which is a subscription or a total of several.
 
 use std::collections::BTreeMap;
 
@@ -12,6 +13,7 @@ use pumphouse_store::timeline::{
 use crate::database::{Database, Result, Row};
 use crate::parameter::Parameter;
 
+/// Adds a host's rows, deletes those older than `$1` minutes, and returns the database's time.
 /// `LIMIT` keeps the statement fast after a long downtime, when all rows have expired.
 const ADD: &str = "
     WITH oldest AS (
@@ -34,7 +36,9 @@ const ADD: &str = "
     )
     SELECT floor(date_part('epoch', clock_timestamp()) * 1000)::bigint AS now";
 
-/// The lateral join looks up each minute of each series, so the other series cost nothing.
+/// Adds up the hosts' rows for the series `$1` and the minutes `$2` to `$3`. Omits the rows of host
+/// `$4` from minute `$5` on. The lateral join looks up each minute of each wanted series, so the
+/// rows of other series aren't read.
 const SUM: &str = "
     SELECT series.name AS series, minutes.number AS minute, sums.*
     FROM generate_series($2, $3) AS minutes (number), unnest($1) AS series (name), LATERAL (
@@ -48,8 +52,9 @@ const SUM: &str = "
         HAVING count(*) > 0
     ) AS sums";
 
-/// Of several hosts that report the same version, only the first changes the row. All hosts lock
-/// the rows in the same order, which prevents deadlocks.
+/// Records a deployment for each handler whose version has changed. If several hosts report the
+/// same version, only the first changes the row. All hosts lock the rows in the same order, which
+/// prevents deadlocks.
 const REPORT_VERSIONS: &str = "
     WITH changed AS (
         INSERT INTO pumphouse.timeline_versions AS known

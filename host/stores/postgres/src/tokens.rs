@@ -1,4 +1,5 @@
-//! The tokens of all hosts.
+//! The tokens with which tenants use the admin API, in the shared store. Times are milliseconds
+//! since 1970.
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::store::StoreResult;
@@ -49,6 +50,7 @@ fn read_token(row: &Row<'_>) -> Result<Token> {
     let expires_at: Option<i64> = row.get("expires_at")?;
     Ok(Token {
         name: row.get("name")?,
+        // An unknown role gets the fewest rights.
         role: Role::from_label(&role).unwrap_or(Role::Read),
         hash: row.get("hash")?,
         created_at: row.time("created_at")?,

@@ -46,8 +46,8 @@ pub async fn read_settings(read_url: ReadUrl) -> Result<(Url, MakeRustlsConnect)
     spawn_blocking(read).await.map_err(TextError::new)?
 }
 
-/// The names and addresses in a URL, each with its port. A server with a Unix socket may also listen
-/// on `localhost`.
+/// The names and addresses of the servers in a URL, each with its port. A Unix socket is listed as
+/// `localhost`, because its server may listen there too.
 ///
 /// # Errors
 /// The URL is invalid.
@@ -89,13 +89,15 @@ impl Url {
     pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
         let (base, query) = text.trim().split_once('?').unwrap_or((text.trim(), ""));
         let has_scheme = base.starts_with("postgres://") || base.starts_with("postgresql://");
-        // With these, a part of the password could become the host, and appear in errors.
+        // An extra `@` probably belongs to a password that isn't percent-encoded. A part of the
+        // password could then be parsed as the host, and appear in errors.
         let is_ambiguous = base.matches('@').count() > 1 || query.contains('@');
         if !has_scheme || is_ambiguous {
             return Err(INVALID);
         }
 
-        // tokio-postgres doesn't know these values of `sslmode`, or `sslrootcert`.
+        // Take out `sslmode` and `sslrootcert`, and handle them here. tokio-postgres knows neither
+        // `sslrootcert` nor the modes `verify-ca` and `verify-full`.
         let (mut ssl_mode, mut root_certificates, mut others) = (None, None, Vec::new());
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             match parameter.split_once('=') {
@@ -114,6 +116,8 @@ impl Url {
         }
 
         let mut config: Config = format!("{base}?{}", others.join("&")).parse().or(Err(INVALID))?;
+        // After a typo such as `&` for `?`, a parameter like `password=…` becomes part of the
+        // host's or the database's name. Refuse that, because errors show those names.
         let is_mistyped = |name: &str| name.contains(['=', '\n']);
         let has_mistyped_parameters = config.get_dbname().is_some_and(is_mistyped)
             || config
@@ -146,7 +150,7 @@ impl Url {
         format!("postgres://{}/{}", servers.join(","), self.config.get_dbname().unwrap_or_default())
     }
 
-    /// At least one, in the URL's order.
+    /// The URL's servers, in order. There is at least one.
     pub(crate) fn servers(&self) -> Vec<Server> {
         let server = |(index, host): (usize, &Host)| {
             let host = match host {

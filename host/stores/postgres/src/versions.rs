@@ -1,4 +1,4 @@
-//! The histories and components of handlers.
+//! Each handler's *history* (its deployments and settings, as JSON), and its components, in chunks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,6 +26,8 @@ const SELECT_HISTORY: &str = "
     SELECT (date_part('epoch', now()) * 1000)::bigint AS now,
         (SELECT history FROM pumphouse.histories WHERE handler = $1) AS value";
 
+/// Replaces the history of handler `$1` if it has the revision `$2`, where 0 means that there is
+/// none yet. If that succeeds, also deletes the handler's components whose digests aren't in `$6`.
 const REPLACE: &str = "
     WITH inserted AS (
         INSERT INTO pumphouse.histories SELECT $1, $3, $4, $5 WHERE $2 = 0
@@ -41,7 +43,8 @@ const REPLACE: &str = "
     )
     TABLE result";
 
-/// Uploading a component again repairs it, and otherwise writes nothing.
+/// Stores a chunk. An existing chunk is overwritten only if it differs, so uploading a component
+/// again repairs it, and otherwise writes nothing.
 const PUT_CHUNK: &str = "
     INSERT INTO pumphouse.component_chunks VALUES ($1, $2, $3, $4)
     ON CONFLICT (handler, digest, position) DO UPDATE
@@ -51,13 +54,15 @@ const SELECT_CHUNK: &str = "
     SELECT bytes FROM pumphouse.component_chunks
     WHERE handler = $1 AND digest = $2 AND position = $3";
 
-/// `octet_length` doesn't read the bytes.
+/// The stored size of each component of tenant `$1`. `octet_length` gets a chunk's size without
+/// reading its bytes.
 const SELECT_SIZES: &str = "
     SELECT handler, digest, sum(octet_length(bytes)) AS size FROM pumphouse.component_chunks
     WHERE starts_with(handler, $1 || '/') GROUP BY handler, digest";
 
 pub(crate) struct PostgresVersions {
-    /// For reading histories, which must not wait for components.
+    /// For reading histories. It is a separate pool, so that reads don't wait behind the transfer
+    /// of a component.
     reads: Database,
     transfers: Database,
 }
@@ -70,7 +75,7 @@ impl PostgresVersions {
         }
     }
 
-    /// A `value` that is null becomes the default.
+    /// Parses the JSON in the column `value`. If that is null, returns the default.
     fn read_snapshot<T: Default>(
         &self,
         row: &Row<'_>,

@@ -1,18 +1,18 @@
-//! What several files do with their connections. Everything here blocks.
+//! Helpers for connections, which the store's SQLite files have in common. Everything here blocks.
 
 use std::path::Path;
 
 use pumphouse_disk::Schema;
 use rusqlite::{Connection, Error, Result, ffi};
 
-/// Opens or creates a file for a request. `settings` are pragmas.
+/// Opens or creates a database file. `settings` are pragmas.
 pub(crate) fn connect(path: &Path, settings: &str, schema: &Schema) -> Result<Connection> {
     let mut connection = Connection::open(path)?;
     if let Some(mismatch) = schema.mismatch(&connection)? {
         return Err(sqlite_error(ffi::SQLITE_ERROR, Some(mismatch.to_string())));
     }
 
-    // Some settings write to the file.
+    // Apply the settings only after that check, because some of them write to the file.
     connection.execute_batch(settings)?;
     schema.create_if_new(&mut connection)?;
     Ok(connection)
@@ -25,7 +25,7 @@ pub(crate) fn truncate_log(connection: &Connection) -> Result<()> {
     if is_busy { Err(sqlite_error(ffi::SQLITE_BUSY, None)) } else { Ok(()) }
 }
 
-/// Without a text, the error has SQLite's description of the code.
+/// Builds an error with this code. Without a text, it has SQLite's description of the code.
 pub(crate) fn sqlite_error(code: i32, text: Option<String>) -> Error {
     Error::SqliteFailure(ffi::Error::new(code), text)
 }

@@ -1,12 +1,13 @@
 //! The store of a single host, in its state directory. Hosts that share a store use
 //! `pumphouse-postgres` instead.
 //!
-//! Three modules have a SQLite file each, so that they don't delay each other: `keys` for marks and
-//! binding states, `dead_letters` for the index, and `tenants` for what tenants store. `pauses` has
-//! plain files. Locks are in memory, because no other process uses the directory.
+//! Three modules have a SQLite file each, so that they don't delay each other. `keys` records which
+//! messages were handled, and by which handlers. `dead_letters` has the index of dead letters, and
+//! `tenants` has what tenants store. `pauses` uses plain files. Locks are in memory, because no
+//! other process uses the directory.
 //!
-//! These modules don't use each other. `transfer` reads all of them. Below them are `connection`,
-//! `error`, `space` and `time`.
+//! These modules don't use each other. `transfer` reads all of them, to move their data into a
+//! shared store. Below them are `connection`, `error`, `space` and `time`.
 //!
 //! # Example
 //!
@@ -82,8 +83,8 @@ pub fn open(directory: &Path) -> Result<Store, StoreOpenError> {
     open_with(directory, Some(directory))
 }
 
-/// Like [`open`], for a host whose messages are all in memory. What it knows about these messages
-/// ends with it.
+/// Like [`open`], for a host whose messages are all in memory. The records of handled messages and
+/// the index of dead letters are temporary too. Tenants' data and pauses still go to `directory`.
 ///
 /// # Errors
 /// A thread can't be started.

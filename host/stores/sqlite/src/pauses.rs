@@ -1,5 +1,6 @@
-//! The pauses of a single host. Each is a file, so it also applies while the database is damaged.
-//! The operator's is empty, so it needs no space on the disk.
+//! The paused subscriptions of a single host. Each pause is a file with the subscription's name, so
+//! pauses also work while the database is damaged. The file of an operator's pause is empty, so the
+//! operator can pause even if the disk is full.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -12,12 +13,13 @@ use pumphouse_contract::store::{StoreError, StoreResult};
 use pumphouse_store::pauses::{PauseState, Pauses};
 
 pub(crate) const DIRECTORY: &str = "paused";
-/// The content of a tenant's pause.
+/// The content of the file if a tenant has paused the subscription.
 const BY_TENANT: &str = "tenant";
 
 pub(crate) struct PauseFiles {
     directory: PathBuf,
-    /// Needn't outlast the process, because no other host compares it. Locked during a change.
+    /// Counts the pauses and resumes. It needn't survive a restart, because no other host compares
+    /// it. Locked during a change.
     revision: Mutex<u64>,
 }
 
@@ -64,7 +66,8 @@ impl PauseFiles {
     }
 }
 
-/// A file that can't be read counts as the operator's.
+/// Who has paused the subscription. A file that can't be read counts as the operator's, so that no
+/// tenant can remove it.
 fn owner_of(file: &Path) -> Actor {
     let is_by_tenant = fs::read_to_string(file).is_ok_and(|text| text == BY_TENANT);
     if is_by_tenant { Actor::Tenant } else { Actor::Operator }

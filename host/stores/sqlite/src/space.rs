@@ -1,18 +1,22 @@
-//! Decides how much of the disk the index of dead letters and the tenants may use.
+//! Decides how much of the disk the index of dead letters and the tenants' data may use.
+//!
+//! The index has a *reserve*: a file that only occupies space. Deleting rows also needs space, so
+//! on a full disk the index frees the reserve for the duration of a request.
 
 use std::path::{Path, PathBuf};
 
 use pumphouse_disk::{Reserve, free_bytes};
 
 const RESERVE_FILE: &str = "dead-letters.reserve";
-/// Enough for the write-ahead log of a few requests.
+/// The size of the reserve. It is enough for the write-ahead log of a few requests.
 const RESERVE_BYTES: usize = 4 << 20;
-/// More than this reserve and the embedded broker's together. Less free space may be what they have
-/// released.
+/// The disk has space to spare only if this much is free. That is more than this reserve and the
+/// embedded broker's together. A smaller amount may just be a reserve that was freed for a moment.
 const MIN_FREE_TO_SPARE: usize = 4 * RESERVE_BYTES;
 /// The index adds no message if less is free.
 const MIN_FREE_FOR_MESSAGES: usize = 2 * RESERVE_BYTES;
-/// The index adds no entry if less is free. So entries can use only a part of the reserve.
+/// The index adds no entry (a dead letter's description) if less is free. So new entries can use up
+/// only a quarter of a freed reserve.
 const MIN_FREE_FOR_ENTRIES: usize = RESERVE_BYTES * 3 / 4;
 
 /// The disk of the index.
@@ -33,8 +37,9 @@ impl Space {
         space
     }
 
-    /// How many bytes of messages fit into a share that has `used` bytes. A share leaves twice its
-    /// size free, like a queue of the embedded broker.
+    /// How many more bytes of messages a tenant may store, if it already has `used` bytes. At least
+    /// twice the tenant's total must remain free on the disk. The embedded broker's queues have the
+    /// same rule.
     pub(crate) fn room_for_messages(&self, used: i64) -> i64 {
         let usable = self.free().saturating_sub(MIN_FREE_FOR_MESSAGES);
         (i64::try_from(usable).unwrap_or(i64::MAX) - 2 * used) / 3
@@ -56,14 +61,15 @@ impl Space {
         Some(bytes)
     }
 
-    /// Occupies what is left of the borrowed space, before other programs use it.
+    /// Occupies the freed reserve again, as far as the space still exists, before other programs
+    /// take it.
     pub(crate) fn return_reserve(&self, bytes: usize) {
         if let Some(reserve) = &self.reserve {
             reserve.occupy_up_to(bytes);
         }
     }
 
-    /// Restores the whole reserve, unless others may need the space more.
+    /// Grows the reserve back to its full size, but only if the disk has space to spare.
     pub(crate) fn fill_reserve(&self) {
         if let Some(reserve) = &self.reserve
             && reserve.size() < RESERVE_BYTES

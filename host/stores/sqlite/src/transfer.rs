@@ -1,4 +1,5 @@
-//! Moves the store of a single host into a shared one.
+//! Moves the data of a single host from its SQLite files into a shared store. A host does this at
+//! its first start with a shared store. A *mark* is the record that a message was handled.
 
 use std::fs;
 use std::path::Path;
@@ -25,13 +26,16 @@ use crate::keys::database::{DATABASE_FILE, Database};
 use crate::pauses::{self, PauseFiles};
 use crate::tenants::{self, TenantDatabase};
 
-/// Where the files go afterwards. They stay there in case the operator chose the wrong database.
+/// The subdirectory to which the files go afterwards. They aren't deleted, in case the operator
+/// chose the wrong database.
 const MOVED_DIRECTORY: &str = "moved-to-store";
 
-/// Long enough for the locks of an interrupted move to expire.
+/// How long to wait for a key that is locked in the shared store. That is long enough for the locks
+/// of an interrupted move to expire.
 const MAX_BUSY_SECONDS: u32 = 20;
 
-/// The main database comes last: while it is in place, the next start repeats the move.
+/// The files to move away, in order. The main database comes last: as long as it is in place, the
+/// next start repeats an interrupted move.
 const FILES: [&str; 12] = [
     pauses::DIRECTORY,
     dead_letters::FILE,
@@ -120,8 +124,8 @@ pub async fn move_to(directory: &Path, shared: &Store) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Skips the subscriptions that were paused or resumed in the shared store, because that
-/// happened later.
+/// Copies the pauses. Skips the subscriptions that were already paused or resumed in the shared
+/// store, because that happened later.
 async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreError> {
     let known = shared.list().await?;
     for pause in PauseFiles::new(directory).list().await? {
@@ -132,7 +136,8 @@ async fn copy_pauses(directory: &Path, shared: &dyn Pauses) -> Result<(), StoreE
     Ok(())
 }
 
-/// Keeps what the shared store already has, because that is newer.
+/// Copies the tenants' tokens, records, secrets, logs and versions. Keeps what the shared store
+/// already has, because that is newer.
 async fn copy_tenants(directory: &Path, shared: &Store) -> Result<(), StoreError> {
     if !directory.join(tenants::FILE).exists() {
         return Ok(());
@@ -187,7 +192,8 @@ fn read_key(row: &Row<'_>, kind: KeyKind) -> rusqlite::Result<Key> {
     Ok(Key { kind, scope: row.get("scope")?, name: row.get("key")? })
 }
 
-/// Skips a key that stays busy, because another host is handling its message.
+/// Writes one mark or one count of unfinished calls, under the key's lock. Gives up on a key that
+/// stays locked, because another host is then handling its message.
 async fn copy_row(key: &Key, mut change: Change, shared: &dyn KeyStore) -> Result<(), StoreError> {
     for _ in 0..MAX_BUSY_SECONDS {
         match shared.lock(key).await? {
@@ -206,7 +212,7 @@ async fn copy_row(key: &Key, mut change: Change, shared: &dyn KeyStore) -> Resul
     Ok(())
 }
 
-/// Returns the number of entries.
+/// Copies the index of dead letters. Returns the number of its entries.
 async fn copy_index(path: &Path, shared: &dyn Index) -> Result<usize, StoreError> {
     if !path.exists() {
         return Ok(0);
@@ -264,7 +270,7 @@ impl<T: Send + 'static> Table<T> {
 fn move_files(from: &Path, to: &Path) -> std::io::Result<()> {
     fs::create_dir_all(to)?;
     if from.join(pauses::DIRECTORY).exists() {
-        // A rename can't replace the directory of an earlier move.
+        // Delete the directory that an earlier move has left, because a rename can't replace it.
         let _ = fs::remove_dir_all(to.join(pauses::DIRECTORY));
     }
 

@@ -1,4 +1,8 @@
-//! One dead letter, the message that redrives it, and filters.
+//! One dead letter, the message that redrives it, and the filters that select dead letters.
+//!
+//! A *destination* is a dead-letter queue. The store's *index* has an *entry* for each dead letter
+//! that a host has seen. A *job* redrives or discards dead letters. *Rejection metadata* is the set
+//! of headers in which a host says who rejected a message, and why.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +16,11 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-/// The most ids in the filter of one job. Each gets a result, even if no dead letter has it, and
-/// the host keeps those in memory.
+/// The most ids in the filter of one job. The limit bounds memory: the host keeps a result for each
+/// id, even if no dead letter has that id.
 pub const MAX_IDS_PER_JOB: usize = 100_000;
 
-/// The maximum length of an entry's texts, in bytes. The message has the whole texts.
+/// The maximum length of an entry's texts, in bytes. The message's headers keep the whole texts.
 const MAX_TEXT: usize = 2_048;
 /// The maximum length of a header that a redrive adds, in bytes. Pub/Sub allows 1,024.
 const MAX_HEADER: usize = 512;
@@ -95,7 +99,8 @@ pub enum EntryState {
 pub enum RedriveFailure {
     /// The handler failed, deferred or rejected.
     Handler(String),
-    /// The handler's transaction is committed, but not all its messages were published (T-6).
+    /// The handler's transaction is committed, but not all its outgoing messages were published
+    /// (T-6).
     Committed(String),
     /// The handler has handled another message with the same `deduplicate.key`.
     Duplicate,
@@ -119,8 +124,8 @@ pub struct DeadLetter {
     pub entry: Entry,
     /// The message in the destination, with the rejection metadata as headers.
     pub message: Message,
-    /// Whether the index got it from the host that rejected it. Its metadata then can't be
-    /// forged.
+    /// Whether the index got it from the host that rejected it, instead of reading it from the
+    /// destination. Its metadata then can't be forged.
     pub is_own: bool,
 }
 
@@ -132,8 +137,9 @@ impl DeadLetter {
         Self::received(destination, message, None, now)
     }
 
-    /// Like [`new`](Self::new). If a broker has moved the message, its sender wrote all headers, so
-    /// it has no metadata.
+    /// Like [`new`](Self::new), for a message that a job has received. `moved_from` is the queue
+    /// whose own policy moved the message, if the broker reports one. No host has rejected such a
+    /// message, so headers that look like rejection metadata come from its sender, and are removed.
     #[must_use]
     pub fn received(
         destination: &str,
@@ -150,6 +156,7 @@ impl DeadLetter {
         let metadata = |name| if has_metadata { header(name) } else { None };
 
         let rejected_by = metadata(names::REJECTED_BY).unwrap_or_default();
+        // The header is `SUBSCRIPTION/TENANT/HANDLER@VERSION`, or `SUBSCRIPTION/TENANT/*`.
         let (subscription, rest) = rejected_by.split_once('/').unzip();
         let (handler, version) = rest.and_then(|rest| rest.rsplit_once('@')).unzip();
         let handler = handler.or(rest.filter(|rest| is_all_handlers(rest)));
@@ -165,7 +172,8 @@ impl DeadLetter {
         let no_description = if subscription.is_some() { "" } else { NO_METADATA };
 
         let entry = Entry {
-            // Includes the body, because a sender can choose the id on RocketMQ.
+            // The id includes the body, because on RocketMQ a sender can give two messages the same
+            // message id.
             id: hash(&[destination.as_bytes(), message.id.as_bytes(), &message.body], 16),
             destination: destination.to_owned(),
             message_id: metadata(names::ORIGINAL_MESSAGE_ID)
@@ -193,7 +201,8 @@ impl DeadLetter {
         Self { entry, message, is_own: false }
     }
 
-    /// An id for a message whose sender may have used the same message id and body for another one.
+    /// An alternative id for the entry, which also covers the headers, the time, the content type
+    /// and the ordering key. Use it if a sender may have used the same message id and body twice.
     #[must_use]
     pub fn id_from_all_fields(&self) -> String {
         let Message { headers, content_type, ordering_key, published_at, .. } = &self.message;
@@ -211,8 +220,8 @@ impl DeadLetter {
         hash(&parts, 16)
     }
 
-    /// Whether its headers say that a broker has moved it. A sender can write them too, so this
-    /// proves nothing else.
+    /// Whether its headers say that a broker has moved it. A sender can write these headers too, so
+    /// use the answer only to distrust the message.
     #[must_use]
     pub fn claims_to_be_moved(&self) -> bool {
         self.message.headers.iter().any(|(name, _)| name.starts_with(names::MOVED_PREFIX))
@@ -232,8 +241,10 @@ impl DeadLetter {
     }
 
     /// The message that redrives this dead letter (D-2): the original with a new id, and headers
-    /// that record the redrive. The id stays the same until the handler fails again or `body`
-    /// changes, so that a repeat can be deduplicated.
+    /// that record the redrive. `body` replaces the original's body.
+    ///
+    /// If a redrive is interrupted and repeated, the new id is the same, so the repeat can be
+    /// deduplicated. The id changes only after the handler has failed again, or with another body.
     #[must_use]
     pub fn into_redriven(self, body: Option<Bytes>) -> Message {
         let (first_id, first_published_at) = self.first_identity();
@@ -314,8 +325,8 @@ pub struct Filter {
     pub owner: Option<Owner>,
 }
 
-/// Null and empty conditions usually come from a script's unset variable. Ignoring them would
-/// select more than its author meant.
+/// The error for a filter's field that is null or empty. Such a field usually comes from a script's
+/// unset variable. Ignoring it would select more than the script's author meant.
 const EMPTY_CONDITION: &str = "the condition is null or empty";
 
 fn read_ids<'a, D: Deserializer<'a>>(from: D) -> Result<Option<BTreeSet<String>>, D::Error> {
@@ -340,8 +351,8 @@ fn read_time<'a, D: Deserializer<'a>>(from: D) -> Result<Option<Timestamp>, D::E
 
 /// A tenant, with the destinations that only its subscriptions use.
 ///
-/// A destination that tenants share belongs to the operator: senders may forge the metadata there,
-/// and a job would lock the other tenants' messages.
+/// A destination that tenants share belongs to the operator. Senders may forge the metadata there,
+/// and a tenant's job would lease the other tenants' messages while it reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Owner {
     /// The tenant's name.
@@ -359,7 +370,7 @@ impl Owner {
             && entry.handler.as_ref().is_none_or(|name| name.starts_with(&self.handler_prefix()))
     }
 
-    /// How the names of its handlers begin.
+    /// The prefix of the names of the tenant's handlers, such as `acme/`.
     #[must_use]
     pub fn handler_prefix(&self) -> String {
         format!("{}/", self.tenant)

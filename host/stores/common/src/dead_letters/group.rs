@@ -1,4 +1,7 @@
-//! Groups dead letters by handler and cause.
+//! Groups dead letters by handler and cause, for the summary of `pumphouse dead-letters`.
+//!
+//! A *fault* is a call that ended without an outcome, such as an exception. The host puts its own
+//! words in front of a fault's text, and `fault_offset` says where that text begins.
 
 use pumphouse_contract::Timestamp;
 use pumphouse_contract::names::hash;
@@ -7,7 +10,8 @@ use utoipa::ToSchema;
 
 use super::entry::Entry;
 
-/// A handler can give each dead letter another cause, so a summary has only the largest groups.
+/// A summary has at most this many groups, the largest ones. A handler could otherwise create a
+/// group for each dead letter, by giving each a different cause.
 pub const MAX_GROUPS: usize = 1_000;
 
 /// A number from 100 to 599 after one of these words is a status, such as that of an HTTP response.
@@ -34,26 +38,30 @@ pub struct Group {
 }
 
 impl Entry {
-    /// The first line of the handler's own error, or else of the whole text.
+    /// The cause of the rejection, in one line: the first line of the fault's text, or else of
+    /// `error`.
     #[must_use]
     pub fn cause(&self) -> &str {
         cause_in(&self.error, self.fault_offset)
     }
 
-    /// Lets the index find two different causes in a group without reading the errors.
+    /// A hash of the cause. The index stores it, so that it can pick two different causes of a
+    /// group without reading all the errors.
     #[must_use]
     pub fn cause_hash(&self) -> u32 {
         u32::from_str_radix(&hash(&[self.cause().as_bytes()], 8), 16).unwrap_or_default()
     }
 
-    /// The same for dead letters whose causes differ only in numbers, ids and addresses, but not in
-    /// a status. The index stores it, so a change needs a migration.
+    /// The id of the entry's group. Dead letters of one handler and destination share a group if
+    /// their causes differ only in numbers, ids and addresses. Different statuses, such as 404 and
+    /// 503, do separate them. The index stores this id, so changing the rule needs a migration.
     #[must_use]
     pub fn group_id(&self) -> String {
         let words = self.cause().split(' ').map(|word| if varies(word) { "*" } else { word });
         let pattern = words.chain(statuses(self.cause())).collect::<Vec<_>>().join(" ");
         let handler = self.handler.as_deref().unwrap_or_default();
-        // A handler must not join a group of faults by rejecting with their text.
+        // Keep faults apart. Otherwise a handler could pass off a rejection as a fault, by using
+        // the fault's text as its reason.
         let kind = if self.fault_offset.is_some() { "fault" } else { "" };
         hash(&[&self.destination, handler, kind, &pattern].map(str::as_bytes), 12)
     }
@@ -70,7 +78,8 @@ pub fn common_cause(one_cause: &str, other_cause: &str) -> String {
 /// The [`Entry::cause`] of an entry with these fields.
 #[must_use]
 pub fn cause_in(error: &str, fault_offset: Option<u32>) -> &str {
-    // The offset may be invalid: a sink can shorten the error, and a sender can forge headers.
+    // The offset may be invalid: the error may have been shortened to fit into a header, and a
+    // sender can forge headers.
     let fault = fault_offset.and_then(|offset| error.get(offset as usize..));
     fault.unwrap_or(error).lines().next().unwrap_or_default()
 }
@@ -86,6 +95,7 @@ fn varies(word: &str) -> bool {
 fn statuses(text: &str) -> impl Iterator<Item = &str> {
     let tokens = text.split(|c: char| !c.is_alphanumeric() && c != '.' && c != '-');
     let tokens = tokens.map(|token| token.trim_end_matches('.'));
+    // Skip what may stand between the announcing word and the status: "with", or HTTP's version.
     let tokens = tokens.filter(|token| !["", "with", "1.0", "1.1", "2"].contains(token));
     tokens.clone().zip(tokens.skip(1)).filter_map(|(before, token)| {
         let is_announced = BEFORE_STATUS.iter().any(|word| before.eq_ignore_ascii_case(word));

@@ -1,4 +1,6 @@
-//! A job reads rejection destinations, and redrives or discards the dead letters that it selects.
+//! The request and the status of a dead-letter job. A job reads dead-letter queues
+//! (*destinations*), and redrives or discards the dead letters that it selects. Every job also
+//! updates the *index*, which is the store's list of known dead letters. A *scan* does only that.
 
 use std::num::NonZeroU32;
 
@@ -9,16 +11,16 @@ use utoipa::ToSchema;
 
 use super::Filter;
 
-/// What a job does.
+/// A request to start a job.
 #[derive(Debug, Clone)]
 pub struct JobRequest {
-    /// What it does with the selected dead letters.
+    /// Whether to scan, redrive or discard.
     pub operation: Operation,
-    /// Selects dead letters. Those that are rejected after the job's start are never selected.
+    /// Selects dead letters. Those that are rejected after the job's start are selected only by id.
     pub filter: Filter,
     /// Whether it only reports what it would do.
     pub dry_run: bool,
-    /// Who started it, for the audit log (D-9).
+    /// The caller, as the audit log names it (D-9).
     pub started_by: String,
     /// The name of the tenant's token that started it. The job stops if that is revoked.
     pub token: Option<String>,
@@ -118,7 +120,8 @@ pub struct Redrive {
     pub to_handlers: Vec<String>,
     /// Replaces the body.
     pub body: Option<Bytes>,
-    /// Calls the handler even if that repeats a committed transaction (T-7).
+    /// Calls the handler even if that repeats a committed transaction (T-7), or if an earlier
+    /// redrive found the message to be a duplicate.
     pub force: bool,
 }
 

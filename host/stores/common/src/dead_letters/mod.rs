@@ -1,10 +1,12 @@
-//! Dead letters: the messages in rejection destinations, and what operators do with them (D-1 to
-//! D-9).
+//! Dead letters: the rejected messages in dead-letter queues (*destinations*), and what operators
+//! do with them. A *job* redrives or discards dead letters. A *scan* is a job that only reads them.
 //!
 //! A dead letter stays in its destination until it's redriven or discarded. The store also keeps an
 //! [`Index`] of the dead letters that hosts have seen, so that they can list them without asking a
-//! broker. An [`Entry`] is the index's record of one. The types that derive `ToSchema` are part of
-//! the admin API.
+//! broker. An [`Entry`] is the index's record of one. The index also keeps a copy of the message,
+//! if there is room: each tenant has a *share* of the space, so that no tenant can fill the index.
+//!
+//! The types that derive `ToSchema` are part of the admin API.
 
 mod entry;
 mod group;
@@ -30,11 +32,11 @@ pub use storage::{
 };
 use utoipa::ToSchema;
 
-/// Why a job stops if another one may have taken over its destination.
+/// The error of a job whose lock on a destination has expired, so that another job may have it.
 pub const LOCK_LOST: &str = "the job lost its lock, because its host was frozen or couldn't \
     reach the store; repeat the command";
 
-/// What the [`Index`] has of a dead letter. That depends on the room on its disk.
+/// How much the [`Index`] has of a dead letter. It leaves parts out if it has no room for them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stored {
     /// Not even its entry.
@@ -48,15 +50,17 @@ pub enum Stored {
 /// The dead letters that the hosts of one store have seen. If the index is lost, a scan of the
 /// destinations fills it again.
 ///
-/// The writes of a job take its lock on the destination. If that has ended, they change nothing,
-/// and fail with [`LOCK_LOST`].
+/// A method that a job uses for writing takes the job's lock on the destination. If the lock has
+/// expired, the method changes nothing, and fails with [`LOCK_LOST`].
 pub trait Index: Send + Sync {
-    /// Adds a message that this host has just rejected. Doesn't wait for the disk, and drops the
-    /// message if the index fails or its tenant's share is full. This host's later requests see it.
+    /// Adds a message that this host has just rejected. Doesn't wait for the disk, but this host's
+    /// later requests already see the message. Drops it if the index fails, or if the tenant's
+    /// share is full.
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()>;
 
-    /// Adds messages that were read from a destination, unless the index has them or has no room.
-    /// Returns the entries of all, in order. They use the [`job_share`] of `tenant`.
+    /// Adds messages that a job has read from a destination, unless the index already has them or
+    /// has no room. They count towards the [`job_share`] of `tenant`. Returns an entry for each of
+    /// `letters`, in order, with the state that the index has for it.
     fn add<'a>(
         &'a self,
         lock: &'a KeyLock,
@@ -64,8 +68,9 @@ pub trait Index: Send + Sync {
         letters: Vec<DeadLetter>,
     ) -> StoreResult<'a, Vec<Entry>>;
 
-    /// Adds the contents of another index, even if they exceed a share. If both have a dead letter,
-    /// resolved and removed replace waiting, and all replace missing.
+    /// Adds the contents of another index, even if they exceed a share. If both indexes have a dead
+    /// letter, `Resolved` and `Removed` replace the state `Waiting`, and any state replaces
+    /// `Missing`.
     fn import(&self, letters: Vec<StoredLetter>) -> StoreResult<'_, ()>;
 
     /// Returns what the index has for each id, in order.
@@ -119,7 +124,8 @@ pub trait Index: Send + Sync {
     /// messages. Returns whether there were any.
     fn erase_tenant(&self, tenant: String) -> StoreResult<'_, bool>;
 
-    /// Erases what is left of deleted messages on the host's disk.
+    /// Overwrites the traces that deleted messages have left on the host's disk, such as in a
+    /// database's log.
     fn erase_deleted(&self) -> StoreResult<'_, ()>;
 
     /// Records that the handler didn't acknowledge a redriven message.
@@ -130,7 +136,8 @@ pub trait Index: Send + Sync {
         failure: RedriveFailure,
     ) -> StoreResult<'a, ()>;
 
-    /// Records whether this host may hold leases in a destination. Returns the previous value.
+    /// Records whether a job may have left messages of a destination leased. Returns the previous
+    /// value, which tells the next job to wait for those leases to end.
     fn set_leased<'a>(
         &'a self,
         lock: &'a KeyLock,
@@ -144,7 +151,7 @@ pub trait Index: Send + Sync {
 
 /// The dead letters of a running host, for the admin API.
 pub trait DeadLetters: Send + Sync {
-    /// Says which dead letters a tenant may see.
+    /// The destinations whose dead letters a tenant may see.
     fn owner(&self, tenant: &str) -> Owner;
 
     /// Groups the dead letters that match.

@@ -1,4 +1,5 @@
-//! What a shared store knows about jobs, so that any host can answer for them.
+//! The progress of dead-letter jobs in a shared store. It lets any host answer API requests about a
+//! job that runs on another host.
 
 use pumphouse_contract::store::StoreResult;
 
@@ -7,8 +8,9 @@ use super::JobStatus;
 /// The jobs of all hosts. A job runs on the host that started it, which saves its progress here.
 /// The store forgets a job an hour after its last save.
 pub trait Jobs: Send + Sync {
-    /// Adds or updates a job of this host. Its results must continue those that are saved, and may
-    /// overlap them, so it is safe to repeat after an error.
+    /// Adds or updates a job of this host. The results in `status` must follow those that are
+    /// already saved, without a gap. They may overlap them, so it is safe to repeat a save after an
+    /// error.
     ///
     /// Stores nothing if the job [has ended](JobSignals::has_ended).
     fn save<'a>(&'a self, status: &'a JobStatus) -> StoreResult<'a, JobSignals>;
@@ -26,13 +28,14 @@ pub trait Jobs: Send + Sync {
     fn cancel<'a>(&'a self, job: &'a str) -> StoreResult<'a, bool>;
 }
 
-/// What the other hosts want from a job.
+/// The store's answer to a save, which tells the job's host whether to stop the job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct JobSignals {
-    /// Whether it must stop.
+    /// Whether a request to any host has cancelled the job.
     pub is_cancelled: bool,
-    /// Whether the store refused the save, because it has the job's last one, or because it had
-    /// none for [`HOST_TIMEOUT`](crate::cluster::HOST_TIMEOUT).
+    /// Whether the store refused the save, because it regards the job as ended. Either it already
+    /// has the job's final status, or no save has arrived for
+    /// [`HOST_TIMEOUT`](crate::cluster::HOST_TIMEOUT).
     pub has_ended: bool,
 }
 

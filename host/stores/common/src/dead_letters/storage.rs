@@ -1,18 +1,23 @@
-//! What all implementations of the [`Index`](super::Index) share.
+//! Types and rules that the SQLite and PostgreSQL implementations of the [`Index`](super::Index) of
+//! dead letters have in common.
+//!
+//! The index keeps copies of messages. To divide its space fairly, each copy counts towards a
+//! *share*. A tenant has one share for the messages that hosts record when they reject them, and
+//! another for those that jobs read from its dead-letter queues (*destinations*).
 
 use pumphouse_contract::{Message, Timestamp};
 
 use super::{DeadLetter, Entry, EntryState, Filter};
 
-/// Limits the messages that hosts record when they reject them, even on a large disk. Jobs can add
-/// more.
+/// The limit for all messages that hosts record when they reject them, even on a large disk. The
+/// messages that jobs add don't count towards it.
 pub const MAX_RECORDED_BYTES: i64 = 1 << 30;
 
-/// What a message needs in addition to its fields: its entry, padding and a partly used
-/// page.
+/// The space that a message needs in addition to its fields: its entry, padding, and a partly used
+/// page of the database.
 const OVERHEAD_BYTES: usize = 3 << 10;
 
-/// No tenant's name begins like this.
+/// The start of the name of each job's share. No tenant's name begins like this.
 const JOB_SHARE_PREFIX: &str = "/jobs";
 
 /// Selects waiting or missing dead letters in the index.
@@ -20,8 +25,8 @@ const JOB_SHARE_PREFIX: &str = "/jobs";
 pub struct Query {
     /// The conditions.
     pub filter: Filter,
-    /// The destinations in the configuration. The dead letters of all others count as missing, so
-    /// that an operator can still save and erase their copies.
+    /// The destinations in the configuration. The dead letters of any other destination count as
+    /// missing, so that an operator can still export or erase the index's copies.
     pub configured: Vec<String>,
 }
 
@@ -43,7 +48,8 @@ pub struct EntryCount {
 pub struct StoredLetter {
     /// Its description and its state.
     pub entry: Entry,
-    /// `None` if the index had no room for it, or doesn't need it any more.
+    /// `None` if the index had no room for the message, or has deleted it after a redrive or
+    /// discard.
     pub message: Option<Message>,
     /// Like [`DeadLetter::is_own`].
     pub is_own: bool,
@@ -82,10 +88,11 @@ pub fn stored_size(message: &Message) -> i64 {
     (OVERHEAD_BYTES + message.footprint()).try_into().unwrap_or(i64::MAX)
 }
 
-/// The share of the messages that jobs read from a tenant's destinations. `None` stands for all
-/// destinations that several tenants use, because metadata doesn't prove a tenant.
+/// The name of the share for the messages that jobs read from a tenant's destinations. Pass `None`
+/// for a destination that several tenants use. Those all have one share, because a message's
+/// metadata doesn't prove which tenant it belongs to.
 ///
-/// The share of a tenant's rejections is separate, and has the tenant's name.
+/// The share for the messages that hosts record is simply named after the tenant.
 #[must_use]
 pub fn job_share(tenant: Option<&str>) -> String {
     match tenant {
@@ -102,8 +109,8 @@ pub fn is_job_share(share: &str) -> bool {
 
 /// How many more bytes a tenant may use, if it uses `own` and all tenants together use `all`.
 ///
-/// A tenant may use as much as it leaves free. So one tenant gets half of the limit, and some room
-/// always remains for a tenant that has used less.
+/// A tenant may use at most as much as remains free. So a single tenant can get half of the limit,
+/// and some room always remains for a tenant that has used less.
 #[must_use]
 pub fn room_in_share(limit: i64, own: i64, all: i64) -> i64 {
     limit - all - own

@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 /// `git describe --dirty` uses the same suffix.
 const DIRTY_SUFFIX: &str = "-dirty";
-/// The digits of SHA-1 and SHA-256.
+/// The number of hexadecimal digits in a SHA-1 and in a SHA-256 hash.
 const HASH_LENGTHS: [usize; 2] = [40, 64];
 const SHORT_LENGTH: usize = 7;
 

@@ -1,8 +1,9 @@
 //! The code and the settings of handlers.
 //!
-//! Each handler has a [`History`]. [`History::apply`] has the rules for changing it, so a store
-//! only keeps it and replaces it with compare-and-set. If a handler runs a file on the host, its
-//! history has only settings.
+//! Each handler has a [`History`]: its deployments and rollbacks, and its settings. The rules for
+//! changing a history are in [`History::apply`]. A store only keeps the history, and replaces it
+//! with compare-and-set. If a handler runs a `component` file instead of uploads, its history has
+//! only settings.
 
 mod commit;
 mod digest;
@@ -30,14 +31,15 @@ pub const CHUNK_BYTES: usize = 1 << 20;
 
 /// The number of different components that a history keeps.
 pub const MAX_COMPONENTS: usize = 10;
-/// Limits a history that names the same components again and again.
+/// The maximum number of entries. `MAX_COMPONENTS` alone wouldn't limit a history that switches
+/// between the same few components.
 const MAX_ENTRIES: usize = 50;
-/// A history forgets older changes of settings.
+/// The number of changes of settings that a history remembers.
 const MAX_SETTING_CHANGES: usize = 50;
-/// A handler chooses the text of its errors.
+/// The maximum length of a canary's error. The handler chooses that text, so it needs a limit.
 const MAX_ERROR_BYTES: usize = 4096;
 
-/// Shorter text is a number, even if a digest begins with it.
+/// The fewest digits of a digest that select a version. Shorter text can only be an entry's number.
 const MIN_PREFIX_LENGTH: usize = 6;
 
 /// What the hosts must run for a handler.
@@ -61,7 +63,8 @@ pub struct DesiredState {
 }
 
 impl DesiredState {
-    /// Whether the handler's versions were erased with its tenant, and not lost.
+    /// Whether the handler had versions, which were erased with its tenant. A history that the
+    /// store has lost looks different: its `number` is 0.
     #[must_use]
     pub fn is_erased(&self) -> bool {
         self.number > 0 && self.active.is_none()
@@ -156,7 +159,8 @@ pub enum HandlerChange {
     /// Activates a new version, and ends a canary.
     Deploy(Digest, Option<GitCommit>),
     /// Activates a version from the history with the settings that it last had, and ends a canary.
-    /// It counts as a deployment if that version was rolled back, or was never active.
+    /// The history records this as a deployment if that version was itself rolled back, or was
+    /// never active.
     Rollback(Digest),
     /// Puts a new version on trial.
     StartCanary(Digest, Option<GitCommit>, CanaryPlan),
@@ -191,13 +195,13 @@ pub enum ChangeError {
         .0.short()
     )]
     AlreadyRolledBack(Digest),
-    /// A version that was rolled back returns only if the caller insists.
+    /// The version was rolled back, and may run again only with `--force`.
     #[error(
         "version {} was rolled back; see `pumphouse history`, and add --force to run it again",
         .0.short()
     )]
     RolledBackVersion(Digest),
-    /// The same applies to a new build of that version's commit.
+    /// The upload is a new build of a Git commit that was rolled back, and also needs `--force`.
     #[error(
         "a version from Git commit {} was rolled back; see `pumphouse history`, and add --force to run it again",
         .0.short()
@@ -250,7 +254,7 @@ pub struct History {
 }
 
 impl History {
-    /// A history that has only these settings. It replaces one that the store has lost.
+    /// A history that has only these settings. A host writes it if the store has lost the history.
     #[must_use]
     pub fn with_settings(settings: Settings) -> Self {
         let mut history = Self { settings, ..Self::default() };
@@ -334,8 +338,8 @@ impl History {
         Ok(())
     }
 
-    /// Makes a version the active one, and remembers what the version before it had. Returns what
-    /// the new one had, if it ran before and was replaced.
+    /// Makes a version the active one, and saves the replaced version's settings and permissions in
+    /// `last_runs`. Returns those of the newly active version, if it has run before.
     fn activate(&mut self, digest: &Digest, permissions: &Permissions) -> Option<LastRun> {
         let last_run = self.last_runs.remove(digest);
         if let Some(replaced) = self.desired.active.replace(digest.clone())
@@ -347,7 +351,8 @@ impl History {
         last_run
     }
 
-    /// Returns the names that have changed. A name that has become a secret stays a secret.
+    /// Replaces the settings with `earlier`, and returns the names whose values have changed. Skips
+    /// a setting if a secret now has its name.
     fn restore_settings(&mut self, mut earlier: Settings, now: &Permissions) -> Vec<String> {
         earlier.retain(|name, _| !now.secrets.contains(name));
         let changed = settings::changed_names(&self.settings, &earlier);
@@ -376,11 +381,13 @@ impl History {
         self.start_revision();
     }
 
-    /// Hosts poll only the desired state, so it must show every change.
+    /// Updates the revision and the digest of the settings. Call it after every change, because
+    /// hosts poll only `desired`, and would otherwise miss the change.
     fn start_revision(&mut self) {
         let mut hasher = Hasher::default();
         for (name, Setting { value, .. }) in &self.settings {
-            // Neither can contain a zero byte.
+            // Neither a name nor a value can contain a zero byte, so the separators are
+            // unambiguous.
             hasher.update(format!("{name}\0{value}\0").as_bytes());
         }
         self.desired.settings_digest = (!self.settings.is_empty()).then(|| hasher.finish());
@@ -423,7 +430,7 @@ impl History {
         Ok(entry.digest.clone())
     }
 
-    /// Checks that a version may run without the caller insisting.
+    /// Checks that a version may run without `--force`.
     ///
     /// # Errors
     /// It was rolled back the last time that it ran.
@@ -434,10 +441,12 @@ impl History {
         Ok(())
     }
 
-    /// Checks the same for an upload's commit, because each build of it may have another digest.
+    /// Checks that a build of this Git commit may run without `--force`. Checking the digest isn't
+    /// enough, because each build of a commit may have a different digest.
     ///
     /// # Errors
-    /// The commit has no uncommitted changes, and was rolled back the last time that it ran.
+    /// A version from the commit was rolled back the last time that it ran. A build with
+    /// uncommitted changes is always accepted.
     pub fn check_commit_not_rolled_back(&self, commit: &GitCommit) -> Result<(), ChangeError> {
         let latest = self.entries.iter().rfind(|entry| entry.commit.as_ref() == Some(commit));
         if !commit.is_dirty() && latest.is_some_and(|entry| entry.is_rolled_back) {
@@ -464,6 +473,7 @@ impl History {
         self.entries.iter().rfind(|entry| entry.digest == *digest)
     }
 
+    /// The latest entry that activated a version that isn't active now, and wasn't rolled back.
     fn previous_activation(&self) -> Option<&HistoryEntry> {
         let active = self.desired.active.as_ref()?;
         self.activations().rfind(|entry| entry.digest != *active && !entry.is_rolled_back)
@@ -477,12 +487,16 @@ impl History {
         self.entries.last().is_some_and(|entry| entry.kind.is_rollback())
     }
 
-    /// Trying a rolled-back version or a canary again doesn't mean that the active version is bad.
-    /// So it counts as a deployment, which a rollback can undo.
+    /// Whether a return to the version `target` is recorded as a rollback or as a deployment.
+    ///
+    /// A rollback flags the versions that it leaves as bad. Trying a rolled-back version or a
+    /// former canary again doesn't mean that the active version is bad. So that counts as a
+    /// deployment, which a rollback can undo.
     fn kind_of_return_to(&self, target: &Digest) -> ChangeKind {
         let is_repeated =
             self.desired.active.as_ref() == Some(target) && self.desired.canary.is_none();
         let is_rollback = if is_repeated {
+            // The target is already active. Repeating a rollback is still a rollback.
             self.ends_with_rollback()
         } else {
             self.activations().any(|entry| entry.digest == *target && !entry.is_rolled_back)
@@ -528,7 +542,8 @@ impl History {
         }
     }
 
-    /// Keeps the active version and the one before it, however many canaries have failed since.
+    /// Forgets the oldest entries while the history exceeds its limits. Always keeps the active
+    /// version and the one before it, however many canaries have failed since.
     fn forget_old_entries(&mut self) {
         let needed = [self.last_activation(), self.previous_activation()];
         let needed = needed.map(|entry| entry.map(|entry| entry.number));

@@ -18,8 +18,9 @@ pub struct Quota {
 }
 
 impl Quota {
-    /// `stored` has the tenant's components. `upload` is the digest and the size of the new one.
-    /// It counts uncompressed, because nothing else is known before the host receives it.
+    /// `stored` has the sizes of the tenant's components. `upload` is the digest and the size of
+    /// the new component. That size is uncompressed, because the compressed size isn't known before
+    /// the upload.
     #[must_use]
     pub fn new(
         limit: u64,
@@ -43,9 +44,12 @@ impl Quota {
         self.apply(&mut history)
     }
 
-    /// Forgets the oldest versions while the tenant uses more than half of its limit. A change can't
-    /// shorten the history of another handler, so the other half stays free for needed versions:
-    /// the active one, the one before it, and the canary.
+    /// Forgets this handler's oldest versions while the tenant uses more than half of its limit.
+    /// Always keeps the active version, the one before it, and the latest entry's, such as a
+    /// canary. Fails if the tenant still exceeds the whole limit.
+    ///
+    /// Old versions get only half, because an upload can't shorten the history of another handler.
+    /// The old versions of one handler could otherwise leave no room for another handler's upload.
     pub(super) fn apply(&self, history: &mut History) -> Result<(), ChangeError> {
         let kept =
             [history.last_activation(), history.previous_activation(), history.entries.last()];

@@ -37,17 +37,17 @@ pub struct SettingChange {
     pub author: String,
 }
 
-/// What a version had when another one replaced it.
+/// The settings and permissions that a version had when another version replaced it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRun {
     /// A rollback to the version restores these.
     pub settings: Settings,
-    /// A rollback only names those that have gone.
+    /// A rollback doesn't restore these. It only warns about those that the handler has lost since.
     pub permissions: Permissions,
 }
 
-/// What a handler may use. A rollback never restores any of it, because that would undo a
-/// revocation.
+/// The secrets, grants and limits of a handler. A rollback never restores any of them, because that
+/// would undo a revocation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Permissions {
     /// The names of the secrets that its tenant has set.
@@ -59,7 +59,7 @@ pub struct Permissions {
 }
 
 impl Permissions {
-    /// Describes everything that `earlier` allowed and these don't, each in a short sentence.
+    /// Describes everything that `earlier` allowed and `self` doesn't, each in a short sentence.
     #[must_use]
     pub fn lost_since(&self, earlier: &Self) -> Vec<String> {
         let mut lost = Vec::new();
@@ -84,12 +84,12 @@ impl Permissions {
     }
 }
 
-/// `None` stands for no limit.
+/// Whether `limit` is stricter than `earlier`. `None` stands for no limit.
 fn is_lower<T: PartialOrd>(limit: Option<T>, earlier: Option<T>) -> bool {
     limit.is_some_and(|limit| earlier.is_none_or(|earlier| limit < earlier))
 }
 
-/// The names that only one side has, or that have different values.
+/// The names of the settings that were added, removed or changed.
 pub(super) fn changed_names(old: &Settings, new: &Settings) -> Vec<String> {
     let names: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let is_changed =

@@ -1,4 +1,5 @@
-//! How a store keeps histories and components.
+//! The trait through which a store keeps each handler's *history* (its deployments and settings)
+//! and its components.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,8 @@ pub struct Snapshot<T> {
     pub now: Timestamp,
 }
 
-/// The histories and components of all handlers, by `tenant/name`. Handlers share no components, so
-/// a digest is of no use to another tenant.
+/// The histories and components of all handlers, by `tenant/name`. Each handler has its own copy of
+/// a component, so a tenant can't get another tenant's code by knowing its digest.
 pub trait Versions: Send + Sync {
     /// The desired state of each handler that has a history.
     fn list(&self) -> StoreResult<'_, Snapshot<BTreeMap<String, DesiredState>>>;
@@ -40,8 +41,9 @@ pub trait Versions: Send + Sync {
     /// Stores a chunk of a component. Chunks count from 0. The caller compresses each
     /// [`CHUNK_BYTES`](super::CHUNK_BYTES) of the component into one.
     ///
-    /// Read the revision that you will pass as `expected` before the first chunk. If another change
-    /// removes the chunks in the meantime, yours then fails.
+    /// Before you store the first chunk, read the revision that you will later pass to `replace` as
+    /// `expected`. A concurrent change removes chunks that no history names yet. It also changes
+    /// the revision, so your `replace` then fails instead of naming an incomplete component.
     fn put_chunk<'a>(
         &'a self,
         handler: &'a str,
@@ -62,7 +64,7 @@ pub trait Versions: Send + Sync {
     fn sizes<'a>(&'a self, tenant: &'a str) -> StoreResult<'a, ComponentSizes>;
 }
 
-/// A change, with everything that its history needs to know about it.
+/// A change of a history, with everything that is needed to check and record it.
 #[derive(Debug, Clone)]
 pub struct ChangeRequest {
     /// What changes.
@@ -110,8 +112,9 @@ impl dyn Versions {
 
     /// Deletes the versions and settings of all handlers of a tenant. Returns whether there were any.
     ///
-    /// An empty history with the next number remains. So a deployment in progress fails, and a host
-    /// that still has a component on its disk can tell that the store hasn't lost it.
+    /// Each history is replaced with an empty one that has the next number and revision. That makes
+    /// a deployment in progress fail. It also tells a host that still has a component on its disk
+    /// that the version was erased on purpose, and not lost.
     ///
     /// # Errors
     /// The store failed. It is safe to repeat the call.
@@ -128,7 +131,7 @@ impl dyn Versions {
         Ok(!handlers.is_empty())
     }
 
-    /// Returns false if another change came first.
+    /// Empties one handler's history. Returns false if another change came first.
     async fn try_erase(&self, handler: &str) -> Result<bool, StoreError> {
         let DesiredState { number, revision, .. } = self.history(handler).await?.value.desired;
         let desired =

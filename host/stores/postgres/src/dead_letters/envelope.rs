@@ -1,11 +1,13 @@
-//! The fields of a message that have no column, as a JSON list.
+//! Encodes the *envelope* of a dead letter: the fields of its message that have no column of their
+//! own, as a JSON list.
 
 use pumphouse_contract::ordering_key::is_long;
 use pumphouse_contract::{Headers, Message, Timestamp};
 use serde_json::json;
 
-/// Ends with the ordering key if the entry has only its abbreviation. An older host can't read such
-/// a list, so it can't redrive the message with the wrong key.
+/// Encodes all fields but the body. The ordering key is appended only if it is so long that the
+/// column `ordering_key` has just an abbreviation. An older host fails to read the longer list,
+/// which keeps it from redriving the message with the abbreviated key.
 pub(super) fn encode(message: &Message) -> Vec<u8> {
     let Message { id, headers, content_type, ordering_key, published_at, body: _ } = message;
     let published_at = published_at.map(|at| at.0);
@@ -16,7 +18,9 @@ pub(super) fn encode(message: &Message) -> Vec<u8> {
     fields.to_string().into_bytes()
 }
 
-/// Returns `None` if the envelope is damaged. The parser's error might quote a header.
+/// Rebuilds a message. `entry_key` is the column `ordering_key`, which is used unless the envelope
+/// has a key. Returns `None` if the envelope is damaged. The parser's error is dropped, because it
+/// might quote a header.
 pub(super) fn decode(envelope: &str, entry_key: Option<String>, body: Vec<u8>) -> Option<Message> {
     let fields: (String, Headers, _, Option<u64>, _) = match serde_json::from_str(envelope) {
         Ok((id, headers, content_type, at)) => (id, headers, content_type, at, entry_key),
@@ -32,7 +36,7 @@ pub(super) fn decode(envelope: &str, entry_key: Option<String>, body: Vec<u8>) -
 mod tests {
     use super::*;
 
-    /// SQLite's index has the same JSON for headers.
+    /// Stored envelopes must stay readable. The SQLite store uses the same JSON for headers.
     #[test]
     fn the_format_stays_the_same() {
         let stored = r#"["m",[["t",{"Text":"a"}],["n",{"Number":"7"}],["b",{"Binary":[255]}]],"text/plain",5]"#;

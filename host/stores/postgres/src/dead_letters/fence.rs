@@ -1,4 +1,5 @@
-//! Refuses the writes of a job whose lock has ended.
+//! Refuses the writes of a dead-letter job whose lock has expired, because another job may have
+//! taken over its queue.
 
 use pumphouse_contract::store::KeyLock;
 use pumphouse_store::dead_letters::LOCK_LOST;
@@ -7,8 +8,10 @@ use crate::database::{Database, Result};
 use crate::key_hash::hash;
 use crate::parameter::Parameter;
 
-/// Runs an `INSERT`, `UPDATE` or `DELETE` that has the condition `EXISTS (TABLE held)`. Returns
-/// whether it has changed a row. Fails if the lock has ended.
+/// Runs `write` only if the lock is still valid. Returns whether it has changed a row, and fails if
+/// the lock has expired. `write` is an `INSERT`, `UPDATE` or `DELETE` that must have the condition
+/// `EXISTS (TABLE held)`. This function defines `held`, which has a row only while the lock is
+/// valid.
 ///
 /// The check and the write are one statement, so a host can't freeze between them.
 pub(super) async fn write_if_held(

@@ -1,4 +1,6 @@
-//! Adds entries with their messages.
+//! Adds dead letters to the index, each as one row with its entry and, if there is room, its
+//! message. A *share* is the part of the index's space that a message counts towards, normally its
+//! tenant's.
 
 use std::collections::HashMap;
 
@@ -16,8 +18,8 @@ const COLUMNS: &str = "
     moved_from, is_committed, is_undecodable, is_duplicate, fault_offset, share, size, envelope,
     body";
 
-/// An entry keeps its first message. Its state goes only from missing to waiting, and from both to
-/// resolved or removed.
+/// Merges a dead letter that the index already has. The row keeps its first message. Its state only
+/// moves forward: from missing (3) to waiting (0), and from either to resolved (1) or removed (2).
 const ON_CONFLICT: &str = "
     ON CONFLICT (id) DO UPDATE SET
         seen_at = now(),
@@ -33,11 +35,11 @@ const ON_CONFLICT: &str = "
         envelope = coalesce(known.envelope, excluded.envelope),
         body = coalesce(known.body, excluded.body)";
 
-/// Stores the letters without checking their shares. Safe to repeat. A job passes its lock, and
-/// the tenant of its destination.
+/// Stores the dead letters, without checking that their shares have room. Safe to repeat. A job
+/// passes its lock, and the tenant whose dead-letter queue it reads.
 ///
-/// The statement returns no entries. A frozen host wouldn't read them, and so would keep its
-/// row locks.
+/// The statement returns no rows on purpose. If the host froze before reading a large result, the
+/// statement couldn't finish, and would keep its row locks.
 pub(super) async fn insert(
     database: &Database,
     lock: Option<&KeyLock>,
@@ -77,7 +79,8 @@ pub(super) async fn insert(
     let arrays = Vec::from_iter((1..=columns.len()).map(|number| format!("${number}"))).join(", ");
     let condition = if lock.is_some() { "WHERE EXISTS (TABLE held)" } else { "" };
 
-    // Numbers the letters in their given order, and then locks them in the order of their ids.
+    // The inner query numbers the dead letters in their given order. The outer one inserts them in
+    // the order of their ids, so that concurrent statements lock rows in the same order.
     let statement = format!(
         "INSERT INTO pumphouse.dead_letters AS known (sequence, {COLUMNS})
         SELECT DISTINCT ON (id) * FROM (
@@ -98,7 +101,7 @@ pub(super) async fn read_shares(database: &Database) -> Result<HashMap<String, i
     rows.iter().map(|row| Ok((row.get("share")?, row.get("size")?))).collect()
 }
 
-/// An array with one value of each letter.
+/// Builds the array for one column, with the value of each dead letter.
 fn column<'a, T: Scalar + Send + 'a>(
     letters: &'a [StoredLetter],
     value: impl Fn(&'a StoredLetter) -> T,
@@ -106,6 +109,7 @@ fn column<'a, T: Scalar + Send + 'a>(
     Box::new(Vec::from_iter(letters.iter().map(value)))
 }
 
+/// The share that a dead letter's message counts towards. `None` if it has no message.
 fn share<'a>(letter: &'a StoredLetter, job_share: &'a str) -> Option<&'a str> {
     let share = if letter.is_own { letter.entry.tenant() } else { job_share };
     letter.message.is_some().then_some(share)

@@ -1,9 +1,14 @@
-//! The index of dead letters.
+//! The index of dead letters in PostgreSQL. It has an *entry* for each dead letter that a host has
+//! seen, and a copy of the message if the tenant's *share* of the space has room.
 //!
 //! `recorder.rs` writes this host's rejections in the background, from the queue in `queue.rs`.
-//! `insert.rs` adds entries, and `query.rs` reads them. `fence.rs` checks the lock of a job that
-//! writes. Every statement takes the row of that lock first, and then entries in the order of their
-//! ids, so hosts can't deadlock. Triggers erase messages and keep the tenants' shares.
+//! `insert.rs` adds entries, and `query.rs` reads them.
+//!
+//! A *job* (a scan, redrive or discard) may write only while it has the lock on its dead-letter
+//! queue. `fence.rs` checks that through the condition `EXISTS (TABLE held)`. Every statement takes
+//! the row of that lock first, and then entries in the order of their ids, so hosts can't deadlock.
+//!
+//! Triggers in `schema.sql` erase the messages that are no longer needed, and add up each share.
 
 mod envelope;
 mod fence;
@@ -32,12 +37,12 @@ use crate::connect::Connector;
 use crate::database::{Database, Result};
 use crate::parameter::all_as_bytes;
 
-/// One for rejections, and two for the statements of a summary.
+/// One connection records rejections, and two run the concurrent statements of a summary.
 const MAX_CONNECTIONS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
-/// For the messages that jobs add. One tenant can use half of it.
+/// The limit for all messages that jobs add. One tenant can use half of it.
 const MAX_JOB_BYTES: i64 = 2 * MAX_RECORDED_BYTES;
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
@@ -67,8 +72,9 @@ const ADD_LEASED: &str = "
 const REMOVE_LEASED: &str =
     "DELETE FROM pumphouse.leased_destinations WHERE destination = $1 AND EXISTS (TABLE held)";
 
-/// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they
-/// aren't redriven again. Returns a row if it has deleted any.
+/// Deletes some entries that no host has seen for 31 days, the longest that a cloud broker keeps a
+/// message. Resolved entries (redriven or discarded, but not removed) stay, so that they aren't
+/// redriven again. Returns a row if it has deleted any.
 const PURGE: &str = "
     WITH deleted AS (
         DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
@@ -80,7 +86,8 @@ const PURGE: &str = "
     )
     SELECT FROM deleted LIMIT 1";
 
-/// Returns a row if it has deleted any.
+/// Deletes some entries whose handler begins with `$1`, or whose share is `$2`. Returns a row if it
+/// has deleted any.
 const ERASE_TENANT_STEP: &str = "
     WITH deleted AS (
         DELETE FROM pumphouse.dead_letters WHERE id = ANY (ARRAY(
@@ -97,15 +104,16 @@ pub(crate) struct PostgresIndex {
 }
 
 impl PostgresIndex {
-    /// Has a separate pool, so that a slow summary can't delay marks and heartbeats.
+    /// Creates the index with a separate pool, so that a slow summary can't delay deduplication and
+    /// heartbeats.
     pub(crate) fn new(connector: Connector) -> Self {
         let database = Arc::new(Database::new(connector, MAX_CONNECTIONS, REQUEST_TIMEOUT));
         tokio::spawn(purge_regularly(Arc::downgrade(&database)));
         Self { recorder: Recorder::spawn(database.clone()), database }
     }
 
-    /// Waits until the database has this host's earlier rejections. Doesn't wait while they can't
-    /// be written, because a full database can still answer queries.
+    /// Returns the database once it has this host's earlier rejections. Doesn't wait if writing
+    /// them fails, because a full database can still answer queries.
     async fn caught_up(&self) -> &Database {
         let _ = timeout(REQUEST_TIMEOUT, self.recorder.written_or_failing()).await;
         &self.database
@@ -258,6 +266,7 @@ impl Index for PostgresIndex {
         Box::pin(async move {
             let write = if is_leased { ADD_LEASED } else { REMOVE_LEASED };
             let has_changed = write_if_held(&self.database, lock, write, &[&destination]).await?;
+            // The previous value: if a row was added or removed, the flag was the opposite before.
             Ok(if has_changed { !is_leased } else { is_leased })
         })
     }

@@ -1,4 +1,10 @@
-//! Reads, filters, groups and counts entries.
+//! Reads, filters, groups and counts the entries in the index of dead letters.
+//!
+//! The column `state` has the numbers of `EntryState`:
+//! - 0 is waiting in its dead-letter queue (its *destination*).
+//! - 1 is resolved: redriven or discarded, but still in the destination.
+//! - 2 is removed from the destination.
+//! - 3 is missing: a job didn't find it in the destination.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,6 +24,15 @@ const ENTRY_COLUMNS: &str = "
     is_committed, is_undecodable, is_duplicate, fault_offset";
 
 /// The conditions of a [`Query`]. PostgreSQL drops those that aren't set before it chooses a plan.
+///
+/// The function `run` binds the parameters:
+/// - `$1` says whether to select missing entries instead of waiting ones.
+/// - `$2` lists the destinations in the configuration. A waiting entry of any other destination
+///   counts as missing.
+/// - `$3` to `$10` are the filter's `ids`, `group`, `subscription`, `handler`, `reason`, `text`,
+///   `since` and `until`.
+/// - `$11` and `$12` limit the result to one tenant: its destinations, and its handlers' prefix.
+/// - `$13` says whether to select only duplicates.
 const MATCHES: &str = "
     CASE WHEN $1 THEN state = 3 OR state = 0 AND destination != ALL ($2)
         ELSE state = 0 AND destination = ANY ($2) END
@@ -70,6 +85,8 @@ pub(super) async fn message_sizes(database: &Database, ids: &[String]) -> Result
     rows.iter().map(|row| Ok(row.unsigned("size")?.try_into().unwrap_or(usize::MAX))).collect()
 }
 
+/// The dead letter with this id, or else one whose original message has the id. Finds only those
+/// whose message is stored.
 pub(super) async fn letter(database: &Database, id: &str) -> Result<Option<DeadLetter>> {
     let statement = format!(
         "SELECT {ENTRY_COLUMNS}, share, envelope, body FROM pumphouse.dead_letters
@@ -103,8 +120,12 @@ pub(super) async fn list(
     rows.iter().map(read_entry).collect()
 }
 
+/// The largest groups of matching entries. The causes in a group may differ in numbers and ids. So
+/// the statement picks two examples, `one` and `other`, with the lowest and the highest hash of
+/// their cause. `read_group` then replaces the words in which they differ with `*`.
 pub(super) async fn groups(database: &Database, query: &Query) -> Result<Vec<Group>> {
-    // Without `ORDER BY`, PostgreSQL might search the whole table for each small group.
+    // `ORDER BY` steers PostgreSQL to the index `dead_letters_by_group`. With `LIMIT 1` alone, it
+    // might search the whole table for each small group.
     let example = |hash| {
         format!(
             "SELECT destination, handler, error, fault_offset FROM pumphouse.dead_letters
@@ -144,7 +165,8 @@ pub(super) async fn counts(database: &Database) -> Result<Vec<EntryCount>> {
     rows.iter().map(read_count).collect()
 }
 
-/// `after` is the parameter with the id of the previous entry.
+/// Builds the statement for one page of entries, oldest first. `after` is the placeholder, such as
+/// `$2`, for the id of the previous page's last entry.
 fn select_page(condition: &str, after: &str, limit: usize) -> String {
     let previous = format!("FROM pumphouse.dead_letters WHERE id = {after}");
     format!(
@@ -183,6 +205,7 @@ async fn run<'a>(
     let destinations = owner.as_ref().map(|owner| Vec::from_iter(&owner.destinations));
     let prefix = owner.as_ref().map(|owner| owner.handler_prefix().into_bytes());
 
+    // The order is that of `$1` to `$13` in `MATCHES`.
     let mut parameters: Vec<Parameter<'_>> = vec![missing, configured, &ids];
     parameters.extend(texts.iter().map(|text| text as Parameter<'_>));
     parameters.extend(times.iter().map(|time| time as Parameter<'_>));
@@ -205,7 +228,7 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         fault_offset: read_offset(row, "fault_offset")?,
         attempts: row.get::<Option<i64>>("attempts")?.map(to_u32),
         rejected_at: row.time("rejected_at")?,
-        // An older version stored whole keys.
+        // An older version of Pumphouse stored long keys whole, so abbreviate them here.
         ordering_key: read_optional_text(row, "ordering_key")?.as_deref().map(abbreviate),
         redrives: to_u32(row.get("redrives")?),
         first_error: read_optional_text(row, "first_error")?,
@@ -223,6 +246,9 @@ fn read_letter(database: &Database, row: &Row<'_>) -> Result<DeadLetter> {
     let key = read_optional_text(row, "ordering_key")?;
     let message = envelope::decode(&read_text(row, "envelope")?, key, row.get("body")?)
         .ok_or_else(|| database.failure(format!("dead letter {} is damaged", entry.id)))?;
+    // The column `share` names the quota that the message counts towards. That shows how it got
+    // into the index: a job read it from the destination, or the rejecting host recorded it. Only
+    // the second kind is `is_own`, which means that its metadata can't be forged.
     Ok(DeadLetter { entry, message, is_own: !is_job_share(&row.get::<String>("share")?) })
 }
 

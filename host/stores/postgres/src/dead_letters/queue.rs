@@ -1,19 +1,20 @@
-//! The rejections that wait to be written.
+//! This host's dead letters that wait in memory until they are written to the index in PostgreSQL.
 
 use std::collections::{BTreeMap, HashMap};
 
 use pumphouse_store::dead_letters::{DeadLetter, room_in_share, stored_size};
 
-/// The limit for all tenants, which they share like the index.
+/// The limit for all tenants together. Each tenant may use at most as much as remains free.
 const MAX_QUEUED_BYTES: i64 = 32 << 20;
 /// A batch ends after this many letters, or when it has this many bytes.
 const MAX_BATCH_LETTERS: usize = 500;
 const MAX_BATCH_BYTES: i64 = 4 << 20;
 
-/// Letters get increasing numbers. Each tenant's letters leave in that order.
+/// The waiting dead letters. Each gets the next number when it is pushed, and a tenant's dead
+/// letters leave the queue in that order.
 #[derive(Default)]
 pub(super) struct Queue {
-    /// Only the tenants with letters.
+    /// Has only the tenants with waiting dead letters.
     tenants: HashMap<String, TenantQueue>,
     bytes: i64,
     next_number: u64,
@@ -24,12 +25,12 @@ pub(super) struct Queue {
 struct TenantQueue {
     letters: BTreeMap<u64, DeadLetter>,
     bytes: i64,
-    /// The last batch that had one of its letters.
+    /// The number of the last written batch that had one of this tenant's dead letters.
     last_batch: u64,
 }
 
 impl Queue {
-    /// Returns false if the tenant's share is full.
+    /// Adds a dead letter. Returns false instead if its tenant's part of the queue is full.
     pub(super) fn push(&mut self, letter: DeadLetter) -> bool {
         let (tenant, size) = (letter.entry.tenant(), stored_size(&letter.message));
         let own = self.tenants.get(tenant).map_or(0, |queue| queue.bytes);
@@ -45,8 +46,9 @@ impl Queue {
         true
     }
 
-    /// Copies the next letters with their numbers, one of each tenant in turn. A batch of large
-    /// letters may not reach every tenant, so the one that has waited longest comes first.
+    /// Copies the next dead letters with their numbers, one from each tenant in turn. A batch of
+    /// large messages may be full before it reaches every tenant, so the tenant that has waited
+    /// longest comes first.
     pub(super) fn next_batch(&self) -> Vec<(u64, DeadLetter)> {
         let mut turns = Vec::new();
         for queue in self.tenants.values() {
@@ -85,7 +87,7 @@ impl Queue {
         self.next_number
     }
 
-    /// All letters with a lower number have left the queue.
+    /// The lowest number that is still in the queue, or the next number if the queue is empty.
     pub(super) fn first_number(&self) -> u64 {
         let firsts = self.tenants.values().filter_map(|queue| queue.letters.keys().next());
         firsts.min().copied().unwrap_or(self.next_number)

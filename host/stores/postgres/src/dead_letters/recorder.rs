@@ -1,4 +1,5 @@
-//! Writes this host's rejections in the background, so that they never wait for the database.
+//! Adds this host's dead letters to the store's index in the background, so that rejecting a
+//! message never waits for the database. Each tenant has a *share* of the index's space.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,7 +19,8 @@ use crate::database::{Database, Result};
 
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Dropping it loses the letters that still wait. A scan finds them in their destinations.
+/// Owns the background task. Dropping it loses the entries that still wait, but not the dead
+/// letters: those are at the broker, where `pumphouse dead-letters --scan` finds them.
 pub(super) struct Recorder {
     writer: Arc<Writer>,
     _task: AbortOnDropHandle<()>,
@@ -29,13 +31,13 @@ struct Writer {
     queue: Mutex<Queue>,
     has_letters: Notify,
     progress: watch::Sender<Progress>,
-    /// The tenants whose last letter was dropped.
+    /// The tenants whose latest dead letter was dropped. The warning isn't repeated for them.
     warned_dropped: Mutex<HashSet<String>>,
 }
 
 #[derive(Default)]
 struct Progress {
-    /// The letters with a lower number are written or dropped.
+    /// The dead letters with a lower number in the queue have been written or dropped.
     first_queued: u64,
     is_failing: bool,
 }
@@ -52,7 +54,8 @@ impl Recorder {
         Self { writer: writer.clone(), _task: AbortOnDropHandle::new(tokio::spawn(writer.run())) }
     }
 
-    /// Drops the letter if its tenant has too many that wait.
+    /// Queues a dead letter. Drops it with a warning if its tenant already has too many in the
+    /// queue.
     pub(super) fn push(&self, letter: DeadLetter) {
         let tenant = letter.entry.tenant().to_owned();
         if self.writer.queue.lock().push(letter) {
@@ -62,7 +65,7 @@ impl Recorder {
         }
     }
 
-    /// Waits for the letters that were pushed so far.
+    /// Waits until the dead letters that were pushed so far are written or dropped.
     pub(super) async fn written(&self) {
         self.wait(|_| false).await;
     }
@@ -103,13 +106,14 @@ impl Writer {
         }
     }
 
-    /// Returns whether the previous attempt failed.
+    /// Wakes those who wait for writes. Returns whether the previous attempt to write had failed.
     fn report_progress(&self, is_failing: bool) -> bool {
         let first_queued = self.queue.lock().first_number();
         self.progress.send_replace(Progress { first_queued, is_failing }).is_failing
     }
 
-    /// Hosts that write at the same moment can exceed a share, each by one batch.
+    /// Writes the dead letters that fit into their tenants' shares, and drops the others. Hosts
+    /// that write at the same moment can exceed a share, each by one batch.
     async fn write(&self, batch: &[(u64, DeadLetter)]) -> Result<()> {
         let mut shares = read_shares(&self.database).await?;
         shares.retain(|share, _| !is_job_share(share));

@@ -1,4 +1,9 @@
-//! The index of dead letters, in SQLite.
+//! The index of dead letters, in SQLite. It has an *entry* for each dead letter that the host has
+//! seen, and a copy of the message if there is room.
+//!
+//! The host records its own rejections, and *jobs* (scans, redrives and discards) add what they
+//! read from dead-letter queues. Each copy counts towards a *share* of the space. A tenant has one
+//! share for rejections, and another for jobs.
 
 mod query;
 mod rows;
@@ -28,15 +33,16 @@ use crate::space::Space;
 
 pub(crate) const FILE: &str = "dead-letters.db";
 const MAX_QUEUED_REQUESTS: usize = 64;
-/// The limit for the rejections among those requests. A larger message waits until it is alone.
+/// The limit for the messages of the rejections in the request queue. A message above this limit is
+/// queued only when no other rejection is.
 const MAX_QUEUED_BYTES: u32 = 32 << 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a rejection waits for a busy index.
+/// How long a rejection waits for room in the request queue. After that, it isn't recorded.
 const RECORD_TIMEOUT: Duration = Duration::from_millis(200);
 const PURGE_INTERVAL: Duration = Duration::from_hours(1);
 
-/// A commit survives a crash of the process. A power failure may undo it; an entry may then be
-/// redriven twice. Deleted messages are overwritten, and the file shrinks.
+/// A commit survives a crash of the process, but a power failure may undo it. A dead letter may
+/// then be redriven twice. Deleted messages are overwritten, and the file shrinks.
 const SETTINGS: &str = "
     PRAGMA page_size = 1024; PRAGMA auto_vacuum = FULL; PRAGMA secure_delete = ON;
     PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA journal_size_limit = 16777216;
@@ -47,19 +53,22 @@ pub(crate) const SCHEMA: Schema =
 
 // The numbers of `state` are those of `EntryState`: 0 waiting, 1 resolved, 2 removed, 3 missing.
 
-/// No cloud broker keeps a message for more than 31 days. Resolved entries stay, so that they
-/// aren't redriven again.
+/// Deletes the entries that the host hasn't seen for 31 days, the longest that a cloud broker keeps
+/// a message. Resolved entries (redriven or discarded, but not removed) stay, so that they aren't
+/// redriven again.
 const PURGE: &str =
     "DELETE FROM entries WHERE state != 1 AND seen_at < unixepoch('now', '-31 days')";
 
-/// The bytes of one tenant's rejections, and of all. The shares of jobs begin with a slash.
+/// The bytes that one tenant's rejections use, and those of all tenants. It skips the shares of
+/// jobs, whose names begin with a slash.
 const SELECT_SHARES: &str = "
     SELECT coalesce(sum(iif(tenant = ?, size, 0)), 0), coalesce(sum(size), 0) FROM shares
     WHERE tenant NOT LIKE '/%'";
 
 const SELECT_SHARE: &str = "SELECT coalesce(sum(size), 0) FROM shares WHERE tenant = ?";
 
-/// Rejections get their turn between the steps.
+/// Deletes some of a tenant's entries. The steps are short, so that new rejections can be recorded
+/// between them.
 const ERASE_TENANT_STEP: &str = "
     DELETE FROM entries WHERE sequence IN (
         SELECT sequence FROM entries LEFT JOIN messages USING (sequence)
@@ -89,7 +98,7 @@ type Request = Box<dyn FnOnce(&mut Database) + Send>;
 #[derive(Debug)]
 pub struct SqliteIndex {
     requests: mpsc::Sender<Request>,
-    /// One permit for each of [`MAX_QUEUED_BYTES`].
+    /// Limits the queued messages to [`MAX_QUEUED_BYTES`]. Each permit is one byte.
     queue_bytes: Arc<Semaphore>,
     path: PathBuf,
 }
@@ -171,11 +180,13 @@ impl SqliteIndex {
         let read =
             move || query(&Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?);
         Box::pin(async {
-            // Opens the file, and waits for the earlier rejections.
+            // An empty request on the index's thread creates the file if necessary, and waits until
+            // the earlier rejections are recorded.
             self.transaction(|_| Ok(())).await?;
             let result = self.answer(async { spawn_blocking(read).await.ok() }).await;
             if result.is_err() {
-                // An operator may delete or repair the file.
+                // Make the index's thread reopen the file too, because an operator may delete or
+                // repair it after this error.
                 _ = self.requests.try_send(Box::new(|database| database.connection = None));
             }
             result
@@ -197,7 +208,7 @@ impl SqliteIndex {
     }
 }
 
-/// Ignores the locks, because those of a single host don't expire.
+/// Ignores the jobs' locks. A single host's locks don't expire, so a job can't have lost its lock.
 impl Index for SqliteIndex {
     fn record(&self, letter: DeadLetter) -> BoxFuture<'_, ()> {
         let bytes =
@@ -363,12 +374,13 @@ struct Database {
     space: Space,
     max_bytes: i64,
     purged_at: Option<Instant>,
-    /// The tenants whose last message wasn't recorded.
+    /// The tenants whose latest message wasn't recorded. The warning isn't repeated for them.
     warned_not_recorded: HashSet<String>,
 }
 
 impl Database {
-    /// Lets `work` use the reserve if the disk is full.
+    /// Runs `work`. If the disk is nearly full, first frees the reserve (a file that only occupies
+    /// space), so that `work` can still delete entries.
     fn with_reserve<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let borrowed = self.space.borrow_reserve();
         let result = work(self);
@@ -413,7 +425,8 @@ impl Database {
         Ok(value)
     }
 
-    /// Only the disk limits the share of a job.
+    /// Adds the dead letters that a job has read, as far as the disk has room. Unlike the share for
+    /// rejections, a job's share has no fixed limit.
     fn add(&mut self, share: &str, letters: &[DeadLetter]) -> Result<Vec<Entry>> {
         let space = self.space.clone();
         self.transaction(|sql| {
@@ -433,7 +446,8 @@ impl Database {
         })
     }
 
-    /// A tenant's share must also fit on the disk.
+    /// Adds a message that this host has rejected. Skips it with a warning if the tenant's share
+    /// would exceed either `max_bytes` or its part of the free disk.
     fn record(&mut self, letter: &DeadLetter) {
         let tenant = letter.entry.tenant();
         let (max_bytes, space) = (self.max_bytes, self.space.clone());
@@ -487,6 +501,8 @@ mod tests {
     async fn a_busy_index_queues_only_the_rejections_that_fit_in_memory() {
         let index = SqliteIndex::open(None).unwrap();
         let (resume, resumed) = oneshot::channel::<()>();
+        // Blocks the index's thread until `resume` is dropped. Only three of the messages fit into
+        // 32 MiB.
         index.requests.try_send(Box::new(|_| _ = resumed.blocking_recv())).unwrap();
 
         for id in ["a", "b", "c", "d"] {

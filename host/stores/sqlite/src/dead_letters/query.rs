@@ -1,4 +1,8 @@
-//! Filters, groups and counts entries.
+//! Filters, groups and counts the entries in the index of dead letters.
+//!
+//! The column `state` has the numbers of `EntryState`: 0 waiting in its dead-letter queue (its
+//! *destination*), 1 redriven or discarded but still there, 2 removed, 3 missing from the
+//! destination.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +20,9 @@ const SELECT_COUNTS: &str = "
     SELECT destination, state, count(*), min(rejected_at) FROM entries INDEXED BY entries_by_group
     WHERE state != 2 GROUP BY destination, state";
 
-// All conditions have one parameter.
+// Conditions for `select`. Each has one parameter, which is a JSON list. For the first two, it
+// lists the destinations in the configuration. A waiting entry of any other destination counts as
+// missing.
 
 const IS_WAITING: &str = "state = 0 AND destination IN (SELECT value FROM json_each(?))";
 
@@ -30,7 +36,7 @@ const HAS_ID: &str = "sequence IN (
     CROSS JOIN entries ON entries.id = wanted.value OR message_id = wanted.value
 )";
 
-/// Finds an entry of the group `part`. A cause's hash must follow.
+/// Finds an example entry of the group `part` in `groups`. Append `=` and the hash of a cause.
 const FROM_EXAMPLE: &str = "
     FROM entries WHERE destination = part.destination AND state IN (0, 3)
     AND group_id = part.group_id AND cause_hash";
@@ -51,6 +57,9 @@ pub(super) fn count_matches(sql: &Connection, query: &Query) -> Result<BTreeMap<
     sql.prepare(&statement)?.query_map(params_from_iter(values), read_count)?.collect()
 }
 
+/// The largest groups of matching entries. The causes in a group may differ in numbers and ids. So
+/// the statement picks two examples, with the lowest and the highest hash of their cause.
+/// `read_group` then replaces the words in which they differ with `*`.
 pub(super) fn groups(sql: &Connection, query: &Query) -> Result<Vec<Group>> {
     let (matches, values) = select_for_grouping(query);
     let statement = format!(
@@ -95,7 +104,8 @@ pub(super) fn list(
     read_page(sql, &matches, values, after, limit)
 }
 
-/// `matches` is `FROM` and `WHERE`, and `values` are their parameters.
+/// Reads the entries after the one with the id `after`, oldest first. `matches` has the clauses
+/// `FROM` and `WHERE`, and `values` are their parameters.
 fn read_page(
     sql: &Connection,
     matches: &str,
@@ -106,7 +116,8 @@ fn read_page(
     let (time, sequence) = read_position(sql, after)?;
     values.extend([time, sequence, limit.try_into().unwrap_or(i64::MAX)].map(Value::from));
 
-    // SQLite uses a partial index only if the statement repeats its condition.
+    // The indexes for paging are partial. SQLite uses them only if the statement repeats their
+    // condition, `state != 2`.
     let statement = format!(
         "SELECT * {matches} AND state != 2 AND (rejected_at, sequence) > (?, ?)
         ORDER BY rejected_at, sequence LIMIT ?"
@@ -115,13 +126,15 @@ fn read_page(
 }
 
 fn select_for_grouping(query: &Query) -> (String, Vec<Value>) {
-    // The index has no errors, and reading them in its order is slower than sorting.
+    // `entries_by_group` lacks the columns that these filters need. Looking up each row in the
+    // order of that index would be slower than scanning the table and sorting.
     let reads_errors = query.filter.text.is_some() || query.filter.duplicates;
     select(query, (!reads_errors).then_some("entries_by_group"))
 }
 
-/// Returns `FROM` and `WHERE`, and their parameters. It names the index, because SQLite has no
-/// statistics to choose one.
+/// Returns the clauses `FROM` and `WHERE` for a query, and their parameters. `index` is the SQL
+/// index to use, which is named because SQLite has no statistics to choose one. A query for ids
+/// uses none, because it finds its rows by their primary key.
 fn select(Query { filter, configured }: &Query, index: Option<&str>) -> (String, Vec<Value>) {
     let Filter {
         ids,

@@ -1,4 +1,5 @@
-//! Reads and writes the rows of single dead letters.
+//! Reads and writes the rows of single dead letters. The table `entries` describes each dead
+//! letter, and `messages` has a copy of its message until it is redriven or discarded.
 
 use pumphouse_contract::Message;
 use pumphouse_contract::ordering_key::{abbreviate, is_long};
@@ -17,8 +18,8 @@ const SELECT_ENTRY: &str = "SELECT * FROM entries WHERE id = ?";
 const SELECT_HAS_MESSAGE: &str =
     "SELECT sequence IN (SELECT sequence FROM messages) FROM entries WHERE id = ?";
 
-/// The state of a known entry goes only from missing to waiting, and from both to resolved or
-/// removed.
+/// Adds an entry, or merges it with the known one. The state only moves forward: from missing to
+/// waiting, and from either to resolved or removed.
 const INSERT_ENTRY: &str = "
     INSERT INTO entries (id, destination, message_id, subscription, handler, version, reason, error, attempts,
         rejected_at, ordering_key, redrives, first_error, redrive_error, moved_from, state, group_id, cause_hash,
@@ -33,13 +34,15 @@ const INSERT_ENTRY: &str = "
         redrive_error = coalesce(redrive_error, excluded.redrive_error)
     RETURNING *";
 
+/// Adds the message of a waiting or missing entry. The page of zeros is padding, which `schema.sql`
+/// explains: it lets SQLite erase a deleted message completely.
 const INSERT_MESSAGE: &str = "
     INSERT INTO messages SELECT sequence, ?, ?, zeroblob((SELECT * FROM pragma_page_size)), ?, ?, ?, ?, ?, ?
     FROM entries WHERE id = ? AND state IN (0, 3) ON CONFLICT DO NOTHING";
 
 const SELECT_POSITION: &str = "SELECT rejected_at, sequence FROM entries WHERE id = ?";
 
-/// An error may quote the message.
+/// Erases the errors of a removed dead letter, because an error may quote the message.
 const CLEAR_ERRORS: &str = "
     UPDATE entries SET error = '', cause_hash = 0, first_error = NULL, redrive_error = NULL
     WHERE id = ?";
@@ -86,7 +89,8 @@ pub(super) fn insert_entry(sql: &Connection, entry: &Entry) -> Result<Entry> {
     sql.prepare_cached(INSERT_ENTRY)?.query_row(fields, read_entry)
 }
 
-/// Returns false if the entry has its message already, or needs none.
+/// Stores a dead letter's message, and counts it towards the quota named `share`. Returns false if
+/// the entry has its message already, or needs none.
 pub(super) fn insert_message(sql: &Connection, letter: &DeadLetter, share: &str) -> Result<bool> {
     let DeadLetter { entry, message, .. } = letter;
     let Message { id, headers, content_type, ordering_key, published_at, body } = message;
@@ -124,7 +128,8 @@ pub(super) fn read_stored(sql: &Connection, id: &str) -> Result<Stored> {
     })
 }
 
-/// Reads columns by position, because names would make long lists slow.
+/// Reads a row of `entries`. It takes columns by position, because looking up their names would
+/// make long lists slow.
 pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
     Ok(Entry {
         id: row.get(1)?,
@@ -137,7 +142,7 @@ pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
         error: row.get(8)?,
         attempts: row.get(9)?,
         rejected_at: from_sql(row.get(10)?),
-        // An older version stored whole keys.
+        // An older version of Pumphouse stored long keys whole, so abbreviate them here.
         ordering_key: row.get::<_, Option<String>>(11)?.as_deref().map(abbreviate),
         redrives: row.get(12)?,
         first_error: row.get(13)?,
@@ -163,6 +168,8 @@ pub(crate) fn read_letter(row: &Row<'_>) -> Result<DeadLetter> {
         published_at: row.get::<_, Option<i64>>("published_at")?.map(from_sql),
         body: row.get::<_, Vec<u8>>("body")?.into(),
     };
+    // The column `tenant` names the quota that the message counts towards. Unless that is a job's,
+    // the rejecting host has recorded the message, so its metadata can't be forged.
     let is_own = row.get::<_, Option<String>>("tenant")?.is_some_and(|share| !is_job_share(&share));
     Ok(DeadLetter { entry, message, is_own })
 }

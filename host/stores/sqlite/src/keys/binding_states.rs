@@ -1,4 +1,7 @@
-//! The statements for the states of a message's bindings (C-20). Everything here blocks.
+//! Remembers how far each handler has come with a message that several handlers get (C-20). A
+//! *binding* is one handler of a subscription, and a *scope* names the subscription. In a row,
+//! `due` is when the handler gets the message again, or null if it is done. `until` is when the row
+//! expires. Everything here blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,6 +15,7 @@ const LOAD: &str = "
     SELECT handler, due - ?3 AS due_in FROM binding_states
     WHERE scope = ?1 AND hash = ?2 AND until > ?3";
 
+/// Saves a state, but never replaces an unexpired "done".
 const SAVE: &str = "
     INSERT INTO binding_states (scope, hash, handler, due, until) VALUES (?1, ?2, ?3, ?4, ?5)
     ON CONFLICT (scope, hash, handler) DO UPDATE SET due = excluded.due, until = excluded.until
@@ -19,7 +23,8 @@ const SAVE: &str = "
 
 const FORGET: &str = "DELETE FROM binding_states WHERE scope = ?1 AND hash = ?2";
 
-/// Steps through the index from one handler to the next, so it reads one row for each.
+/// Lists the handlers that have states in a scope. It steps through the index from one handler to
+/// the next, so it reads only one row for each handler.
 const HANDLERS: &str = "
     WITH RECURSIVE found (name) AS (
         SELECT ''
@@ -88,7 +93,7 @@ pub(crate) fn read_saved(row: &Row<'_>) -> rusqlite::Result<SavedState> {
     Ok(SavedState { key, handler: row.get("handler")?, state: read_state(row)? })
 }
 
-/// `due_in` is negative if the binding is overdue.
+/// Reads the column `due_in`. It is null if the handler is done, and negative if it is overdue.
 fn read_state(row: &Row<'_>) -> rusqlite::Result<BindingState> {
     Ok(match row.get::<_, Option<i64>>("due_in")? {
         None => BindingState::Done,

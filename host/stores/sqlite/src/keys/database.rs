@@ -1,4 +1,7 @@
-//! Opens the database: checks that it is ours, and detects that an earlier one is missing.
+//! Opens `state.db`, which records the messages that were handled. Checks that Pumphouse wrote the
+//! file, and warns if it was deleted or replaced since it was last opened.
+//!
+//! To detect that, the database has a *generation*: a number that increases each time it is opened.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -18,8 +21,8 @@ pub const DATABASE_FILE: &str = "state.db";
 /// A file next to the database with a copy of its generation: see [`is_expected_database`].
 const GENERATION_FILE: &str = "state.opening";
 
-/// Must exceed the number of times in a row that the generation can be committed without being
-/// written to [`GENERATION_FILE`].
+/// How far the database's generation may be ahead of the copy in [`GENERATION_FILE`]. The copy
+/// falls behind by one each time that an opening fails or crashes between the two writes.
 const MAX_GENERATION_GAP: i64 = 1000;
 
 /// The application id is "PUMP" in ASCII.
@@ -59,8 +62,9 @@ impl Database {
         SCHEMA.create_if_new(&mut connection).map_err(open_error)?;
         let generation = increment_generation(&mut connection).map_err(open_error)?;
 
-        // An earlier connection may have failed to sync the log. Its contents can still be read,
-        // but may not be on the disk. Anything added to it could be lost too.
+        // Move the write-ahead log into the database. An earlier connection may have failed to sync
+        // the log. Its contents can then still be read, but may not be on the disk, and anything
+        // that was appended after them could be lost too.
         truncate_log(&connection).map_err(open_error)?;
         set_checkpoint_on_close(&connection, true).map_err(open_error)?;
 
@@ -141,7 +145,7 @@ fn configure(connection: &Connection) -> rusqlite::Result<()> {
     Ok(())
 }
 
-/// Returns the new generation.
+/// Increments the generation, and returns the new one.
 fn increment_generation(connection: &mut Connection) -> rusqlite::Result<i64> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     let increment = "UPDATE openings SET number = number + 1 RETURNING number";
@@ -150,14 +154,14 @@ fn increment_generation(connection: &mut Connection) -> rusqlite::Result<i64> {
     Ok(generation)
 }
 
-/// Whether this is the database that was last opened in this directory, or the first one. Saves its
-/// generation.
+/// Whether this is the database that was last opened in this directory, or the first one there.
+/// Also saves `generation` to the file next to the database.
 ///
-/// The generation increases each time the database is opened, and a file next to it has a copy. A
-/// new database has a random generation, and a backup has a lower one.
+/// The expected database's generation is slightly higher than the saved copy. A new database starts
+/// at a random generation, and a restored backup has a lower one.
 ///
-/// If the file is missing, there was no store yet. The file may be behind after
-/// a crash, so it needs no sync. Unlike the write-ahead log, it also exists after a clean shutdown.
+/// If there is no copy, there was no store yet. The copy needs no sync, because it is allowed to be
+/// a little behind after a crash.
 fn is_expected_database(path: &Path, generation: i64) -> Result<bool, StoreOpenError> {
     let file = path.with_file_name(GENERATION_FILE);
     let previous = std::fs::read_to_string(&file).ok().and_then(|text| text.parse::<i64>().ok());

@@ -1,4 +1,4 @@
-//! The locks of a single host. They end with its process, so they never have to expire.
+//! The locks of a single host, in memory. They end with its process, so they never have to expire.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -17,7 +17,7 @@ struct Tokens {
 }
 
 impl Locks {
-    /// Returns `None` if the key is locked.
+    /// Locks a key. Returns `None` if it is already locked.
     pub(crate) fn acquire(&self, key: &Key) -> Option<KeyLock> {
         let Tokens { by_key, last } = &mut *self.0.lock();
         let Entry::Vacant(entry) = by_key.entry(key.clone()) else { return None };
@@ -32,7 +32,7 @@ impl Locks {
         self.0.lock().by_key.get(lock.key()) == Some(&lock.token())
     }
 
-    /// Does nothing if the key has another lock by now.
+    /// Unlocks a key, unless it has been locked again since, with another token.
     pub(crate) fn release(&self, key: &Key, token: i64) {
         let by_key = &mut self.0.lock().by_key;
         if by_key.get(key) == Some(&token) {

@@ -1,6 +1,10 @@
-//! The locks, handled messages, unfinished calls and binding states of a single host.
+//! The data that a single host needs while it delivers messages:
+//! - Locks on keys, such as a message's deduplication key.
+//! - *Marks*, which record that a message was handled.
+//! - *Unfinished calls*, which began but were interrupted by a crash of the host.
+//! - *Binding states*, which say how far each of several handlers has come with a message.
 //!
-//! From the top down: this file sends requests to the thread in `writer`. That runs them on
+//! From the top down: this file sends requests to the thread in `writer`. That thread runs them on
 //! `tables`, which uses `database` to open the file, and to open it again after an error.
 
 pub(crate) mod binding_states;
@@ -51,7 +55,8 @@ pub struct SqliteKeyStore {
     requests: mpsc::Sender<Request>,
     path: Arc<str>,
     has_failed: AtomicBool,
-    /// Without a call of `forget`, a flush leaves the file alone. It may be locked or missing.
+    /// Whether `forget` was ever called. If not, `flush` has nothing to wait for, and doesn't touch
+    /// the file, which may be locked or missing.
     needs_flush: AtomicBool,
 }
 
@@ -124,7 +129,8 @@ impl SqliteKeyStore {
 impl KeyStore for SqliteKeyStore {
     fn lock<'a>(&'a self, key: &'a Key) -> StoreResult<'a, LockResult> {
         Box::pin(async {
-            // Lock before reading the mark: the previous holder may be committing it.
+            // Lock before reading the mark. In the other order, the previous holder could write the
+            // mark and unlock in between, and the message would be handled twice.
             let Some(lock) = self.locks.acquire(key) else { return Ok(LockResult::Busy) };
             if key.kind != KeyKind::Deduplication {
                 return Ok(LockResult::Granted(lock));
@@ -186,8 +192,8 @@ impl KeyStore for SqliteKeyStore {
         self.has_failed.load(Ordering::Relaxed)
     }
 
-    /// Locks end immediately, so this waits only for the earlier calls of `forget`. Writes are
-    /// applied in order.
+    /// Waits for the earlier calls of `forget`. Writes are applied in order, so this queues one for
+    /// an unused key, and waits for that. Locks need no wait, because they are in memory.
     fn flush(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if self.needs_flush.load(Ordering::Relaxed) {

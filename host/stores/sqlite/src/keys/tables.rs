@@ -1,4 +1,8 @@
-//! Reads and writes the database, and handles its errors. Everything here blocks.
+//! Reads and writes the tables of `state.db`, and handles its errors. Everything here blocks.
+//!
+//! A *mark* records that a message was handled, until the time `until`. `keys/mod.rs` describes the
+//! other tables. Requests come from one thread, in *batches*. Codes such as S-5 refer to
+//! `docs/how-it-works/rules.md`.
 
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -14,7 +18,8 @@ use super::database::{ClosedDatabase, DATABASE_FILE, Database};
 use crate::error::{StoreOpenError, describe, failure, is_corruption};
 use crate::time::to_sql;
 
-/// Minimum number of expired rows to remove from a table in one transaction, if it has that many.
+/// How many expired rows one transaction removes from each table, if there are that many. A
+/// transaction with many writes removes more.
 const MIN_PURGED: usize = 64;
 
 /// Length of the key that a check stores. It is much longer than a real key, so that a store that
@@ -43,7 +48,8 @@ const PURGE_FIRST_IDS: &str = "
     DELETE FROM first_ids WHERE (scope, key) IN
         (SELECT scope, key FROM first_ids WHERE until <= ?1 ORDER BY until LIMIT ?2)";
 
-/// Records expire after 14 days, the longest time that SQS keeps a message.
+/// Counts the calls for a message that a crash has interrupted. Such a record expires after 14
+/// days, the longest time that SQS keeps a message.
 const UNFINISHED_CALLS: &str = "
     SELECT count FROM unfinished_calls
     WHERE scope = ?1 AND key = ?2 AND last_began >= unixepoch('now', '-14 days')";
@@ -62,6 +68,7 @@ const PURGE_CALLS: &str =
 pub(crate) enum Write {
     /// The message counts as handled until this time.
     Mark(Key, Timestamp),
+    /// The first message that has published with this deduplication key, and when that expires.
     FirstId(Key, IdHash, Timestamp),
     UnfinishedCalls(Key, u32),
     BindingState(SavedState),
@@ -69,7 +76,7 @@ pub(crate) enum Write {
     Forget(MessageKey),
 }
 
-/// The tables in `state.db`. The file may be closed. Only one thread uses them.
+/// The tables in `state.db`. Only one thread uses them.
 #[derive(Debug)]
 pub(crate) struct Tables {
     path: PathBuf,
@@ -77,10 +84,10 @@ pub(crate) struct Tables {
     database: Option<Database>,
     /// The files that were closed last, if any.
     previous: Option<ClosedDatabase>,
-    /// The latest time that a caller passed. Marks that expired before it are removed.
+    /// The time of the latest call of `seen`. A purge removes the marks that expired before it.
     now: Timestamp,
-    /// The first error of this batch. All later requests of the batch return it, so that they don't
-    /// all wait for the same lock.
+    /// The first error of this batch. All later requests of the batch return it immediately.
+    /// Otherwise each of them would wait again if another program has locked the file.
     failure: Option<StoreError>,
 }
 
@@ -290,8 +297,8 @@ impl Write {
 }
 
 /// Whether SQLite undid the request, so that the same connection can be used again. After any other
-/// error the file must be opened again. After a failed sync, for example, only that shows what was
-/// saved.
+/// error the file must be opened again. After a failed sync, for example, only a new connection
+/// shows what was really saved.
 fn is_rolled_back(error: &rusqlite::Error) -> bool {
     use ffi::ErrorCode::{DatabaseBusy, DatabaseLocked, DiskFull};
     matches!(error.sqlite_error_code(), Some(DatabaseBusy | DatabaseLocked | DiskFull))
@@ -324,7 +331,8 @@ mod tests {
         Write::Mark(key(n), Timestamp(until))
     }
 
-    /// S-5: a store that fails never acknowledges. It works again when the disk has space.
+    /// A write to a full disk must fail, so that the host doesn't acknowledge a message without a
+    /// mark (S-5). The store works again when the disk has space.
     #[test]
     fn s_5_writes_fail_until_a_full_disk_has_space_again() {
         let directory = tempfile::tempdir().unwrap();
@@ -344,8 +352,8 @@ mod tests {
         assert!(tables.seen(&key(0), Timestamp(1)).unwrap());
     }
 
-    /// S-5: the time-to-live limits the size of the store. The test adds ten thousand marks, of
-    /// which a few hundred are valid at any time.
+    /// Expired marks are removed, so their lifetime limits the size of the store (S-5). The test
+    /// adds ten thousand marks, of which a few hundred are valid at any time.
     #[test]
     fn s_5_commits_remove_expired_marks() {
         let directory = tempfile::tempdir().unwrap();

@@ -1,4 +1,5 @@
-//! The thread that uses the database. Changes that arrive during a sync share the next transaction.
+//! The thread that runs all requests on `state.db`. Writes that arrive while it waits for the disk
+//! share the next transaction, and so one sync.
 
 use std::time::{Duration, Instant};
 
@@ -10,7 +11,7 @@ use super::tables::{Tables, Write};
 /// The maximum number of requests that share a transaction.
 const MAX_BATCH: usize = 1024;
 
-/// Further callers wait until the queue has space, and a request that can't wait is dropped.
+/// The size of the queue. If it is full, callers wait, except that `forget` drops its request.
 pub(crate) const MAX_QUEUED_REQUESTS: usize = 16 * MAX_BATCH;
 
 /// How often to remove expired rows if nothing is written.
@@ -35,7 +36,8 @@ pub(crate) fn run(mut tables: Tables, mut requests: mpsc::Receiver<Request>) {
     while !is_closing && requests.blocking_recv_many(&mut batch, MAX_BATCH) > 0 {
         tables.begin_batch();
 
-        // Reads come before the writes, so that no caller relies on a mark that isn't stored yet.
+        // Run the batch's reads before its writes. A read then never reports a message as handled
+        // before that record is on the disk.
         let mut writes = Vec::new();
         for request in batch.drain(..) {
             match request {
@@ -58,7 +60,8 @@ pub(crate) fn run(mut tables: Tables, mut requests: mpsc::Receiver<Request>) {
     drop(tables);
 }
 
-/// Writes even if a caller has stopped waiting, because its message was handled.
+/// Writes all changes in one transaction, and sends each caller the result. Includes the changes
+/// whose callers have stopped waiting, because their messages were still handled.
 fn answer_writes(tables: &mut Tables, writes: Vec<(Write, Reply<()>)>) {
     let (writes, replies): (Vec<_>, Vec<_>) = writes.into_iter().unzip();
     let result = tables.write(&writes);

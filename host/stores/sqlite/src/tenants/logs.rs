@@ -30,6 +30,7 @@ impl Logs for TenantDatabase {
     fn read(&self, handler: String, after: u64) -> StoreResult<'_, Vec<StoredLine>> {
         self.run(move |sql| {
             let last = last_number(sql, &handler)?;
+            // A cursor beyond the last line, as after a restore from a backup, reads all lines.
             let after = i64::try_from(after).ok().filter(|after| *after <= last).unwrap_or(0);
             sql.prepare_cached(SELECT_LINES)?.query_map(params![handler, after], read)?.collect()
         })
@@ -41,7 +42,8 @@ impl Logs for TenantDatabase {
 }
 
 impl TenantDatabase {
-    /// Skips the handlers that already have lines there, so that a repeated move copies none twice.
+    /// Copies the log lines to a shared store. Skips the handlers that already have lines there, so
+    /// that nothing is copied twice if an interrupted move is repeated.
     pub(crate) async fn copy_logs(&self, to: &dyn Logs) -> Result<(), StoreError> {
         let handlers = self.run(|sql| -> Result<Vec<String>> {
             sql.prepare(SELECT_HANDLERS)?.query_map([], |row| row.get(0))?.collect()

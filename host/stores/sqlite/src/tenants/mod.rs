@@ -1,5 +1,5 @@
-//! What tenants store through the admin API. It has a separate file, so that a large upload never
-//! delays deduplication.
+//! The tenants' data of a single host: versions, secrets, tokens, log lines and charts. It is in a
+//! separate SQLite file, so that a large upload never delays deduplication.
 
 mod logs;
 mod records;
@@ -46,8 +46,8 @@ impl TenantDatabase {
         Self { path: directory.join(FILE), connection: Arc::default() }
     }
 
-    /// Like [`run`](Self::run), for log lines, charts and uploads. They fail on a nearly full disk,
-    /// because settling messages and removing dead letters need its last space.
+    /// Like [`run`](Self::run), but fails if the disk is nearly full. Log lines, charts and uploads
+    /// use this, to leave the last space for acknowledging messages and removing dead letters.
     fn run_if_room(
         &self,
         request: impl FnOnce(&mut Connection) -> Result<()> + Send + 'static,

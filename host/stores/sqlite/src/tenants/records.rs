@@ -1,4 +1,5 @@
-//! The suspensions and resets of a single host's tenants.
+//! The tenants' records of a single host: whether a tenant is suspended, and the id of its latest
+//! reset. `pumphouse_store::tenants` explains both.
 
 use std::collections::BTreeMap;
 

@@ -10,7 +10,8 @@ use super::TenantDatabase;
 
 const SELECT_DOCUMENT: &str = "SELECT handler, revision, document FROM secrets WHERE handler = ?";
 
-/// Without an expected revision, the condition is null, and an existing row stays.
+/// Adds a handler's document, or replaces it if it has the expected revision `?3`. If `?3` is null,
+/// the comparison is never true, so an existing row stays.
 const WRITE: &str = "
     INSERT INTO secrets VALUES (?1, random(), ?2)
     ON CONFLICT (handler) DO UPDATE SET revision = random(), document = ?2 WHERE revision = ?3";
@@ -45,7 +46,7 @@ impl Secrets for TenantDatabase {
 }
 
 impl TenantDatabase {
-    /// Skips the handlers that already have secrets there.
+    /// Copies the secrets to a shared store. Skips the handlers that already have secrets there.
     pub(crate) async fn copy_secrets(&self, to: &dyn Secrets) -> Result<(), StoreError> {
         let handlers = self.revisions().await?.into_keys().collect();
         for stored in Secrets::read(self, handlers).await? {

@@ -1,4 +1,6 @@
-//! The last hour of a single host. Each start uses a new host id, so rows still need adding up.
+//! The outcomes and queue lengths of the last hour, for charts. There is a row for each minute and
+//! *series*, which is a subscription or a total of several. The host gets a new id at each start,
+//! so even a single host can have several rows for one minute, which are added up.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +20,8 @@ const INSERT: &str = "INSERT OR IGNORE INTO timeline VALUES (?, ?, ?, ?, ?, ?, ?
 const DELETE_OLD: [&str; 2] =
     ["DELETE FROM timeline WHERE minute < ?", "DELETE FROM timeline_deployments WHERE minute < ?"];
 
-/// With a list of minutes instead of a range, SQLite skips the other series.
+/// Adds up the rows of each minute and series. The minutes are a list instead of a range, because
+/// SQLite can then look up each pair in the primary key, and doesn't read the other series.
 const SUM: &str = "
     SELECT minute, series, sum(handled), sum(deferred), sum(failed), sum(rejected),
         max(shared_depth), sum(embedded_depth), sum(in_flight)

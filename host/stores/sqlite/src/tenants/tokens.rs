@@ -1,4 +1,4 @@
-//! The tokens of a single host.
+//! The tokens with which tenants use the admin API of a single host.
 
 use pumphouse_contract::store::StoreResult;
 use pumphouse_store::tokens::{Role, Token, Tokens};
@@ -36,6 +36,7 @@ impl Tokens for TenantDatabase {
 fn read(row: &Row<'_>) -> Result<Token> {
     let (name, role, hash, created_at, expires_at): (String, String, Vec<u8>, i64, Option<i64>) =
         row.try_into()?;
+    // An unknown role gets the fewest rights.
     let role = Role::from_label(&role).unwrap_or(Role::Read);
     let (created_at, expires_at) = (from_sql(created_at), expires_at.map(from_sql));
     Ok(Token { name, role, hash, created_at, expires_at })

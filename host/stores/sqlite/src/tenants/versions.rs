@@ -1,4 +1,4 @@
-//! The histories and components of a single host's handlers.
+//! Each handler's *history* (its deployments and settings, as JSON), and its components, in chunks.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,9 @@ const SELECT_SIZES: &str = "
     FROM component_chunks AS chunk WHERE instr(handler, ? || '/') = 1 GROUP BY handler, digest";
 
 impl TenantDatabase {
-    /// Other tenants' requests get their turn between the chunks. After an error, the next change
-    /// frees the rest.
+    /// Deletes the bytes of the chunks that no component uses any more. Each chunk is a separate
+    /// request, so that other tenants' requests can run in between. After an error, the next change
+    /// of a history deletes the rest.
     async fn free_removed_chunks(&self) {
         while self.run(|sql| sql.execute(FREE_ONE_CHUNK, [])).await == Ok(1) {}
     }

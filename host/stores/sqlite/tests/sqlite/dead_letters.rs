@@ -1,4 +1,5 @@
-//! The file of the index of dead letters. `tests/store` has what the index does on every store.
+//! Tests the SQLite file that holds the index of dead letters: its versions, damage to it, and its
+//! use of the disk. `tests/store` tests what the index does on every store.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -21,7 +22,7 @@ fn letter(id: &str, at: u64) -> DeadLetter {
     DeadLetter::new("sqs dead", message, Timestamp(at))
 }
 
-/// SQLite's index accepts any lock.
+/// A made-up lock for the methods that need one. SQLite's index accepts any lock.
 fn any_lock() -> KeyLock {
     let key = Key { kind: KeyKind::Destination, scope: "".into(), name: "dead".into() };
     KeyLock::new(key, 0, || ())
@@ -57,6 +58,7 @@ async fn a_long_key_in_an_older_index_stays_whole_in_its_message() {
     open().add(&any_lock(), None, vec![letter.clone()]).await.unwrap();
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
+    // Imitate an older version, which kept a long ordering key whole in `entries`.
     let downgrade = "
         UPDATE entries SET ordering_key = (SELECT long_key FROM messages);
         UPDATE messages SET long_key = NULL;";
@@ -95,6 +97,8 @@ async fn a_scan_can_fill_only_its_tenants_share_of_the_disk() {
     assert!(!scan("acme", 0).await.unwrap().is_own);
 
     let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
+    // Pretend that acme's scans have used up their share (quota) of the disk. That must affect
+    // neither another tenant's scans, nor acme's rejections, which have a separate share.
     file.execute_batch("UPDATE shares SET size = 1 << 60").unwrap();
     assert!(scan("acme", 1).await.is_none());
     assert!(scan("beta", 1).await.is_some());
@@ -126,6 +130,7 @@ async fn removed_bodies_leave_the_disk_and_their_space_comes_back() {
     let entries = index.add(&any_lock(), None, letters.collect()).await.unwrap();
     let size_before = read_all_files(folder.path()).unwrap().len();
 
+    // A fixed shuffle: 617 is prime, so each number appears once.
     let order: Vec<_> = (0..COUNT).map(|step| step * 617 % COUNT).collect();
     let (kept, removed) = order.split_at(COUNT / 10);
     let ids = removed.iter().map(|number| entries[*number].id.clone()).collect();

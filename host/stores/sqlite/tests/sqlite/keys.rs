@@ -1,4 +1,9 @@
-//! What the store in SQLite adds to the guarantees of every store, which `tests/store` checks.
+//! Tests the parts of the key store that are specific to SQLite. `tests/store` checks the
+//! guarantees of every store.
+//!
+//! A *mark* records that a message was handled. A *binding state* says how far one of several
+//! handlers has come with a message. Codes such as S-5, also in the tests' names, refer to
+//! `docs/how-it-works/rules.md`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,6 +17,7 @@ use rusqlite::Connection;
 
 use crate::common::{commit, is_handled, key, mark};
 
+/// The key of a message that may have crashed the host.
 fn suspect() -> Key {
     Key { kind: KeyKind::Suspect, ..key("m-1") }
 }
@@ -24,7 +30,7 @@ fn connect_directly(directory: &Path) -> Connection {
     Connection::open(directory.join(DATABASE_FILE)).unwrap()
 }
 
-/// C-17: copies the files as a killed host would leave them.
+/// Copies the files of the open store, so the copy is what a killed host would leave behind (C-17).
 #[tokio::test]
 async fn c_17_an_unfinished_call_outlives_a_killed_host_for_14_days() {
     let (directory, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -47,7 +53,8 @@ async fn c_17_an_unfinished_call_outlives_a_killed_host_for_14_days() {
     assert_eq!(reopened.unfinished_calls(&message).await.unwrap(), 1);
 }
 
-/// S-5: if the host crashes before the acknowledgement, the redelivery isn't handled again.
+/// If the host stops between the mark and the acknowledgement, the redelivery must not be handled
+/// again (S-5).
 #[tokio::test]
 async fn s_5_marks_outlive_the_host() {
     let directory = tempfile::tempdir().unwrap();
@@ -77,7 +84,8 @@ async fn expired_binding_states_mean_nothing_and_a_write_removes_them() {
     assert_eq!(other.query_row("SELECT count(*) FROM binding_states", [], |row| row.get(0)), Ok(1));
 }
 
-/// S-5: a store that fails never acknowledges. Here another program locks the database for a while.
+/// If a mark can't be stored, the host must learn that, so that it doesn't acknowledge the message
+/// (S-5). Here another program locks the database for a while.
 #[tokio::test]
 async fn s_5_commits_fail_while_the_store_is_locked() {
     let directory = tempfile::tempdir().unwrap();
@@ -92,7 +100,8 @@ async fn s_5_commits_fail_while_the_store_is_locked() {
     assert!(is_handled(&keys, "m-1").await);
 }
 
-/// The store waits for a lock that this runtime's only thread releases.
+/// The store waits for a lock that only this runtime's single thread can release. If the wait
+/// blocked that thread, the write would time out.
 #[tokio::test(flavor = "current_thread")]
 async fn a_store_that_waits_does_not_block_the_runtime() {
     let directory = tempfile::tempdir().unwrap();
@@ -107,7 +116,8 @@ async fn a_store_that_waits_does_not_block_the_runtime() {
     stored.unwrap();
 }
 
-/// S-5: a store that fails never acknowledges, whatever the cause.
+/// A broken store must report errors, so that the host acknowledges no message without a mark
+/// (S-5).
 #[tokio::test]
 async fn s_5_reads_and_checks_fail_if_the_store_is_broken() {
     let directory = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! How the durable store behaves while its file is locked, damaged, deleted or replaced, and how it
-//! recovers.
+//! Tests how the store behaves while `state.db` is locked, damaged, deleted or replaced, and how it
+//! recovers. The file has the *marks*, which record that a message was handled.
 
 use std::fs;
 use std::io::Write;
@@ -58,7 +58,7 @@ impl Fixture {
         self.directory.path().join(DATABASE_FILE)
     }
 
-    /// Stops the host, changes its files and starts it again.
+    /// Closes the store, changes its file, and opens it again.
     async fn restart(self, change: impl FnOnce(&Path)) -> Self {
         self.keys.close().await;
         change(&self.file());
@@ -171,7 +171,8 @@ async fn a_store_that_is_deleted_or_emptied_while_in_use_is_recreated() {
     }
 }
 
-/// SQLite must not apply the old file's log to the copy.
+/// The store must use the backup as it is. SQLite must not apply the replaced file's write-ahead
+/// log to it.
 #[tokio::test]
 async fn a_store_that_is_replaced_while_the_host_runs_is_used_as_it_is() {
     let store = Fixture::new().await;
@@ -214,7 +215,8 @@ async fn a_restored_backup_causes_a_warning_at_startup() {
     assert_eq!(store.warnings(), 1);
 }
 
-/// Uses a directory in place of the file, because root can write to read-only files.
+/// Puts a directory in place of the file. A read-only file wouldn't do, because tests may run as
+/// root.
 #[tokio::test]
 async fn a_check_fails_while_the_file_cannot_be_written() {
     let store = Fixture::new().await;

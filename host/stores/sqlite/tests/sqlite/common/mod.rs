@@ -1,3 +1,6 @@
+//! Helpers for the tests of the key store. To *mark* a key is to record that its message was
+//! handled.
+
 use std::time::Duration;
 
 use pumphouse_contract::store::{
