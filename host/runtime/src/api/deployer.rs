@@ -50,7 +50,7 @@ struct Proposal {
     /// The history that the change was checked against. The change fails if the history in the
     /// store has changed since.
     before: History,
-    /// `None` for a setting.
+    /// The version's component. `None` if the change is a setting.
     file: Option<Candidate>,
 }
 
@@ -98,6 +98,7 @@ impl Deployer {
         let handler = self.find(handler)?;
 
         let running = if *force { None } else { handler.loaded.current() };
+        // This host doesn't run the active version yet, so it can't check the setting against it.
         if let Some((running, active)) = running.as_ref().zip(before.desired.active.as_ref())
             && handler.uploads.is_some()
             && running.digest() != active.as_str()
@@ -185,14 +186,14 @@ impl Proposal {
         let (activator, mut after) = (&self.handler.activator, self.before.clone());
         self.request.apply(&mut after, Timestamp(0))?;
 
-        match activator.check_restart(version, &after.settings).await {
+        match activator.check_start_ignoring_batches(version, &after.settings).await {
             // Missing values don't refuse the change, because the tenant may be setting exactly
             // those values.
             Ok(()) | Err(ComponentError::MissingGrants(_)) => Ok(()),
             Err(error @ ComponentError::NotStarted(_)) => {
                 // If the version doesn't start with the current settings either, accept the change.
                 // It may be the first step of a repair.
-                match activator.check_restart(version, &self.before.settings).await {
+                match activator.check_start_ignoring_batches(version, &self.before.settings).await {
                     Err(ComponentError::NotStarted(_)) => Ok(()),
                     _ => Err(DeploymentError::SettingRefused(error.to_string())),
                 }
@@ -223,7 +224,10 @@ async fn check_rollback(
     let activator = &handler.activator;
     let check = async {
         let error = activator.check_start(version, settings).await.err()?;
-        if activator.needs_batches() && activator.check_restart(version, settings).await.is_ok() {
+        // If the version starts once batches aren't required, they are its only problem.
+        if activator.needs_batches()
+            && activator.check_start_ignoring_batches(version, settings).await.is_ok()
+        {
             return Some(TAKES_NO_BATCHES.to_owned());
         }
         Some(format!("its messages wait for now, because the component {error}"))

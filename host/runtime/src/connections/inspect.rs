@@ -1,5 +1,5 @@
 //! Asks the brokers about a subscription's source and destinations, without changing anything.
-//! `check --connect` asks once, and a running host asks repeatedly.
+//! `check --connect` asks once, and a running host asks repeatedly. A *sink* is a destination.
 
 use std::collections::HashMap;
 use std::slice;
@@ -14,7 +14,7 @@ use pumphouse_contract::ports::BoxFuture;
 use pumphouse_contract::{Backoff, Budget, Finding, Jitter, SubscriptionInfo, review};
 use tokio::time::{Instant, timeout};
 
-use super::notes::{Note, NoteKind, Phase};
+use super::notes::{CheckTime, Note, NoteKind};
 use super::open::{OPEN_TIMEOUT, with_broker_info};
 use super::{Connections, Endpoints};
 
@@ -50,10 +50,11 @@ pub(super) type SinkAnswers = Mutex<HashMap<Endpoint, Arc<LastAnswer>>>;
 /// Checks a configuration against its brokers. Receives nothing and changes nothing.
 /// Returns one result for each subscription, in their order.
 pub async fn rehearse(config: &Config) -> Vec<Inspection> {
-    let (connections, facts) = (Connections::new(config), config.facts());
-    let inspections = stream::iter(config.subscriptions.iter().zip(&facts))
-        .map(async |(subscription, facts)| {
-            let mut inspector = Inspector::new(&connections, subscription, Phase::Rehearsal);
+    // `offline` describes each subscription from the configuration alone.
+    let (connections, offline) = (Connections::new(config), config.facts());
+    let inspections = stream::iter(config.subscriptions.iter().zip(&offline))
+        .map(async |(subscription, offline)| {
+            let mut inspector = Inspector::new(&connections, subscription, CheckTime::BeforeStart);
             // Read the position first. Checking a source can connect to it as a consumer, and the
             // position would then count this check among the consumers.
             let (mut start, start_notes) =
@@ -66,8 +67,8 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
             }
             notes.extend(inspector.read_destinations(Duration::MAX).await);
             notes.extend(inspector.warnings());
-            notes.extend(inspector.findings(facts).iter().map(Note::from));
-            notes.extend(inspector.source.as_ref().and_then(|it| compare_retry_times(facts, it)));
+            notes.extend(inspector.findings(offline).iter().map(Note::from));
+            notes.extend(inspector.source.as_ref().and_then(|it| compare_retry_times(offline, it)));
             notes.sort();
             notes.dedup();
             Inspection { source: inspector.source, start, notes }
@@ -84,15 +85,15 @@ pub async fn rehearse(config: &Config) -> Vec<Inspection> {
 pub(crate) struct Inspector {
     connections: Connections,
     subscription: Subscription,
-    phase: Phase,
+    when: CheckTime,
     source: Option<SourceInfo>,
     destinations: HashMap<Endpoint, SinkInfo>,
 }
 
 impl Inspector {
-    fn new(connections: &Connections, subscription: &Subscription, phase: Phase) -> Self {
+    fn new(connections: &Connections, subscription: &Subscription, when: CheckTime) -> Self {
         let (connections, subscription) = (connections.clone(), subscription.clone());
-        Self { connections, subscription, phase, source: None, destinations: HashMap::new() }
+        Self { connections, subscription, when, source: None, destinations: HashMap::new() }
     }
 
     /// Starts with the settings that the brokers reported when the subscription was opened. The
@@ -103,7 +104,7 @@ impl Inspector {
         subscription: &Subscription,
         endpoints: &Endpoints,
     ) -> Self {
-        let mut inspector = Self::new(connections, subscription, Phase::Running);
+        let mut inspector = Self::new(connections, subscription, CheckTime::AfterStart);
         inspector.source = Some(endpoints.broker_info.clone());
 
         for (config, sink) in [
@@ -122,7 +123,7 @@ impl Inspector {
     /// failed, or no notes if it hasn't.
     pub(crate) async fn read_source(&mut self) -> Vec<Note> {
         let config = &self.subscription.source;
-        let answer = self.connections.ask(&config.endpoint, self.phase, |connection| {
+        let answer = self.connections.ask(&config.endpoint, self.when, |connection| {
             Box::pin(async move { connection.validate_source(config).await })
         });
 
@@ -149,7 +150,7 @@ impl Inspector {
     pub(crate) async fn read_destinations(&mut self, max_age: Duration) -> Vec<Note> {
         let mut failures = Vec::new();
         for sink in self.subscription.outputs() {
-            match self.connections.inspect_sink(sink, self.phase, max_age).await {
+            match self.connections.inspect_sink(sink, self.when, max_age).await {
                 Ok(info) => _ = self.destinations.insert(sink.clone(), info),
                 Err(more) => {
                     if has_error(&more) {
@@ -164,20 +165,20 @@ impl Inspector {
 
     /// The warnings about the known settings.
     pub(crate) fn warnings(&self) -> Vec<Note> {
-        let Self { subscription, source, phase, .. } = self;
+        let Self { subscription, source, when, .. } = self;
         let mut notes = Vec::new();
         if let Some(info) = source {
-            notes = Note::from_warnings(&info.warnings, &subscription.source.endpoint, *phase);
+            notes = Note::from_warnings(&info.warnings, &subscription.source.endpoint, *when);
         }
 
         for (sink, info) in &self.destinations {
-            notes.extend(Note::from_warnings(&info.warnings, sink, *phase));
+            notes.extend(Note::from_warnings(&info.warnings, sink, *when));
             if subscription.sinks().any(|(_, it)| it.endpoint == *sink) {
                 notes.extend(compare_sizes(source.as_ref(), sink, info));
             }
         }
 
-        if subscription.endpoints().any(|endpoint| is_unchecked(endpoint, *phase)) {
+        if subscription.endpoints().any(|endpoint| is_unchecked(endpoint, *when)) {
             notes.push(NoteKind::Unverified.with(
                 "with provision = \"assume\", the host doesn't check the queues' settings; run `pumphouse check --connect`",
             ));
@@ -201,9 +202,9 @@ fn has_error(notes: &[Note]) -> bool {
 }
 
 /// Whether the operator has told the host not to read the settings.
-fn is_unchecked(endpoint: &Endpoint, phase: Phase) -> bool {
+fn is_unchecked(endpoint: &Endpoint, when: CheckTime) -> bool {
     endpoint.provision == Provision::Assume
-        && phase == Phase::Running
+        && when == CheckTime::AfterStart
         && !endpoint.connection.is_embedded()
 }
 
@@ -211,7 +212,7 @@ impl Connections {
     async fn inspect_sink(
         &self,
         sink: &Endpoint,
-        phase: Phase,
+        when: CheckTime,
         max_age: Duration,
     ) -> Answer<SinkInfo> {
         let last = self.sink_answers.lock().entry(sink.clone()).or_default().clone();
@@ -222,7 +223,7 @@ impl Connections {
             return answer.clone();
         }
 
-        let answer = self.ask(sink, phase, |connection| {
+        let answer = self.ask(sink, when, |connection| {
             Box::pin(async move { connection.validate_sink(sink).await })
         });
         let answer = answer.await;
@@ -233,18 +234,18 @@ impl Connections {
     async fn ask<'a, T>(
         &self,
         endpoint: &Endpoint,
-        phase: Phase,
+        when: CheckTime,
         validate: impl FnOnce(Arc<dyn Connection>) -> BoxFuture<'a, Result<T, ProvisionError>>,
     ) -> Answer<T> {
         // Embedded queues need no check, because only the host can change them. Also,
         // `check --connect` must not open the embedded broker's files: only a host may.
-        if endpoint.connection.is_embedded() || is_unchecked(endpoint, phase) {
+        if endpoint.connection.is_embedded() || is_unchecked(endpoint, when) {
             return Err(Vec::new());
         }
 
         let request = async {
             let connection = self.connect(endpoint).await.map_err(|error| vec![error.into()])?;
-            validate(connection).await.map_err(|error| Note::from_error(error, endpoint, phase))
+            validate(connection).await.map_err(|error| Note::from_error(error, endpoint, when))
         };
         timeout(OPEN_TIMEOUT, request).await.unwrap_or_else(|_| {
             Err(vec![NoteKind::Unreachable.with(format!("{endpoint}: no answer in time"))])
@@ -266,13 +267,13 @@ fn compare_sizes(source: Option<&SourceInfo>, sink: &Endpoint, info: &SinkInfo) 
 /// Warns if our retries end much sooner than retries that wait for the queue's visibility timeout,
 /// as those of the queue's previous consumer may have done. An outage that the previous consumer
 /// outlasted could now turn messages into dead letters.
-fn compare_retry_times(facts: &SubscriptionInfo, source: &SourceInfo) -> Option<Note> {
+fn compare_retry_times(offline: &SubscriptionInfo, source: &SourceInfo) -> Option<Note> {
     let timeout = source.visibility_timeout?;
-    let budget = if let Budget::Deliveries(max) = facts.budget { Some(max) } else { None };
+    let budget = if let Budget::Deliveries(max) = offline.budget { Some(max) } else { None };
     let deliveries = budget.into_iter().chain(source.native_limit).min()?;
     let retries = deliveries.saturating_sub(1);
 
-    let backoff = Backoff { base: facts.backoff, max: facts.max_backoff, jitter: Jitter::None };
+    let backoff = Backoff { base: offline.backoff, max: offline.max_backoff, jitter: Jitter::None };
     let (ours, theirs) = (backoff.total(retries), timeout.saturating_mul(retries));
     (theirs > ours.saturating_mul(MAX_RETRY_TIME_RATIO)).then(|| {
         let [ours, theirs, timeout] = [ours, theirs, timeout].map(format_duration);

@@ -1,4 +1,5 @@
-//! The connections to brokers. They open the sources and destinations of subscriptions.
+//! The connections to brokers. They open the sources and destinations of subscriptions. A *sink* is
+//! an open destination, and a *binding* is one handler of a subscription.
 
 pub(crate) mod databases;
 pub(crate) mod inspect;

@@ -5,13 +5,14 @@ use pumphouse_broker_common::{
 };
 use pumphouse_contract::Finding;
 
-/// When the brokers are asked.
+/// When the host checks a source or a destination. The same answer can mean different things: a
+/// missing queue may still be created before the start, but was deleted if it is missing later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Phase {
-    /// Before a start, by `check --connect`.
-    Rehearsal,
+pub(crate) enum CheckTime {
+    /// Before a host starts, in `check --connect`.
+    BeforeStart,
     /// After the subscription has opened its source and destinations.
-    Running,
+    AfterStart,
 }
 
 /// One thing to know about a source or a destination.
@@ -60,11 +61,11 @@ impl Note {
     pub(super) fn from_warnings(
         warnings: &[Warning],
         endpoint: &Endpoint,
-        phase: Phase,
+        when: CheckTime,
     ) -> Vec<Self> {
         let to_note = |warning: &Warning| {
             let kind = match warning {
-                Warning::Denied(_) if phase == Phase::Rehearsal => NoteKind::Error,
+                Warning::Denied(_) if when == CheckTime::BeforeStart => NoteKind::Error,
                 Warning::Setting(_) | Warning::Denied(_) => NoteKind::Warning,
                 Warning::Unverified(_) => NoteKind::Unverified,
             };
@@ -76,7 +77,7 @@ impl Note {
     pub(super) fn from_error(
         error: ProvisionError,
         endpoint: &Endpoint,
-        phase: Phase,
+        when: CheckTime,
     ) -> Vec<Self> {
         let note =
             |(kind, text): (NoteKind, _)| kind.with(endpoint.connection.prefix_problem(text));
@@ -84,14 +85,14 @@ impl Note {
 
         let kind = match error {
             ProvisionError::Differs { differences, .. } => {
-                let notes = differences.into_iter().map(|it| classify(it, endpoint, phase));
+                let notes = differences.into_iter().map(|it| classify(it, endpoint, when));
                 return notes.map(note).collect();
             }
             ProvisionError::Unavailable { .. } => NoteKind::Unreachable,
             // The broker has only refused to show the settings. Receiving and settling may work
             // without that request, so this isn't an error.
             ProvisionError::Denied { .. } | ProvisionError::Refused { .. }
-                if phase == Phase::Running || is_assumed =>
+                if when == CheckTime::AfterStart || is_assumed =>
             {
                 NoteKind::Unverified
             }
@@ -103,13 +104,13 @@ impl Note {
 
 /// With `provision = "create"`, a missing resource is no error before the start, because the host
 /// will create it. If it is missing after the start, somebody has deleted it.
-fn classify(difference: Difference, endpoint: &Endpoint, phase: Phase) -> (NoteKind, String) {
-    match (difference, phase) {
+fn classify(difference: Difference, endpoint: &Endpoint, when: CheckTime) -> (NoteKind, String) {
+    match (difference, when) {
         (missing @ Difference::Missing(_), _) if endpoint.provision != Provision::Create => {
             (NoteKind::Error, missing.to_string())
         }
-        (Difference::Missing(resource), Phase::Rehearsal) => (NoteKind::WillCreate, resource),
-        (Difference::Missing(resource), Phase::Running) => {
+        (Difference::Missing(resource), CheckTime::BeforeStart) => (NoteKind::WillCreate, resource),
+        (Difference::Missing(resource), CheckTime::AfterStart) => {
             (NoteKind::Error, Difference::Deleted(resource).to_string())
         }
         (other, _) => (NoteKind::Error, format!("{}: {other}", endpoint.short_name)),
@@ -135,26 +136,26 @@ mod tests {
 
     use pumphouse_broker_common::{BrokerInfo, CallError, ConnectionConfig, ErrorKind, Section};
 
+    use super::CheckTime::{AfterStart, BeforeStart};
     use super::NoteKind::{Error, Unreachable, Unverified, WillCreate};
-    use super::Phase::{Rehearsal, Running};
     use super::Provision::{Assume, Create, Validate};
     use super::*;
 
     #[test]
-    fn the_meaning_of_an_error_depends_on_provision_and_on_the_phase() {
+    fn the_meaning_of_an_error_depends_on_provision_and_on_the_time_of_the_check() {
         let failed = |kind| CallError::<()>::new(kind, "why").into_provision_error("dead", "Get");
         let (denied, throttled) = (failed(ErrorKind::Denied), failed(ErrorKind::Throttled));
         let missing = ProvisionError::missing("queue", "dead");
 
-        for (error, provision, phase, kind, end) in [
-            (&missing, Create, Rehearsal, WillCreate, "queue dead"),
-            (&missing, Create, Running, Error, "create it, or restart the host"),
-            (&missing, Validate, Rehearsal, Error, "set provision = \"create\""),
-            (&missing, Assume, Rehearsal, Error, "set provision = \"create\""),
-            (&denied, Validate, Rehearsal, Error, "why"),
-            (&denied, Assume, Rehearsal, Unverified, "why"),
-            (&denied, Validate, Running, Unverified, "why"),
-            (&throttled, Validate, Running, Unreachable, "why"),
+        for (error, provision, when, kind, end) in [
+            (&missing, Create, BeforeStart, WillCreate, "queue dead"),
+            (&missing, Create, AfterStart, Error, "create it, or restart the host"),
+            (&missing, Validate, BeforeStart, Error, "set provision = \"create\""),
+            (&missing, Assume, BeforeStart, Error, "set provision = \"create\""),
+            (&denied, Validate, BeforeStart, Error, "why"),
+            (&denied, Assume, BeforeStart, Unverified, "why"),
+            (&denied, Validate, AfterStart, Unverified, "why"),
+            (&throttled, Validate, AfterStart, Unreachable, "why"),
         ] {
             let connection = Arc::new(ConnectionConfig {
                 broker: BrokerInfo::new("acme"),
@@ -163,8 +164,8 @@ mod tests {
                 section: Section::default(),
             });
             let endpoint = Endpoint::new(&connection, "dead");
-            let note = Note::from_error(error.clone(), &endpoint, phase).remove(0);
-            assert_eq!(note.kind, kind, "{error} with {provision} in {phase:?}");
+            let note = Note::from_error(error.clone(), &endpoint, when).remove(0);
+            assert_eq!(note.kind, kind, "{error} with {provision} in {when:?}");
             assert!(
                 note.text.starts_with("connection us: ") && note.text.ends_with(end),
                 "{note:?}"

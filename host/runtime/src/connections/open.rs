@@ -79,24 +79,26 @@ pub(crate) async fn open_all(
     attempts
 }
 
-/// Adds what the broker has reported to `facts`, which come from the configuration. The warnings
-/// F-2, F-3 and F-7 depend on the result. The open source decides whether deliveries are counted,
-/// not the configuration, because the broker's real dead-letter policy may differ from the
-/// configured one.
+/// Completes the description of a subscription, which `configured` has from the configuration
+/// alone, with what the broker has reported. The warnings about delivery limits and retention (F-2,
+/// F-3 and F-7) are based on the result.
+///
+/// The open source decides whether deliveries are counted, not the configuration, because the
+/// broker's real dead-letter policy may differ from the configured one.
 pub(crate) fn with_broker_info(
-    facts: &SubscriptionInfo,
+    configured: &SubscriptionInfo,
     subscription: &Subscription,
     info: &SourceInfo,
 ) -> SubscriptionInfo {
     let SourceInfo { native_limit, advisory_limit, retention, .. } = info;
-    let counts = info.counts_deliveries.unwrap_or(facts.uncounted_because.is_none());
+    let counts = info.counts_deliveries.unwrap_or(configured.uncounted_because.is_none());
     let counting_advice = subscription.source.endpoint.broker().counting_advice;
 
     SubscriptionInfo {
-        native_limit: if counts { native_limit.or(facts.native_limit) } else { None },
+        native_limit: if counts { native_limit.or(configured.native_limit) } else { None },
         uncounted_because: (!counts).then(|| counting_advice.to_owned()),
-        advisory_limit: advisory_limit.or(facts.advisory_limit),
-        retention: retention.or(facts.retention),
-        ..facts.clone()
+        advisory_limit: advisory_limit.or(configured.advisory_limit),
+        retention: retention.or(configured.retention),
+        ..configured.clone()
     }
 }

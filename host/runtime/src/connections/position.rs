@@ -4,7 +4,7 @@ use pumphouse_broker_common::{OpenError, Position, SourceConfig, StartingPoint};
 use tokio::time::timeout;
 
 use super::Connections;
-use super::notes::{Note, NoteKind, Phase};
+use super::notes::{CheckTime, Note, NoteKind};
 use super::open::OPEN_TIMEOUT;
 
 impl Connections {
@@ -21,7 +21,8 @@ impl Connections {
 
         let problem = match timeout(OPEN_TIMEOUT, self.read_position(source)).await {
             Ok(Ok((position, other_reader))) => {
-                let mut notes = Note::from_warnings(&position.warnings, endpoint, Phase::Rehearsal);
+                let mut notes =
+                    Note::from_warnings(&position.warnings, endpoint, CheckTime::BeforeStart);
                 notes.extend(other_reader.map(|it| warn_about_new_reader(source, &position, &it)));
                 return (Some(describe(source, &position)), notes);
             }

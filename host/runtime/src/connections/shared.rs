@@ -1,4 +1,4 @@
-//! Shares destinations between subscriptions.
+//! Shares open destinations (*sinks*) between subscriptions.
 
 use std::collections::HashMap;
 use std::sync::Arc;

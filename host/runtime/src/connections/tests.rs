@@ -17,7 +17,7 @@ use crate::subscriptions::active::ActiveConfig;
 use crate::subscriptions::depths;
 use crate::subscriptions::membership::Membership;
 
-/// Each connection is a separate broker in memory.
+/// A made-up kind of broker. Each of its connections is a separate embedded broker in memory.
 #[derive(Clone, Default)]
 struct Acme {
     /// Connections to these servers fail.
@@ -151,21 +151,22 @@ async fn a_silent_connection_does_not_hide_the_depths_of_the_others() {
     assert_eq!(depths::of_sources(&active, None).await, [("a".to_owned(), 0)].into());
 }
 
-/// F-3: the open source's report takes precedence over the configuration.
+/// The warning that `max_deliveries` has no effect (F-3) depends on whether deliveries are counted.
+/// What the open source reports about that takes precedence over the configuration.
 #[tokio::test]
 async fn f_3_the_source_says_whether_deliveries_are_counted() {
     let mut config = config(&Acme::default(), "second");
     config.subscriptions[0].source.capabilities.count_advances = false;
-    let (facts, subscription) = (config.facts().remove(0), &config.subscriptions[0]);
-    let rules = |facts| review(&[facts]).iter().map(|finding| finding.rule).collect::<Vec<_>>();
-    assert_eq!(rules(facts.clone()), [Rule::F3]);
+    let (configured, subscription) = (config.facts().remove(0), &config.subscriptions[0]);
+    let rules = |info| review(&[info]).iter().map(|finding| finding.rule).collect::<Vec<_>>();
+    assert_eq!(rules(configured.clone()), [Rule::F3]);
 
     let connections = Connections::new(&config);
     let endpoints =
         connections.open_endpoints(subscription, &SharedSinks::default()).await.unwrap();
     let mut info = endpoints.broker_info;
-    let facts = pumphouse_contract::SubscriptionInfo { native_limit: Some(9), ..facts };
-    let counted = with_broker_info(&facts, subscription, &info);
+    let configured = pumphouse_contract::SubscriptionInfo { native_limit: Some(9), ..configured };
+    let counted = with_broker_info(&configured, subscription, &info);
     assert_eq!((counted.native_limit, rules(counted.clone())), (Some(9), vec![]));
 
     info.counts_deliveries = Some(false);

@@ -191,7 +191,7 @@ impl Activator {
             let settings = self.settings_of_new(&version, &purpose, &self.data())?;
             match code {
                 Code::File(_) => self.check_start(&version, &settings).await?,
-                _ => self.check_restart(&version, &settings).await?,
+                _ => self.check_start_ignoring_batches(&version, &settings).await?,
             }
         }
         self.activate(&mut self.values.lock(), Some((version, purpose)))?;
@@ -229,9 +229,10 @@ impl Activator {
         self.loaded.check_start(version, self.grants_with(settings)).await
     }
 
-    /// Like `check_start`, for a version that was accepted earlier. Doesn't require that the
-    /// version takes batches, because it may be older than its subscription's `batch`.
-    pub(crate) async fn check_restart(
+    /// Like `check_start`, but doesn't require that the version takes batches. Use it for a version
+    /// that was accepted earlier, which may be older than its subscription's `batch`. The messages
+    /// of such a version can still run alone. The sandbox calls this check `check_restart`.
+    pub(crate) async fn check_start_ignoring_batches(
         &self,
         version: &PreparedVersion,
         settings: &Settings,

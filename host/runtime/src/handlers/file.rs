@@ -11,8 +11,9 @@ use tokio::sync::oneshot;
 use super::activator::{Activator, Code};
 use crate::watch::{Scan, Scanner, Watch};
 
-/// The delay after a scan is at least this many times the processor time that the scan took. So
-/// scanning uses less than 1% of a core, however many files there are.
+/// The delay after a scan (one check of all component files) is at least this many times the
+/// processor time that the scan took. So scanning uses less than 1% of a core, however many files
+/// there are.
 const DELAY_FACTOR: u32 = 192;
 
 /// Checks the files at this interval, or less often if there are thousands.
@@ -79,19 +80,22 @@ impl FileFollower {
         }
     }
 
-    /// Returns when the file's content differs from the content that is being loaded.
+    /// Returns when the file's content differs from the content that is being loaded. `digest`
+    /// identifies that content, if the caller has read it.
     async fn wait_until_replaced(mut self, digest: Option<String>) -> Option<()> {
         loop {
             self.wait_until_written().await?;
             let handler = &self.activator.loaded;
             let Some(new) = handler.read_digest(&self.path).await else { continue };
+            // The status field `compiling` is the digest of the component that is being compiled.
             if Some(new) != digest.clone().or_else(|| handler.status().compiling) {
                 return Some(());
             }
         }
     }
 
-    /// Returns `None` if the file is no longer watched.
+    /// Waits until the file has changed, or until the failed load should be retried. `retry` has
+    /// the delay and the last error. Returns `None` if the file is no longer watched.
     async fn wait_for_next_attempt(
         &mut self,
         retry: Option<(Duration, ComponentError)>,
@@ -100,6 +104,7 @@ impl FileFollower {
         let retry = async {
             let (delay, error) = retry?;
             activator.wait_for_retry(&error, delay).await;
+            // Don't retry with a file that is still being written. The other branch waits for it.
             (!is_resized(&watch.last_scan())).then_some(())
         };
 

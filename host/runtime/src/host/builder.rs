@@ -334,7 +334,7 @@ async fn open_store(config: &Config, given: Option<Store>) -> Result<Store> {
     }
 }
 
-/// Warns if the system's limits are too low for the configured handlers.
+/// Starts the sandbox. Warns if the system's limits are too low for the configured handlers.
 async fn create_sandbox(
     config: &Config,
     worker: Option<WorkerProgram>,

@@ -26,7 +26,10 @@ pub(crate) struct ActiveConfig {
     /// The limits on concurrent calls, by the name of the tenant or handler.
     pub(crate) limits: BTreeMap<String, Arc<SharedLimit>>,
     pub(crate) rate_limiters: BTreeMap<RateOwner, Arc<RateLimiter>>,
-    pub(crate) facts: Vec<SubscriptionInfo>,
+    /// Each subscription's source, limits and retry settings, from the configuration alone. The
+    /// warnings about risky settings are based on them.
+    pub(crate) subscription_infos: Vec<SubscriptionInfo>,
+    /// The dead-letter queues, by their names in the index of dead letters.
     pub(crate) destinations: BTreeMap<String, RejectionDestination>,
 }
 
@@ -53,8 +56,16 @@ impl ActiveConfig {
             Some((name.clone(), limit))
         });
         let (limits, rate_limiters) = (limits.collect(), rate_limiters(&config, membership, old));
-        let (facts, destinations) = (config.facts(), config.rejection_destinations());
-        Arc::new(Self { config, connections, handlers, limits, rate_limiters, facts, destinations })
+        let (subscription_infos, destinations) = (config.facts(), config.rejection_destinations());
+        Arc::new(Self {
+            config,
+            connections,
+            handlers,
+            limits,
+            rate_limiters,
+            subscription_infos,
+            destinations,
+        })
     }
 
     pub(crate) fn subscription(&self, name: &str) -> Option<&Subscription> {
@@ -67,8 +78,8 @@ impl ActiveConfig {
         destinations.find(|(_, it)| it.endpoints.contains(endpoint)).map(|(name, _)| name)
     }
 
-    pub(crate) fn facts_of(&self, subscription: &str) -> Option<&SubscriptionInfo> {
-        self.facts.iter().find(|facts| facts.name == subscription)
+    pub(crate) fn subscription_info(&self, subscription: &str) -> Option<&SubscriptionInfo> {
+        self.subscription_infos.iter().find(|info| info.name == subscription)
     }
 }
 

@@ -107,8 +107,8 @@ impl Catalog for Registry {
 /// Whether a message that the host publishes to the subscription's source reaches only this
 /// subscription, as far as the configuration shows.
 pub(crate) fn publishing(subscription: &Subscription, active: &ActiveConfig) -> Publishing {
-    let source = active.facts_of(&subscription.name).map(|facts| &facts.source);
-    if active.facts.iter().filter(|other| Some(&other.source) == source).count() > 1 {
+    let source = active.subscription_info(&subscription.name).map(|info| &info.source);
+    if active.subscription_infos.iter().filter(|other| Some(&other.source) == source).count() > 1 {
         return Publishing::Unsafe("another subscription reads it too");
     }
     subscription.source.cannot_publish_because.map_or(Publishing::Safe, Publishing::Unsafe)

@@ -190,6 +190,7 @@ pub(crate) fn of_embedded_sources(active: &ActiveConfig) -> BTreeMap<String, u64
         .collect()
 }
 
+/// The embedded queues that have messages, but that no subscription reads.
 pub(crate) fn unread_queues(active: &ActiveConfig) -> Vec<UnreadQueue> {
     let depths = active.connections.embedded_depths().into_iter().filter(|(_, depth)| *depth > 0);
     let mut queues: BTreeMap<_, _> = depths

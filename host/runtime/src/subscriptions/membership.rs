@@ -100,6 +100,7 @@ impl Membership {
     }
 
     pub(crate) fn set_living_hosts(&self, hosts: u32) {
+        // Just after an outage, living hosts can look dead. So the number may rise, but not fall.
         if self.had_outage() {
             self.living_hosts.fetch_max(hosts, Ordering::Relaxed);
         } else if self.living_hosts.swap(hosts, Ordering::Relaxed) != hosts {
@@ -110,6 +111,7 @@ impl Membership {
         }
     }
 
+    /// Records the result of an exchange with the store. Logs when an outage begins or ends.
     pub(crate) fn record(&self, error: Option<StoreError>) {
         let mut contact = self.contact.lock();
         match (&contact.error, &error) {

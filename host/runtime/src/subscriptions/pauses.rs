@@ -143,7 +143,8 @@ impl KnownPauses {
         let mut changed = Vec::new();
 
         // Skip the rows of subscriptions that were never paused or resumed. Such a row has no
-        // revision, and exists only to record a hold.
+        // revision. It exists only to record a hold: a handler's request to start no calls for a
+        // while.
         for pause in answer.iter().filter(|pause| pause.is_paused || pause.revision > 0) {
             let PauseState { subscription, is_paused, by, revision, .. } = pause;
             let new = StoredPause { is_paused: *is_paused, by: *by, revision: *revision };

@@ -1,5 +1,6 @@
-//! Starts the pump of one subscription as soon as its broker, its databases and its handlers are
-//! available.
+//! Starts the *pump* of one subscription, which receives its messages and calls its handlers, as
+//! soon as its broker, its databases and its handlers are available. A *binding* is one handler of
+//! a subscription.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -322,19 +323,19 @@ impl Starter {
         Some(())
     }
 
-    /// The facts about the subscription that the findings, such as F-3, are based on. They come
-    /// from the configuration and from what the broker has reported.
-    fn facts(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
-        let offline = self.active.facts_of(self.name())?;
+    /// Describes the subscription's source and limits, from the configuration and from what the
+    /// broker has reported.
+    fn describe_subscription(&self, endpoints: &Endpoints) -> Option<SubscriptionInfo> {
+        let offline = self.active.subscription_info(self.name())?;
         Some(with_broker_info(offline, &self.state.config, &endpoints.broker_info))
     }
 
     /// Warns if `max_deliveries` has no effect (F-3), for example because the broker doesn't count
     /// deliveries. Warns only once for each subscription, even across reloads.
     fn warn_if_uncounted(&self, endpoints: &Endpoints) {
-        let all = &self.active.facts;
-        let Some(facts) = self.facts(endpoints) else { return };
-        let Some(finding) = budget_unenforceable(&facts, all) else { return };
+        let all = &self.active.subscription_infos;
+        let Some(info) = self.describe_subscription(endpoints) else { return };
+        let Some(finding) = budget_unenforceable(&info, all) else { return };
         let mut warned = self.factory.warned_uncounted.lock();
         if warned.insert(self.name().to_owned()) {
             tracing::warn!(subscription = self.name(), rule = "F-3", finding, "finding");

@@ -1,4 +1,5 @@
-//! One subscription of a running host, with or without a running pump.
+//! One subscription of a running host, with or without a running *pump*. The pump receives the
+//! subscription's messages and calls its handlers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,7 +14,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::samples::ConcurrencySamples;
 
-enum Phase {
+/// Whether the subscription's pump runs, or why it doesn't.
+enum PumpState {
     /// Not started yet. Contains the problem, if there is one.
     Waiting(Option<String>),
     /// Not started yet, because none of its handlers has been deployed. That is no problem.
@@ -28,7 +30,7 @@ pub(crate) struct SubscriptionState {
     /// subscription had several. A remaining handler may then already have finished a message that
     /// comes again, so the pump must ask the store.
     has_lost_binding: bool,
-    phase: Mutex<Phase>,
+    pump_state: Mutex<PumpState>,
     /// What the pump from before a reload passes on to the new pump. Kept until the new pump
     /// starts.
     predecessor: Mutex<Option<Handover>>,
@@ -40,7 +42,7 @@ pub(crate) struct SubscriptionState {
     /// The last measured depth of a source that isn't embedded.
     source_depth: Mutex<Option<u64>>,
     pub(crate) concurrency_samples: ConcurrencySamples,
-    /// Only changed while `phase` is locked.
+    /// Only changed while `pump_state` is locked.
     is_paused: AtomicBool,
     /// Whether the subscription hasn't started only because its handlers are still being loaded.
     waits_for_loading: AtomicBool,
@@ -65,7 +67,7 @@ impl SubscriptionState {
         Self {
             config: config.clone(),
             has_lost_binding,
-            phase: Mutex::new(Phase::Waiting(None)),
+            pump_state: Mutex::new(PumpState::Waiting(None)),
             predecessor: Mutex::new(predecessor),
             broker_problem: Mutex::default(),
             warnings: Mutex::default(),
@@ -84,23 +86,23 @@ impl SubscriptionState {
 
     /// Records why the subscription can't start. Returns whether the problem is new.
     pub(crate) fn set_problem(&self, problem: String) -> bool {
-        let mut phase = self.phase.lock();
-        let is_new = match &*phase {
-            Phase::Waiting(before) => before.as_ref() != Some(&problem),
-            Phase::Undeployed => true,
-            Phase::Running(..) | Phase::Stopped => return false,
+        let mut pump_state = self.pump_state.lock();
+        let is_new = match &*pump_state {
+            PumpState::Waiting(before) => before.as_ref() != Some(&problem),
+            PumpState::Undeployed => true,
+            PumpState::Running(..) | PumpState::Stopped => return false,
         };
-        *phase = Phase::Waiting(Some(problem));
+        *pump_state = PumpState::Waiting(Some(problem));
         is_new
     }
 
     /// Records that the subscription waits only for its handlers' first deployments. Returns
     /// whether that is new.
     pub(crate) fn set_undeployed(&self) -> bool {
-        let mut phase = self.phase.lock();
-        let is_new = matches!(*phase, Phase::Waiting(_));
+        let mut pump_state = self.pump_state.lock();
+        let is_new = matches!(*pump_state, PumpState::Waiting(_));
         if is_new {
-            *phase = Phase::Undeployed;
+            *pump_state = PumpState::Undeployed;
         }
         is_new
     }
@@ -129,8 +131,9 @@ impl SubscriptionState {
 
     /// Starts the pump, unless the subscription was stopped in the meantime.
     pub(crate) fn start_pump(&self, subscription: Subscription) {
-        let mut phase = self.phase.lock();
-        if matches!(*phase, Phase::Waiting(_) | Phase::Undeployed) && !self.stopping.is_cancelled()
+        let mut pump_state = self.pump_state.lock();
+        if matches!(*pump_state, PumpState::Waiting(_) | PumpState::Undeployed)
+            && !self.stopping.is_cancelled()
         {
             let is_paused = self.is_paused.load(Ordering::Relaxed);
             let pump = match self.take_predecessor() {
@@ -139,7 +142,7 @@ impl SubscriptionState {
                 None => Pump::start(subscription),
             };
             self.apply_hold(&pump);
-            *phase = Phase::Running(Arc::new(pump));
+            *pump_state = PumpState::Running(Arc::new(pump));
         }
     }
 
@@ -148,12 +151,12 @@ impl SubscriptionState {
     }
 
     pub(crate) fn set_paused(&self, is_paused: bool) {
-        let phase = self.phase.lock();
+        let pump_state = self.pump_state.lock();
         self.is_paused.store(is_paused, Ordering::Relaxed);
-        match &*phase {
-            Phase::Running(pump) if is_paused => pump.pause(),
-            Phase::Running(pump) => pump.resume(),
-            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => {}
+        match &*pump_state {
+            PumpState::Running(pump) if is_paused => pump.pause(),
+            PumpState::Running(pump) => pump.resume(),
+            PumpState::Waiting(_) | PumpState::Undeployed | PumpState::Stopped => {}
         }
     }
 
@@ -174,9 +177,9 @@ impl SubscriptionState {
     }
 
     pub(crate) fn pump(&self) -> Option<Arc<Pump>> {
-        match &*self.phase.lock() {
-            Phase::Running(pump) => Some(pump.clone()),
-            Phase::Waiting(_) | Phase::Undeployed | Phase::Stopped => None,
+        match &*self.pump_state.lock() {
+            PumpState::Running(pump) => Some(pump.clone()),
+            PumpState::Waiting(_) | PumpState::Undeployed | PumpState::Stopped => None,
         }
     }
 
@@ -202,7 +205,7 @@ impl SubscriptionState {
         match self.pump() {
             Some(pump) => pump.stop(shutdown_timeout).await,
             None => {
-                *self.phase.lock() = Phase::Stopped;
+                *self.pump_state.lock() = PumpState::Stopped;
                 Stopped { clean: true }
             }
         }
@@ -231,19 +234,19 @@ impl SubscriptionState {
     }
 
     pub(crate) fn status(&self) -> SubscriptionStatus {
-        let (condition, problem) = match &*self.phase.lock() {
-            Phase::Running(pump) => {
+        let (condition, problem) = match &*self.pump_state.lock() {
+            PumpState::Running(pump) => {
                 let mut status = pump.status();
                 status.problem = status.problem.or_else(|| self.broker_problem.lock().clone());
                 return status;
             }
-            Phase::Waiting(None) => (Condition::Starting, None),
-            Phase::Waiting(problem) => (Condition::Waiting, problem.clone()),
-            Phase::Undeployed if self.is_paused.load(Ordering::Relaxed) => {
+            PumpState::Waiting(None) => (Condition::Starting, None),
+            PumpState::Waiting(problem) => (Condition::Waiting, problem.clone()),
+            PumpState::Undeployed if self.is_paused.load(Ordering::Relaxed) => {
                 (Condition::Paused, None)
             }
-            Phase::Undeployed => (Condition::Undeployed, None),
-            Phase::Stopped => (Condition::Stopped, None),
+            PumpState::Undeployed => (Condition::Undeployed, None),
+            PumpState::Stopped => (Condition::Stopped, None),
         };
 
         // Show the counts from before the reload, because the new pump will continue from them.

@@ -20,9 +20,9 @@ const INTERVAL_PER_SUBSCRIPTION: Duration = Duration::from_millis(250);
 
 /// Keeps a subscription's problem and warnings up to date, until it stops.
 pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpoints: &Endpoints) {
-    let Some(facts) = active.facts_of(state.name()).cloned() else { return };
+    let Some(configured) = active.subscription_info(state.name()).cloned() else { return };
     let inspector = Inspector::after_opening(&active.connections, &state.config, endpoints);
-    let validator = Validator { state: state.clone(), facts, inspector };
+    let validator = Validator { state: state.clone(), configured, inspector };
     validator.show_warnings(Vec::new());
 
     let subscriptions = u32::try_from(active.config.subscriptions.len()).unwrap_or(u32::MAX);
@@ -32,7 +32,8 @@ pub(crate) fn spawn(state: &Arc<SubscriptionState>, active: &ActiveConfig, endpo
 
 struct Validator {
     state: Arc<SubscriptionState>,
-    facts: SubscriptionInfo,
+    /// The subscription as the configuration describes it, without the broker's answers.
+    configured: SubscriptionInfo,
     inspector: Inspector,
 }
 
@@ -84,7 +85,7 @@ impl Validator {
 
     /// Shows these notes, and the warnings about the known settings. Logs those that are new.
     fn show_warnings(&self, mut notes: Vec<Note>) {
-        let Self { state, facts, inspector } = self;
+        let Self { state, configured, inspector } = self;
         notes.extend(inspector.warnings());
         notes.sort();
         notes.dedup();
@@ -98,9 +99,10 @@ impl Validator {
             }
         }
 
-        for finding @ Finding { rule, text, .. } in &inspector.findings(facts) {
+        for finding @ Finding { rule, text, .. } in &inspector.findings(configured) {
             let note = Note::from(finding);
-            // Don't log F-3 here. `starter.rs` logs it, and only once for each subscription.
+            // Don't log that `max_deliveries` has no effect (F-3). `starter.rs` logs that, and only
+            // once for each subscription.
             if *rule != Rule::F3 && !known.contains(&note.text) {
                 tracing::warn!(subscription, %rule, finding = text, "finding");
             }

@@ -14,7 +14,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// If a smaller share of the processors' time is idle, more concurrent calls would gain little.
 const MIN_IDLE_SHARE: f64 = 0.25;
 
-/// Never returns.
+/// Once a second, records for each subscription whether its `concurrency` is the bottleneck. Never
+/// returns.
 pub(crate) async fn watch(registry: Arc<Registry>) {
     let mut earlier_times = None;
     loop {

@@ -17,7 +17,7 @@ const STORE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often the files are read.
 const FILE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Never returns.
+/// Polls the store for the tenants' code, settings and secrets, and applies changes. Never returns.
 pub(crate) async fn follow_store(services: Services) {
     let data = &services.tenant_data;
     let (mut has_current_key, mut has_failed) = (false, false);
@@ -38,8 +38,8 @@ pub(crate) async fn follow_store(services: Services) {
     }
 }
 
-/// Never returns. Reads the files' content instead of watching their metadata, because Kubernetes
-/// rotates a secret by swapping a symlink.
+/// Applies changes in the operator's files. Never returns. Reads the files' content instead of
+/// watching their metadata, because Kubernetes rotates a secret by swapping a symlink.
 pub(crate) async fn follow_files(registry: Arc<Registry>) {
     loop {
         sleep(FILE_INTERVAL).await;

@@ -61,7 +61,8 @@ impl TenantRemoval {
         self.apply_configuration().await;
     }
 
-    /// Call it at the start, because a tenant may have been removed while no host ran.
+    /// Deletes this host's components of removed tenants, and updates the suspensions. Call it at
+    /// the start too, because a tenant may have been removed while no host ran.
     pub(crate) async fn apply_configuration(&self) {
         self.services.loader.forget_other_tenants(&self.services.registry.active().config).await;
         if self.services.membership.store_error().is_none() {
@@ -70,6 +71,8 @@ impl TenantRemoval {
         }
     }
 
+    /// Suspends and resumes tenants to match the configurations of the living hosts, and applies
+    /// resets.
     async fn reconcile(&self) -> Result<(), StoreError> {
         let Services { registry, tenant_data, sandbox, .. } = &self.services;
         let _deciding = self.deciding.lock().await;
@@ -182,9 +185,9 @@ impl TenantRemoval {
         reports.is_complete().then_some(reports)
     }
 
-    /// Returns whether the tenant had any data. Tokens, histories and secrets are erased last,
-    /// because a tenant stays suspended only while it has some of them. If the request ends
-    /// halfway, the suspension then still protects the remaining data.
+    /// Erases a tenant's data, and returns whether there was any. Tokens, histories and secrets are
+    /// erased last, because a tenant stays suspended only while it has some of them. If the request
+    /// ends halfway, the suspension then still protects the remaining data.
     async fn erase_data(&self, tenant: &str) -> Result<bool, StoreError> {
         let Services { store, tenant_data, sandbox, .. } = &self.services;
         let had_lines = store.logs.erase_tenant(tenant.to_owned()).await?;

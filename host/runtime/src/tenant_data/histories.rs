@@ -1,4 +1,5 @@
-//! The code and the settings that each handler should have.
+//! This host's copy of the code and the settings that each handler should have. They come from the
+//! handler's *history*: the store's record of its deployments and settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,10 +13,10 @@ use super::Generation;
 use super::missing::Missing;
 use crate::state_folder::last_known::LastKnownFile;
 
-/// The part of a handler's history that applies now. `state` and `settings` come from the same
-/// write to the store, so the settings always belong to the code that `state` names.
+/// The code and the settings that a handler should have now. `state` names the code. Both come from
+/// the same write to the store, so the settings always belong to that code.
 #[derive(Default)]
-pub(crate) struct Revision {
+pub(crate) struct CodeAndSettings {
     pub(crate) state: DesiredState,
     pub(crate) settings: Arc<Settings>,
     /// Why the settings are missing.
@@ -32,7 +33,7 @@ pub(crate) struct KnownHistories {
 }
 
 struct Known {
-    handlers: BTreeMap<String, Arc<Revision>>,
+    handlers: BTreeMap<String, Arc<CodeAndSettings>>,
     missing: Missing,
 }
 
@@ -54,13 +55,16 @@ impl KnownHistories {
 
     /// The code and the settings that a handler should have. If its settings are missing, also
     /// returns the reason why the handler must wait.
-    pub(super) fn of(&self, handler: &str) -> (Result<Arc<Revision>, StoreError>, Option<String>) {
+    pub(super) fn of(
+        &self,
+        handler: &str,
+    ) -> (Result<Arc<CodeAndSettings>, StoreError>, Option<String>) {
         let known = self.known.lock();
         let desired = match known.missing.first_read_error() {
             Some(error) => Err(error.clone()),
             None => Ok(known.handlers.get(handler).cloned().unwrap_or_default()),
         };
-        let unreadable = desired.as_ref().ok().and_then(|revision| revision.problem.clone());
+        let unreadable = desired.as_ref().ok().and_then(|it| it.problem.clone());
         (desired, unreadable.or_else(|| known.missing.problem_of(handler)))
     }
 
@@ -99,9 +103,9 @@ impl KnownHistories {
         Ok(())
     }
 
-    /// Reads the current revision of every handler. Returns the same `Arc` as before for a handler
-    /// that hasn't changed, because `is_same` compares the pointers.
-    async fn read_all(&self) -> Result<BTreeMap<String, Arc<Revision>>, StoreError> {
+    /// Reads the current code and settings of every handler. Returns the same `Arc` as before for a
+    /// handler that hasn't changed, because `is_same` compares the pointers.
+    async fn read_all(&self) -> Result<BTreeMap<String, Arc<CodeAndSettings>>, StoreError> {
         let states = self.store.list().await?.value;
         let known = self.known.lock().handlers.clone();
 
@@ -113,31 +117,31 @@ impl KnownHistories {
             }
         }
         for (name, state) in states {
-            let revision = match known.get(&name) {
+            let current = match known.get(&name) {
                 Some(old) if old.state == state && old.problem.is_none() => old.clone(),
-                old => self.read_revision(&name, state, old).await?,
+                old => self.read_code_and_settings(&name, state, old).await?,
             };
-            handlers.insert(name, revision);
+            handlers.insert(name, current);
         }
         Ok(handlers)
     }
 
     /// Reads the settings that belong to a new state. If the store works but can't read this
-    /// handler's history, the handler keeps its old revision, or waits if it has none. Fails if the
+    /// handler's history, the handler keeps `old`, or waits if it has nothing older. Fails if the
     /// whole store is unavailable.
-    async fn read_revision(
+    async fn read_code_and_settings(
         &self,
         handler: &str,
         state: DesiredState,
-        old: Option<&Arc<Revision>>,
-    ) -> Result<Arc<Revision>, StoreError> {
+        old: Option<&Arc<CodeAndSettings>>,
+    ) -> Result<Arc<CodeAndSettings>, StoreError> {
         if state.settings_digest.is_none() {
-            return Ok(Arc::new(Revision { state, ..Revision::default() }));
+            return Ok(Arc::new(CodeAndSettings { state, ..CodeAndSettings::default() }));
         }
 
         let error = match self.store.history(handler).await {
             Ok(Snapshot { value: History { desired: state, settings, .. }, .. }) => {
-                return Ok(Arc::new(Revision {
+                return Ok(Arc::new(CodeAndSettings {
                     state,
                     settings: Arc::new(settings),
                     problem: None,
@@ -145,12 +149,13 @@ impl KnownHistories {
             }
             Err(error) => error,
         };
+        // If this request fails too, the problem is the whole store, and not this one history.
         self.store.list().await?;
 
         let problem = Some(format!("can't read the tenant's settings: {}", error.text));
-        Ok(old
-            .cloned()
-            .unwrap_or_else(|| Arc::new(Revision { state, problem, ..Revision::default() })))
+        Ok(old.cloned().unwrap_or_else(|| {
+            Arc::new(CodeAndSettings { state, problem, ..CodeAndSettings::default() })
+        }))
     }
 
     /// Writes this host's copy of a handler's lost settings back to the store. Never replaces a
@@ -179,6 +184,9 @@ impl KnownHistories {
     }
 }
 
-fn is_same(a: &BTreeMap<String, Arc<Revision>>, b: &BTreeMap<String, Arc<Revision>>) -> bool {
+fn is_same(
+    a: &BTreeMap<String, Arc<CodeAndSettings>>,
+    b: &BTreeMap<String, Arc<CodeAndSettings>>,
+) -> bool {
     a.keys().eq(b.keys()) && a.values().zip(b.values()).all(|(a, b)| Arc::ptr_eq(a, b))
 }

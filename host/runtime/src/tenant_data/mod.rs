@@ -23,8 +23,8 @@ use pumphouse_contract::store::StoreError;
 use pumphouse_store::Store;
 
 pub(crate) use self::document::{DecryptedSecrets, Document, Entry};
+pub(crate) use self::histories::CodeAndSettings;
 use self::histories::KnownHistories;
-pub(crate) use self::histories::Revision;
 pub(crate) use self::key::SecretId;
 use self::key::SecretsKey;
 use self::records::KnownRecords;
@@ -43,7 +43,7 @@ pub(crate) struct TenantData {
 pub(crate) struct HandlerData {
     /// The code and the settings that the handler should have. The store's error, if the store has
     /// never answered.
-    pub(crate) desired: Result<Arc<Revision>, StoreError>,
+    pub(crate) desired: Result<Arc<CodeAndSettings>, StoreError>,
     pub(crate) secrets: Arc<DecryptedSecrets>,
     /// Why the handler must not be called: its tenant is suspended, or values are missing.
     pub(crate) blocked_by: Option<String>,

@@ -41,6 +41,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// This host's part of the last hour.
 pub(crate) struct HostTimeline {
     store: Arc<dyn Timeline>,
+    /// A random id for this host's rows in the store. It is new at each start.
     host: i64,
     recorder: Mutex<Recorder>,
     rates: Mutex<Rates>,

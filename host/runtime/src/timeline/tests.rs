@@ -1,4 +1,5 @@
-//! Tests the minutes with paused time. `tests/store` tests the store's part.
+//! Tests how a host records its outcomes and queue depths minute by minute, and turns them into
+//! charts. The tests use paused time. `tests/store` tests the store's part.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +14,8 @@ use super::chart::Chart;
 use super::rates::Rates;
 use super::recorder::{Recorder, Sources, SubscriptionKey};
 
-/// The store's first minute. This machine's clock is decades ahead.
+/// The minute, counted from 1970, that the store's clock shows when a test begins. This machine's
+/// clock is decades ahead, so a test fails if the recorder uses the wrong clock.
 const FIRST: i64 = 1_000;
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -72,7 +74,8 @@ async fn a_minute_ends_by_the_stores_clock_and_only_once() {
     recorder.start_next_minute(&sources);
     assert_eq!(unwritten(&recorder, "acme/orders"), [(0, 3)]);
 
-    // The host's estimate was a little ahead.
+    // The store's answer shows that the host's estimate of the time was a little ahead. The
+    // recorder must not return to the minute that it has already ended.
     recorder.confirm(&[FIRST].into(), Timestamp(start_of(FIRST + 1).0 - 1));
     recorder.count(key("orders"), &handled(4));
     recorder.start_next_minute(&sources);

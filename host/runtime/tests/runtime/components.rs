@@ -239,7 +239,7 @@ async fn a_file_whose_time_keeps_changing_is_loaded() {
     }
 }
 
-/// A reload must not let the rejected file in either.
+/// The old version also stays after a reload, which tries the rejected file again.
 #[tokio::test]
 async fn a_file_that_does_not_start_keeps_the_old_version_unless_that_loses_a_grant() {
     let fixture = Fixture::plain("not-started").await;
@@ -259,7 +259,8 @@ async fn a_file_that_does_not_start_keeps_the_old_version_unless_that_loses_a_gr
     fixture.reload("grants.settings = { first = '1', second = 'other' }").await;
     wait_for_status("").await;
 
-    // Undoing that brings the old version back. A wider grant takes nothing from it.
+    // The last reload changed the setting `second`, so the old version was stopped. Restoring the
+    // setting brings it back. Adding or widening a grant doesn't stop it.
     for methods in ["'GET'", "'GET', 'POST'"] {
         let http = format!("grants.http = [{{ host = 'example.com', methods = [{methods}] }}]");
         fixture.reload(&format!("grants.settings = {{ first = '1', second = '2' }}\n{http}")).await;

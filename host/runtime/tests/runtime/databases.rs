@@ -99,7 +99,8 @@ impl Fixture {
     }
 }
 
-/// No handler is deployed, so a subscription is undeployed if nothing else is missing.
+/// Waits until all subscriptions have the condition `undeployed`. These tests deploy no handler, so
+/// that condition means that everything else is ready, including the databases.
 async fn wait_until_all_are_undeployed(host: &Host) {
     let are_undeployed =
         || host.subscriptions().list().iter().all(|it| it.condition.label() == "undeployed");
@@ -147,7 +148,7 @@ async fn a_handler_has_one_pool_until_its_grant_changes() {
     wait_until_all_are_undeployed(&host).await;
     assert_eq!(pools.are_open(), [true]);
 
-    // This would stop subscriptions that work.
+    // A reload with an unreadable URL is refused, because it would stop subscriptions that work.
     fixture.configure("database.url.file = 'missing'", 2);
     let error = host.reload(&fixture.path()).await.unwrap_err().to_string();
     assert!(error.starts_with("subscription a: grants.database.url: secret file"), "{error}");

@@ -58,7 +58,8 @@ async fn a_host_waits_up_to_five_minutes_for_its_first_compilation() -> Result<(
     tokio::time::advance(Duration::from_mins(5)).await;
     tokio::time::resume();
 
-    // The jump in time can fail a check of the store, until the next one.
+    // The jump in time can make a check of the store time out. The host is then unready until the
+    // next check, so poll.
     common::within_a_minute(async {
         while !get_readiness(address).await.unwrap().starts_with("HTTP/1.1 200") {
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -112,7 +113,8 @@ async fn a_new_host_is_ready_once_any_subscription_has_worked() -> Result<(), Bo
     fs::write(&file, common::version(1))?;
     common::eventually("the start", || host.readiness() == Readiness::Ready).await;
 
-    // A reload that stops the only subscription leaves the host ready.
+    // A reload that stops the only subscription leaves the host ready. The new `lambda_trigger`
+    // keeps the old version from running on, and the new file is broken.
     let path = directory.path().join("p.toml");
     let text = fs::read_to_string(&path)?;
     fs::write(&file, "broken")?;
