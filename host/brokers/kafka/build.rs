@@ -1,8 +1,9 @@
 //! Patches librdkafka, so that `src/client/batches` unpacks each batch that our consumers fetch.
 //!
-//! librdkafka unpacks a whole response before we see it, and no setting limits that (ADR 113). This
-//! script changes the one file that does it, and compiles it again. The linker then has that file's
-//! functions already, and ignores the original in librdkafka's archive.
+//! librdkafka unpacks a whole response before we see it, and no setting limits the memory that this
+//! takes (ADR 113). This script patches the one C file that unpacks batches, and compiles that file
+//! again. The linker finds the functions in the patched file first, and so ignores the original
+//! file in librdkafka's archive.
 
 use std::error::Error;
 use std::path::PathBuf;
@@ -10,7 +11,8 @@ use std::{env, fs};
 
 const FILE: &str = "rdkafka_msgset_reader.c";
 
-/// Each original text must occur exactly once. The functions are in `src/client/batches/hooks.rs`.
+/// Pairs of an original text and its replacement. Each original must occur exactly once in `FILE`.
+/// The `pumphouse_` functions that the replacements call are in `src/client/batches/hooks.rs`.
 const PATCHES: [(&str, &str); 4] = [
     (
         "#include \"rdvarint.h\"",
@@ -23,14 +25,16 @@ const PATCHES: [(&str, &str); 4] = [
          void pumphouse_free_batch(void *data);
          #define CONTEXT rd_kafka_opaque(msetr->msetr_rkb->rkb_rk)",
     ),
-    // An uncompressed batch takes the same path, because its records need memory too.
+    // An uncompressed batch takes the path of a compressed one, because its records need memory
+    // too.
     (
         "if (hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) {",
         "if ((hdr.Attributes & RD_KAFKA_MSG_ATTR_COMPRESSION_MASK) ||
              (payload_size > 0 && pumphouse_is_our_consumer(CONTEXT))) {",
     ),
-    // After `QUEUE_FULL`, the client fetches the batch again soon, and reports no error. Counting
-    // it as a control batch keeps the client from asking for larger responses.
+    // Our function returns `QUEUE_FULL` for a batch that must wait. The client then fetches the
+    // batch again soon, and reports no error. The patch counts such a batch as a control batch,
+    // which keeps the client from asking for larger responses.
     (
         "switch (codec) {",
         "void (*free_batch)(void *) = rd_free;
@@ -53,7 +57,8 @@ const PATCHES: [(&str, &str); 4] = [
     ),
 ];
 
-/// For `wake_fetchers` in `src/client/ffi.rs`. librdkafka has no public function that does this.
+/// The C function behind `wake_fetchers` in `src/client/ffi.rs`. It is appended to the patched
+/// file, because librdkafka has no public function that wakes its threads.
 const WAKE_FETCHERS: &str = r#"
     void pumphouse_wake_fetchers(rd_kafka_t *rk) {
         rd_kafka_all_brokers_wakeup(rk, RD_KAFKA_BROKER_STATE_INIT, "partitions resumed");

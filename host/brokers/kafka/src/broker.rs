@@ -40,7 +40,8 @@ impl Broker for KafkaBroker {
             reports_depth: true,
             keeps_removed_messages: true,
             max_silence: Duration::ZERO,
-            // The crate logs an error when it drops a client whose failure we have reported.
+            // Silences the crate `rdkafka`. It logs an error when a failed client is dropped,
+            // although we have already reported that failure.
             log_filter: "rdkafka=off",
             ..BrokerInfo::new("kafka")
         }
@@ -117,7 +118,8 @@ impl Broker for KafkaBroker {
                 context.message_memory.clone(),
             ));
 
-            // Reads the secrets and the certificates, without waiting for a server.
+            // Creating a first client reads the secrets and the certificates, so a mistake in them
+            // shows now. It doesn't wait for a server.
             let created = client.run(|client| client.inspector().map(drop)).await;
             created.map_err(|error| OpenError::fatal(error.text))?;
             Ok(Arc::new(Kafka { client, memberships: Arc::default() }) as Arc<dyn Connection>)

@@ -15,25 +15,28 @@ use crate::metadata::MAX_LENGTH;
 use crate::settings::{GroupProtocol, Role, SourceSpec, Start, TopicSpec};
 use crate::source::old_records_problem;
 
-/// Dead letters and offsets must last until an operator can react.
+/// Kafka should keep dead letters and a group's offsets at least this long, so that an operator has
+/// time to react.
 const MIN_RETENTION_MINUTES: u64 = 24 * 60;
-/// A record's time differs from the server's by the clocks' error, and by the time of a publish.
+/// A topic should accept a record whose timestamp is this far from the server's time. The clocks
+/// may differ, and a publish takes time.
 const MIN_TIME_TOLERANCE_MS: u64 = 60_000;
-/// Kafka 4 no longer has the last one.
+/// The settings that limit how far a record's timestamp may be from the server's time. Kafka 4 no
+/// longer has the last of them.
 const TIME_TOLERANCES: [&str; 3] = [
     "message.timestamp.before.max.ms",
     "message.timestamp.after.max.ms",
     "message.timestamp.difference.max.ms",
 ];
 
-/// The settings of one resource.
+/// The settings of one topic, group or cluster. `resource` names it in warnings.
 struct Config {
     resource: String,
     values: BTreeMap<String, String>,
 }
 
 impl Config {
-    /// `None` for -1, which means no limit.
+    /// The value of a numeric setting. `None` if the setting is unknown, or is -1 for "no limit".
     fn limit(&self, name: &str) -> Option<u64> {
         self.values.get(name)?.parse().ok()
     }
@@ -50,7 +53,7 @@ pub(crate) struct Findings {
     pub(crate) differences: Vec<Difference>,
 }
 
-/// Blocks.
+/// Runs the checks that apply to the topic's role. Blocks.
 pub(crate) fn run(
     client: &Client,
     TopicSpec { topic, role }: &TopicSpec,
@@ -61,7 +64,8 @@ pub(crate) fn run(
     found.info.description = Some(format!("topic with {} partition{plural}", partitions.len()));
 
     let values = match inspector.config(RD_KAFKA_RESOURCE_TOPIC, topic) {
-        // Without an answer, a compacted topic for dead letters would pass.
+        // Fail rather than warn, so that the caller tries again. Without the settings, we would
+        // accept a compacted topic for dead letters.
         Err(error) if error.kind.is_retryable() => return Err(error),
         values => values,
     };
@@ -87,7 +91,8 @@ pub(crate) fn run(
 }
 
 impl Findings {
-    /// Settings that can't be read are empty, and cause a warning.
+    /// Wraps the settings that were read. If reading has failed, warns that the resource wasn't
+    /// checked for `risk`, and returns no settings.
     fn config(
         &mut self,
         resource: String,
@@ -146,7 +151,8 @@ impl Findings {
             self.warn(config, "unclean.leader.election.enable", effect, "set it to false");
         }
 
-        // How long events stay is a matter for their readers.
+        // The remaining checks are about retention. They skip a topic that handlers publish to,
+        // because only its readers know how long records must stay.
         if *role == Role::Events || !config.has("cleanup.policy", "delete") {
             return;
         }
@@ -204,7 +210,8 @@ impl Findings {
         });
     }
 
-    /// With the classic protocol, the client chooses the session's length.
+    /// Warns if the servers end a silent member's session sooner than `session_timeout`. The
+    /// classic protocol needs no check, because there the client chooses the session's length.
     fn check_session(&mut self, client: &Client, inspector: &Inspector<'_>, group: &str) {
         const NAME: &str = "consumer.session.timeout.ms";
         if client.settings.group_protocol == GroupProtocol::Classic {
@@ -247,6 +254,8 @@ impl Findings {
     }
 }
 
+/// Returns the text of a warning if existing records will run despite `start = "latest"`. That
+/// happens in a partition without a commit, if the group has a commit for another partition.
 fn find_old_records(
     inspector: &Inspector<'_>,
     spec: &SourceSpec,
@@ -276,7 +285,7 @@ fn find_old_records(
 mod tests {
     use super::*;
 
-    /// A running server can't change these.
+    /// This is a unit test, because the suite can't change these settings on a running server.
     #[test]
     fn the_limits_of_commits_cause_a_warning_if_they_are_low() {
         for (name, value, warnings) in [

@@ -43,7 +43,8 @@ impl Connection for Kafka {
         source: &'a SourceConfig,
     ) -> BoxFuture<'a, Result<OpenSource, OpenError>> {
         Box::pin(async {
-            // First, so that it gets the membership before a reload closes the old source.
+            // Create the source before the slow checks. During a reload, it takes over the old
+            // source's membership in the group, which would end when the old source closes.
             let spec = source_spec(source)?.clone();
             let opened = GroupSource::new(self.client.clone(), spec, self.memberships.clone());
 

@@ -9,10 +9,12 @@ pub(crate) const MAX_LENGTH: usize = 4_096;
 /// The number in the tags that this program writes.
 const FORMAT: u32 = 1;
 
-/// Tells a topic from an earlier one with the same name.
+/// Part of the random id that Kafka gives a topic. It distinguishes the topic from a deleted one
+/// with the same name.
 pub(crate) type TopicId = u32;
 
-/// An old server gives every topic the id 0, and a real one after its upgrade.
+/// Whether two ids certainly belong to different topics. The id 0 proves nothing: an old server
+/// reports 0 for every topic, and a real id after its upgrade.
 pub(crate) fn are_different_topics(first: TopicId, second: TopicId) -> bool {
     first != second && first != 0 && second != 0
 }
@@ -26,7 +28,8 @@ pub(crate) struct Commit {
 }
 
 impl Commit {
-    /// Whether its tag is `pumphouse-N:` or `pumphouse-KIND-N:`, with a higher number than ours.
+    /// Whether a newer Pumphouse wrote this commit. Its text then starts with `pumphouse-N:` or
+    /// `pumphouse-KIND-N:`, where `N` is higher than `FORMAT`.
     pub(crate) fn has_newer_format(&self) -> bool {
         let Some((tag, _)) = self.metadata.split_once(':') else { return false };
         let Some((_, number)) = tag.rsplit_once('-') else { return false };
@@ -40,15 +43,17 @@ pub(crate) struct Encoder {
 }
 
 impl Encoder {
-    /// The text repeats the offset. Some tools change a commit's offset and keep its text, which
-    /// would then describe other records.
+    /// Starts the text with the commit's offset, so that a decoder can check that the two still
+    /// belong together. Some tools change a commit's offset and keep its text, which would then
+    /// describe the wrong records.
     pub(crate) fn new(offset: i64) -> Self {
         let mut encoder = Self { offset, bytes: Vec::new() };
         encoder.number(offset.cast_unsigned());
         encoder
     }
 
-    /// Uses one byte for each seven bits.
+    /// Writes a number in groups of seven bits, the lowest first. A byte's highest bit says that
+    /// another byte follows.
     pub(crate) fn number(&mut self, mut number: u64) {
         while number >= 0x80 {
             self.bytes.push(number as u8 | 0x80);
@@ -72,11 +77,11 @@ impl Encoder {
     }
 }
 
-/// Its methods return `None` if the text is damaged.
+/// Reads the text that an `Encoder` wrote. Its methods return `None` if the text is damaged.
 pub(crate) struct Decoder(std::vec::IntoIter<u8>);
 
 impl Decoder {
-    /// `None` unless a [`Encoder`] has made the text, with this tag and for this offset.
+    /// `None` unless an [`Encoder`] has made the commit's text, with this tag and for this offset.
     pub(crate) fn new(commit: &Commit, tag: &str) -> Option<Self> {
         let bytes = BASE64_STANDARD_NO_PAD.decode(commit.metadata.strip_prefix(tag)?).ok()?;
         let mut decoder = Self(bytes.into_iter());

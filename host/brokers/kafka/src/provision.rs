@@ -16,14 +16,17 @@ use crate::settings::{Role, SourceSpec, Start, TopicSpec};
 
 /// Lets the servers choose the number of partitions or of replicas.
 const SERVER_DEFAULT: i32 = -1;
-/// 30 days. The store remembers a removal for 31, so a removed dead letter can't come back.
+/// 30 days. The host's store remembers for 31 days that a dead letter was removed. So Kafka deletes
+/// the record before the store forgets, and the dead letter can't come back.
 const DEAD_LETTER_RETENTION_MS: &str = "2592000000";
-/// The values of `max.message.bytes` to try, because a dead letter must fit whatever its source
-/// allows. By default, Kafka takes no request above 100 MiB. Some managed services stop at 8 MiB.
+/// The values of `max.message.bytes` to try for a new dead-letter topic, in order. They are high,
+/// because the topic must take any record that its source allows. By default, Kafka takes no
+/// request above 100 MiB. Some managed services stop at 8 MiB.
 const DEAD_LETTER_SIZE_LIMITS: [&str; 2] = ["104857600", "8388608"];
-/// Kafka omits groups that we may not describe. Asking for this one reveals a missing permission.
+/// A made-up group. Kafka's list silently omits the groups that we may not describe. Asking for
+/// this group's commits fails instead, which reveals the missing permission.
 const PROBE_GROUP: &str = "any-other-group";
-/// The servers learn about a new topic one after another.
+/// How often to check whether a new topic exists. The servers learn about it one after another.
 const CREATION_CHECKS: u32 = 50;
 const CREATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -74,7 +77,7 @@ pub(crate) async fn read_position(
             Start::Latest => StartingPoint::Latest,
         };
 
-        // The start matters even if the servers don't describe the group.
+        // Ignore a failure: the starting point is worth reporting even without the members.
         let members = inspector.members(&group).ok();
         let other = members.iter().flatten().find(|id| *id != CLIENT_ID);
         let warning = other.map(|id| {
@@ -131,7 +134,8 @@ fn options(client: &Client) -> AdminOptions {
     AdminOptions::new().request_timeout(Some(timeout)).operation_timeout(Some(timeout))
 }
 
-/// Blocks.
+/// Creates the topic. For dead letters, it tries each size limit until the servers accept one, and
+/// finally their default. Blocks.
 fn create(client: &Client, spec: &TopicSpec) -> Result<(), Error> {
     let size_limits =
         if spec.role == Role::DeadLetters { &DEAD_LETTER_SIZE_LIMITS[..] } else { &[] };

@@ -32,7 +32,7 @@ pub(crate) enum GroupProtocol {
     /// Needs Kafka 4. A rebalance affects only the members whose partitions move.
     #[default]
     Consumer,
-    /// No member can commit while a rebalance waits for a dead one.
+    /// Works with older servers. No member can commit while a rebalance waits for a dead member.
     Classic,
 }
 
@@ -44,21 +44,22 @@ pub(crate) struct SourceSpec {
     pub(crate) start: Start,
 }
 
-/// Where a group begins that has no offset in its topic.
+/// Where a group starts reading if it has no committed offset in its topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
     Earliest,
     Latest,
 }
 
-/// The settings of every endpoint.
+/// The settings of a source or destination.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TopicSpec {
     pub(crate) topic: String,
     pub(crate) role: Role,
 }
 
-/// What a topic is for. That decides what its depth means.
+/// What the host uses a topic for. The role decides which settings are checked, and how waiting
+/// records are counted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Role {
     /// Handlers publish to it. Its readers are unknown.

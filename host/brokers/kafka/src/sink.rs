@@ -16,8 +16,9 @@ use crate::wire::{Parts, message_id};
 use crate::{dead_letters, source};
 
 const NO_DELAY: &str = "Kafka can't delay messages";
-/// At least what Kafka adds to a record that is alone in its batch, and to each of its headers.
+/// The minimum number of bytes that Kafka adds to a record that is alone in its batch.
 const BATCH_OVERHEAD: usize = 68;
+/// The minimum number of bytes that Kafka adds to each header.
 const HEADER_OVERHEAD: usize = 2;
 
 pub(crate) struct TopicSink {
@@ -72,8 +73,11 @@ impl TopicSink {
         result.map_err(|error| self.client.handle_error(&producer, error))
     }
 
-    /// A record is invalid if it lacks a key in a compacted topic, or decompresses to too much. Kafka
-    /// then refuses the rest of its batch too.
+    /// Whether this message itself has caused the error.
+    ///
+    /// A record is invalid if it lacks a key in a compacted topic, or is too large after
+    /// decompression. Kafka then refuses the other records of its batch with the same code,
+    /// although they are valid.
     fn blames(&self, code: Code, message: &Outgoing) -> bool {
         match code {
             Code::MessageSizeTooLarge | Code::MessageBatchTooLarge => true,
@@ -99,7 +103,9 @@ impl Sink for TopicSink {
             }
 
             self.try_publish(&message).await.map_err(|error| {
-                // An error without a code is about the client, such as a certificate that it refuses.
+                // An error without a code is about the client, such as a certificate that it
+                // refuses. Give it a general code, because `refused_only_if` would otherwise blame
+                // the message.
                 let error = Error { status: error.status.or(Some(Code::Fail)), ..error };
                 let can_shrink = message.rejection.is_some();
                 error

@@ -1,7 +1,8 @@
 //! Converts between Kafka's records and the host's messages.
 //!
-//! A record can have what a message can't: a binary key, and null instead of a body or of a
-//! header's value. The message shows these in a way that a copy turns back into the original.
+//! A record can have what a message can't: a binary key, a null body, or a header with a null
+//! value. The message represents these with a prefix and with marker headers. If the host publishes
+//! the message again, for example as a dead letter, they turn back into the original.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -24,8 +25,11 @@ use crate::client::ffi;
 const BINARY_KEY: &str = "base64:";
 /// A message with this header and an empty body is a record with a null value: a tombstone.
 const NULL_BODY: &str = "kafka-null-body";
-/// Each of these headers names one whose empty value stands for null. If another header with
-/// that name is really empty, it is `NAME[N]`, for the one after N empty or null ones.
+/// A header with this name marks a null header. Its value is the null header's name, and the null
+/// header itself appears as empty.
+///
+/// If the record also has a really empty header with that name, the value is `NAME[N]`. `N` is the
+/// null header's index among the empty and null headers of that name.
 const NULL_HEADER: &str = "kafka-null-header";
 /// An estimate of the memory that an empty record needs.
 const RECORD_OVERHEAD: usize = 256;
@@ -57,7 +61,7 @@ impl Record {
         Self { offset: record.offset(), message: Arc::new(message), undecodable }
     }
 
-    /// Roughly the memory that it needs.
+    /// An estimate of the record's size in memory.
     pub(crate) fn size(&self) -> usize {
         RECORD_OVERHEAD + self.message.footprint()
     }
@@ -82,8 +86,9 @@ impl Record {
     }
 }
 
-/// Includes the record's time, because a topic that is created again or truncated uses its offsets
-/// again. Deduplication would drop the new records.
+/// The id of a record's message. It includes the record's time, because a topic that is created
+/// again or truncated uses its offsets again. Without the time, deduplication would drop the new
+/// records.
 pub(crate) fn message_id(topic: &str, partition: i32, offset: i64, time: Option<i64>) -> String {
     format!("{topic}:{partition}:{offset}:{}", time.unwrap_or_default())
 }
@@ -140,7 +145,8 @@ impl Parts {
         let mut empty = EmptyHeaders::default();
 
         for (name, value) in self.headers {
-            // A sender's marker would make an empty value look like null.
+            // Drop markers that a sender has set, because they would make an empty value look like
+            // null. Also drop stale delivery counts (C-6).
             if name == NULL_BODY || name == NULL_HEADER || names::COUNTERS.contains(&&*name) {
                 continue;
             }
@@ -182,7 +188,8 @@ impl EmptyHeaders {
     }
 }
 
-/// A serialized number is often valid UTF-8, but full of control characters.
+/// Returns a key as it is if it is plain text, and otherwise in base64. Valid UTF-8 isn't enough: a
+/// serialized number is often valid UTF-8, but full of control characters.
 fn key_to_text(key: &[u8]) -> String {
     let is_plain = |text: &str| {
         !text.is_empty() && !text.starts_with(BINARY_KEY) && !text.contains(char::is_control)

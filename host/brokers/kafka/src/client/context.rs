@@ -1,4 +1,4 @@
-//! Answers librdkafka's callbacks.
+//! Answers librdkafka's callbacks for log lines, errors, OAuth tokens and rebalances.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
@@ -21,10 +21,12 @@ use super::error::{Code, Error, from_code, from_kafka};
 use super::ffi;
 use crate::settings::{ClientSettings, Sasl};
 
-/// The client reads its token again before this time is over. So we needn't know when the token
-/// expires, which may be sooner than it claims.
+/// The lifetime that we report for every OAuth token. The client reads the token again before this
+/// time is over. So we needn't know when the token really expires, which may be sooner than it
+/// claims.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
-/// librdkafka repeats the same error only every 30 seconds.
+/// How long a connection's error explains later failures. This is over 30 seconds, because
+/// librdkafka repeats the same error only that often.
 const MAX_CAUSE_AGE: Duration = Duration::from_secs(40);
 
 /// A change of a member's partitions. The group waits until the member has answered it.
@@ -34,7 +36,7 @@ pub(crate) enum Rebalance {
     Revoke(Vec<i32>),
 }
 
-/// Each client has one. Clones share their state.
+/// Receives the callbacks of one client. Clones share their state.
 #[derive(Clone)]
 pub(crate) struct Context {
     /// Only a consumer uses it.
@@ -46,7 +48,7 @@ pub(crate) struct Context {
 
 #[derive(Default)]
 struct State {
-    /// The last error of a connection.
+    /// The last error of a connection to a server, and when it happened.
     cause: Option<(Instant, Error)>,
     rebalance: Option<Rebalance>,
     is_closing: bool,
@@ -68,8 +70,8 @@ impl Context {
         Self { unpacker, token, uses_tls, state: Arc::default() }
     }
 
-    /// A request that can't get a connection only times out, even if the password is wrong. This
-    /// adds the reason.
+    /// Adds the connection's recent error to a request's error, or returns it instead. A request
+    /// that can't get a connection only reports a timeout, even if the reason is a wrong password.
     pub(crate) fn with_cause(&self, error: Error) -> Error {
         match self.state.lock().recent_cause() {
             Some(cause) if error.kind == ErrorKind::Unavailable => match cause.kind {
@@ -90,7 +92,8 @@ impl Context {
         self.state.lock().rebalance.clone()
     }
 
-    /// Call it before the answer, because that may cause the next rebalance.
+    /// Forgets the pending rebalance. Call this before answering the rebalance, because the answer
+    /// may cause the next one, which must not be forgotten.
     pub(crate) fn end_rebalance(&self) {
         self.state.lock().rebalance = None;
     }
@@ -113,7 +116,8 @@ impl Context {
         };
     }
 
-    /// For a client that nobody polls, and that therefore never asks for a token. Blocks.
+    /// Reads the OAuth token, if one is configured, and gives it to the client. A client that
+    /// nobody polls needs this, because it never asks for a token itself. Blocks.
     pub(crate) fn renew_token(&self, client: &NativeClient) -> Result<(), Error> {
         let Some(token) = self.read_token() else { return Ok(()) };
         ffi::set_token(client, &token.map_err(|text| Error::new(ErrorKind::Denied, text))?)
@@ -124,14 +128,15 @@ impl Context {
         let token = self.token.as_ref()?.resolve().map_err(|error| with_causes(&error));
         Some(token.and_then(|token| check_token(token.trim())).map(|token| OAuthToken {
             token,
-            // The client needs one, but doesn't send it.
+            // librdkafka requires a name, but doesn't send it.
             principal_name: "pumphouse".to_owned(),
             lifetime_ms: millis_to_epoch(SystemTime::now() + TOKEN_LIFETIME),
         }))
     }
 }
 
-/// The client's own error for such a token would quote it.
+/// Refuses a token with invalid characters. librdkafka would refuse it too, but its error would
+/// quote the secret token.
 fn check_token(token: &str) -> Result<String, String> {
     if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("the token has a space, or a character that isn't printable ASCII".to_owned());
@@ -142,11 +147,13 @@ fn check_token(token: &str) -> Result<String, String> {
 impl ClientContext for Context {
     const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
 
-    /// The host reports an outage once. The client would log each attempt to connect.
+    /// Logs librdkafka's lines only at the debug level. It writes a line for each attempt to
+    /// connect, whereas the host reports an outage once.
     fn log(&self, level: RDKafkaLogLevel, facility: &str, text: &str) {
         tracing::debug!(facility, text, "librdkafka logged");
 
-        // A server that expects TLS or a password just disconnects, and the client only logs that.
+        // A server that expects TLS or a password just disconnects, and the client reports that
+        // only in its log. So keep such a line as the cause of later errors.
         if facility == "FAIL" && matches!(level, RDKafkaLogLevel::Warning | RDKafkaLogLevel::Info) {
             let mut state = self.state.lock();
             if state.recent_cause().is_none_or(|cause| cause.kind != ErrorKind::Denied) {
@@ -177,8 +184,8 @@ impl ClientContext for Context {
 }
 
 impl ConsumerContext for Context {
-    /// Only notes the rebalance. Waiting here for the calls of a revoked partition would stop the
-    /// commits of all others.
+    /// Only records the rebalance, which the member's loop answers later. Waiting here for the
+    /// calls of a revoked partition would stop the commits of all other partitions.
     fn rebalance(
         &self,
         consumer: &BaseConsumer<Self>,

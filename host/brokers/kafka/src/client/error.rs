@@ -28,7 +28,8 @@ pub(crate) struct Truncation {
 }
 
 impl Truncation {
-    /// The client has these offsets only in the text of its error.
+    /// Reads the two offsets from the text of the client's error, which is the only place that has
+    /// them. `None` if the error isn't about a truncation.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let number_after = |words| text.split_once(words)?.1.split(' ').next()?.parse().ok();
         Some(Self {
@@ -38,8 +39,8 @@ impl Truncation {
     }
 }
 
-/// If this error of a consumer is about a batch that wasn't unpacked, says why, and what helps. The
-/// client stays at that batch, so only its partition waits.
+/// If a consumer's error is about a batch that wasn't unpacked, returns the reason and a remedy for
+/// the operator. The client stays at that batch, so only the batch's partition waits.
 pub(crate) fn explain_waiting_batch(Error { status, text, .. }: &Error) -> Option<String> {
     if !text.contains("Decompression") {
         return None;
@@ -54,7 +55,8 @@ pub(crate) fn explain_waiting_batch(Error { status, text, .. }: &Error) -> Optio
         Code::BadCompression | Code::BadMessage => {
             "is damaged; reset the group's offset to skip it"
         }
-        // An error of an outage may quote an earlier one as its last cause.
+        // The error is about something else, such as an outage. Its text only quotes an earlier
+        // decompression error as the "last cause".
         _ => return None,
     };
     Some(format!("a partition waits at a batch that {why} ({text})"))
@@ -62,7 +64,8 @@ pub(crate) fn explain_waiting_batch(Error { status, text, .. }: &Error) -> Optio
 
 pub(crate) fn from_code(code: impl Into<Code>) -> Error {
     let code = code.into();
-    // The text is `NAME (Broker: DESCRIPTION)`, or has `Local` if the client made the error.
+    // Keep only the description. The code prints as `NAME (Broker: DESCRIPTION)`, with `Local`
+    // instead of `Broker` if the client made the error.
     let text = code.to_string();
     let description = text.split_once(": ").and_then(|(_, rest)| rest.strip_suffix(')'));
     Error {
@@ -75,7 +78,7 @@ pub(crate) fn from_code(code: impl Into<Code>) -> Error {
 pub(crate) fn from_kafka(error: KafkaError) -> Error {
     match (error.rdkafka_error_code(), error) {
         (Some(code), _) | (None, KafkaError::AdminOp(code)) => from_code(code),
-        // Its text would quote the value, which may be a password.
+        // This error's own text would quote the setting's value, which may be a password.
         (None, KafkaError::ClientConfig(_, _, key, _)) => {
             Error::new(ErrorKind::Refused, format!("the client refuses the value of {key}"))
         }

@@ -1,4 +1,5 @@
-//! The calls of librdkafka that the crate `rdkafka` lacks, or that would panic there.
+//! Calls the functions of librdkafka that the crate `rdkafka` doesn't wrap, or whose wrappers can
+//! panic.
 
 #![expect(unsafe_code, reason = "calls a C library")]
 
@@ -23,7 +24,7 @@ use rdkafka::{TopicPartitionList, bindings};
 use super::error::{Code, Error, from_code};
 use crate::metadata::{Commit, TopicId};
 
-/// The highest that librdkafka allows.
+/// The highest request timeout that librdkafka allows.
 const MAX_REQUEST_TIMEOUT_MS: i32 = 3_600_000;
 
 /// Frees a value of librdkafka when it's dropped.
@@ -53,10 +54,11 @@ fn to_c_string(text: &str) -> Result<CString, Error> {
     CString::new(text).map_err(|_| Error::new(ErrorKind::Refused, "a text contains a zero byte"))
 }
 
-/// The headers of a record. `None` if they are damaged.
+/// The names and values of a record's headers, with `None` for a null value. The whole result is
+/// `None` if the headers are damaged.
 ///
-/// The crate would hide that, and it panics on a name that isn't UTF-8. Any sender could then stop
-/// the subscription.
+/// The crate `rdkafka` would hide the damage, and it panics on a name that isn't UTF-8. Any sender
+/// could then stop the subscription.
 pub(crate) fn headers(record: &BorrowedMessage<'_>) -> Option<Vec<(String, Option<Vec<u8>>)>> {
     let mut list = ptr::null_mut();
     // SAFETY: the record is alive, and owns the list.
@@ -119,8 +121,8 @@ pub(super) fn set_token(client: &NativeClient, token: &OAuthToken) -> Result<(),
     check(code).map_err(|_| Error::new(ErrorKind::Denied, "the token has invalid characters"))
 }
 
-/// Whether the group has accepted a consumer. With the protocol `consumer`, a member that gets no
-/// partition hears nothing.
+/// Whether the group has accepted this consumer as a member. We must ask, because with the group
+/// protocol `consumer`, a member that gets no partition gets no callback either.
 pub(crate) fn has_joined(client: &NativeClient) -> bool {
     // SAFETY: the client is alive, and the metadata is only read if there is some.
     unsafe {
@@ -145,10 +147,11 @@ pub(super) fn queue_length(client: &NativeClient) -> usize {
     }
 }
 
-/// What each group has committed for these partitions of one topic. Asks concurrently. Blocks.
+/// Returns each group's commits for these partitions of one topic, by partition number. Asks about
+/// all groups concurrently. Blocks.
 ///
-/// The crate can only ask for a consumer's own group. `client` must be a consumer with a group.
-/// Drop it after a timeout, because that ends its requests.
+/// The crate `rdkafka` can only ask about a consumer's own group. `client` must be a consumer with
+/// a group. After a timeout, drop that client to end its pending requests.
 pub(super) fn commits(
     client: &NativeClient,
     groups: &[String],
@@ -184,9 +187,10 @@ pub(super) fn commits(
     queues.iter().map(|queue| unsafe { read_commits(wait_for_answer(queue, timeout)?.0) }).collect()
 }
 
-/// The client id of each member of a group. Blocks. `client` is as for [`commits`].
+/// Returns the client id of each member of a group. Blocks. `client` must meet the same conditions
+/// as for [`commits`].
 ///
-/// The crate's request doesn't know groups with the protocol `consumer`.
+/// The request in the crate `rdkafka` doesn't know groups with the protocol `consumer`.
 pub(super) fn members(
     client: &NativeClient,
     group: &str,
@@ -232,10 +236,11 @@ pub(super) fn members(
     }
 }
 
-/// Sets the longest timeout, so that a frozen host's request to a coordinator doesn't time out.
+/// Creates the options for a request to a group's coordinator, with the longest possible timeout.
 ///
-/// librdkafka 2.16 uses freed memory and aborts if such a request times out, and its coordinator is
-/// found afterwards.
+/// librdkafka 2.16 uses freed memory and aborts the process if such a request times out, and its
+/// coordinator is found afterwards. With this timeout, the request survives even a freeze of the
+/// host. Callers apply their own, shorter timeout in `wait_for_answer`.
 fn options_with_max_timeout(
     client: &NativeClient,
     operation: RDKafkaAdminOp,
@@ -282,7 +287,7 @@ pub(crate) struct TopicDescription {
     pub(crate) may_write: Option<bool>,
 }
 
-/// Blocks.
+/// Asks for a topic's id, and whether we may read and write it. Blocks.
 pub(super) fn describe_topic(
     client: &NativeClient,
     topic: &str,
@@ -332,7 +337,8 @@ pub(super) fn describe_topic(
 
 /// The settings of a topic, a group or a server. Blocks.
 ///
-/// The crate needs another client for that, hides a refusal, and fails on a group's own settings.
+/// To get them, the crate `rdkafka` would need a separate admin client. It also hides a refusal,
+/// and fails on a group's own settings.
 pub(super) fn config(
     client: &NativeClient,
     kind: RDKafkaResourceType,
@@ -425,7 +431,8 @@ mod tests {
     use crate::client::partition_list;
     use crate::client::tests::consumer_at;
 
-    /// In a host, only a freeze lets a request wait for this long.
+    /// Tests `options_with_max_timeout`. A real host drops the client after four seconds, so its
+    /// request stays pending this long only if the host is frozen.
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs Kafka"]
     async fn a_coordinator_that_appears_after_the_socket_timeout_causes_no_crash() {

@@ -16,7 +16,7 @@ use crate::metadata::{Commit, TopicId};
 
 /// Shorter than the pump's timeout for a receive, so that `status` shows the real cause.
 const TIMEOUT: Duration = Duration::from_secs(4);
-/// The client remembers this many coordinators.
+/// How many groups to ask about concurrently. The client remembers only this many coordinators.
 const MAX_CONCURRENT_GROUPS: usize = 10;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -61,7 +61,8 @@ impl<'a> Inspector<'a> {
         Ok(self.describe_topic(topic)?.id)
     }
 
-    /// A hash of the cluster's id. Its addresses prove nothing, because hosts can have other lists.
+    /// A hash of the cluster's id, or `None` if the servers don't tell it in time. Addresses can't
+    /// identify a cluster, because each host may list other servers.
     pub(crate) fn cluster_hash(&self) -> Option<u32> {
         let id = self.producer.inner.client().fetch_cluster_id(TIMEOUT)?;
         Some(IdHash::of(&id).0 as u32)
@@ -83,20 +84,22 @@ impl<'a> Inspector<'a> {
             .map_err(|error| self.handle_error(error))
     }
 
-    /// The offsets that a partition has.
+    /// The range from a partition's oldest offset to its end.
     pub(crate) fn offsets(&self, topic: &str, partition: i32) -> Result<Range<i64>, Error> {
         let offsets = self.producer.inner.client().fetch_watermarks(topic, partition, TIMEOUT);
         offsets.map(|(start, end)| start..end).map_err(|error| self.handle_error(from_kafka(error)))
     }
 
-    /// Each partition with its offsets and the group's commit.
+    /// Returns each partition's number, its range of offsets, and the group's commit if there is
+    /// one.
     pub(crate) fn progress(
         &self,
         group: &str,
         topic: &str,
     ) -> Result<Vec<(i32, Range<i64>, Option<Commit>)>, Error> {
         let partitions = self.partitions(topic)?;
-        // The commits first, so that none is beyond the end of its partition.
+        // Read the commits before the offsets. Otherwise a newer commit could lie beyond the end
+        // that we have read, and look like a truncation.
         let mut commits = self.commits(group, topic, &partitions)?;
         let read = |it: &PartitionInfo| {
             Ok((it.number, self.offsets(topic, it.number)?, commits.remove(&it.number)))
@@ -126,8 +129,9 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    /// What a group has committed, by partition. Fails if a commit has a newer format, so that no
-    /// caller takes it for another program's and overwrites it.
+    /// Returns a group's commits, by partition. Fails if a newer Pumphouse has written one in a
+    /// format that we don't know. The caller would otherwise take that commit for another
+    /// program's, and overwrite it.
     pub(crate) fn commits(
         &self,
         group: &str,
@@ -142,7 +146,8 @@ impl<'a> Inspector<'a> {
         Ok(commits)
     }
 
-    /// The commits of each of `groups`. `own_group` is any group that we may describe.
+    /// Returns the commits of each of `groups`. The consumer that asks is created for `own_group`,
+    /// which can be any group that we may describe.
     ///
     /// It uses a new consumer, because of two faults in librdkafka 2.16. A client that isn't a
     /// consumer crashes if a server says that it isn't the group's coordinator. And no client

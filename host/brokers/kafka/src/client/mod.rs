@@ -1,8 +1,9 @@
 //! Creates librdkafka's clients for one cluster.
 //!
 //! Each client has several threads, so all sinks of a connection share one producer, and all
-//! questions about topics go through one [`Inspector`]. A client reads its password and
-//! its certificates when it's created. One that is denied gets replaced, so they can be rotated.
+//! questions about topics go through one [`Inspector`]. A client reads its password and its
+//! certificates only when it's created. So a client that is denied access gets replaced, which lets
+//! an operator rotate those secrets.
 //!
 //! Most calls of the library block, even dropping a client.
 
@@ -43,16 +44,19 @@ const COMMON: &[(&str, &str)] = &[
     ("log.thread.name", "false"),
     // Only `provision = "create"` creates a topic (C-13).
     ("allow.auto.create.topics", "false"),
-    // With the default of 30 s, a publish to a missing topic would only time out.
+    // How long the client waits for a missing topic to appear. With the default of 30 s, a publish
+    // would time out before the client reports that the topic is missing.
     ("topic.metadata.propagation.max.ms", "2000"),
-    // A server that goes silent is otherwise noticed after a minute, which is longer than a session.
+    // With the default, the client notices a silent server only after a minute, which is longer
+    // than a group's session.
     ("socket.timeout.ms", "10000"),
     ("socket.connection.setup.timeout.ms", "10000"),
     ("socket.keepalive.enable", "true"),
     ("reconnect.backoff.max.ms", "2000"),
 ];
 
-/// A server refuses a whole batch that is too large, so batches stay small.
+/// The size of the producer's batches. If a batch is too large for a topic, the server refuses all
+/// records in it, so batches stay small.
 pub(crate) const BATCH_BYTES: u64 = 16_384;
 
 const PRODUCER: &[(&str, &str)] = &[
@@ -61,17 +65,21 @@ const PRODUCER: &[(&str, &str)] = &[
     // A key goes to the partition that Java's producers choose.
     ("partitioner", "murmur2_random"),
     ("linger.ms", "0"),
-    // A record may only fit into its topic because its sender compressed it. Its copy must fit too.
+    // A record may only fit into its topic because its sender compressed it. If it becomes a dead
+    // letter, it must fit too.
     ("compression.type", "zstd"),
-    // Before compression. A host with 512 MiB can still unpack such a dead letter.
+    // The limit applies before compression. A host with 512 MiB can still unpack a dead letter of
+    // this size.
     ("message.max.bytes", "32000000"),
 ];
 
-/// The producer's queue, in KiB: at least the largest message, and at most librdkafka's default.
+/// The minimum and maximum size of the producer's queue, in KiB. The minimum holds the largest
+/// message, and the maximum is librdkafka's default.
 const PRODUCER_QUEUE_KIB: (usize, usize) = (32 << 10, 1 << 20);
 
-/// Kafka's tools reset a group to the end that includes open transactions. With `read_committed`,
-/// that offset would be past the end, and look like a truncation.
+/// Makes a partition's end include open transactions, as it does when Kafka's tools reset a group
+/// to the end. With `read_committed`, such a group's offset would be past the end that we see, and
+/// look like a truncation.
 const INSPECTOR: &[(&str, &str)] = &[("isolation.level", "read_uncommitted")];
 
 const CONSUMER: &[(&str, &str)] = &[
@@ -82,12 +90,14 @@ const CONSUMER: &[(&str, &str)] = &[
     ("enable.partition.eof", "true"),
     ("isolation.level", "read_committed"),
     ("check.crcs", "true"),
-    // A partition that is resumed waits for the fetch in progress.
+    // Keep this short, because a partition that is resumed waits for the fetch in progress.
     ("fetch.wait.max.ms", "200"),
     ("fetch.queue.backoff.ms", "10"),
-    // A response isn't counted until it is unpacked. A larger batch still arrives, alone.
+    // Keep responses small, because our memory limits count them only once they are unpacked. A
+    // batch above this size still arrives, in a separate response.
     ("fetch.max.bytes", "1048576"),
-    // A full window discards what was fetched ahead for it, and later fetches that again.
+    // Fetch little ahead. When the source pauses a partition, the client discards the records that
+    // it has fetched ahead, and must fetch them again later.
     ("max.partition.fetch.bytes", "262144"),
     ("queued.max.messages.kbytes", "4096"),
     ("queued.min.messages", "10000"),
@@ -123,7 +133,7 @@ impl Client {
         }
     }
 
-    /// Runs calls that block on another thread.
+    /// Runs blocking `calls` on Tokio's threads for blocking work.
     pub(crate) async fn run<T: Send + 'static>(
         self: &Arc<Self>,
         calls: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
@@ -140,7 +150,8 @@ impl Client {
         self.run(|client| {
             let timeout = client.timeouts.publish.as_millis().to_string();
             let batch = BATCH_BYTES.to_string();
-            // In an outage, the queue keeps a message even if its call was aborted.
+            // Limit the queue by the host's memory for messages. The queue can fill up in an
+            // outage, because it keeps a message even if the call that published it was aborted.
             let (min_kib, max_kib) = PRODUCER_QUEUE_KIB;
             let queue =
                 (client.message_memory.capacity() >> 10).clamp(min_kib, max_kib).to_string();
@@ -154,7 +165,7 @@ impl Client {
         .await
     }
 
-    /// Blocks.
+    /// Returns the inspector, and creates its client if there is none. Blocks.
     pub(crate) fn inspector(&self) -> Result<Inspector<'_>, Error> {
         Ok(Inspector::new(self, self.get_or_create(&self.inspector, INSPECTOR)?))
     }
@@ -177,7 +188,8 @@ impl Client {
         Ok(slot.insert(Arc::new(producer)).clone())
     }
 
-    /// Adds the cause to an error of a shared client. Replaces that client if it can't recover.
+    /// Adds the cause to an error of a shared client. If the client has failed permanently or can't
+    /// sign in, forgets it, so that the next request creates a new one.
     pub(crate) fn handle_error(&self, producer: &Arc<SharedClient>, error: Error) -> Error {
         let fatal = fatal_error(producer.inner.client());
         let is_fatal = fatal.is_some();
@@ -192,7 +204,8 @@ impl Client {
         error
     }
 
-    /// A consumer that commits for a group. It joins the group only if it subscribes. Blocks.
+    /// Creates a consumer that can commit for a group. It joins the group only if the caller
+    /// subscribes it to a topic. Blocks.
     pub(crate) fn consumer(&self, group: &str) -> Result<Consumer, Error> {
         let ClientSettings { group_protocol, session_timeout, .. } = self.settings;
         let session = session_timeout.as_millis().to_string();
@@ -226,7 +239,8 @@ impl Client {
         Ok(consumer)
     }
 
-    /// Use it briefly, because nothing renews its token or reads its errors. Blocks.
+    /// Creates an admin client. Use it only briefly, because nothing renews its token or reads its
+    /// errors. Blocks.
     pub(crate) fn admin(&self) -> Result<AdminClient<Context>, Error> {
         let (admin, context): (AdminClient<Context>, _) = self.create(&[])?;
         context.renew_token(admin.inner().native_client())?;
@@ -247,7 +261,7 @@ impl Client {
         Ok((config.create_with_context(context.clone()).map_err(from_kafka)?, context))
     }
 
-    /// Reads the secrets.
+    /// The settings for reaching the servers and signing in. Reads the secrets each time.
     fn connection_config(&self) -> Result<ClientConfig, Error> {
         let ClientSettings { bootstrap_servers, tls, sasl, .. } = &self.settings;
         let denied = |error: SecretError| Error::new(ErrorKind::Denied, with_causes(&error));
@@ -296,12 +310,14 @@ impl Client {
     }
 }
 
-/// Where to find the certificate authorities without `tls.ca_file`. With `None`, OpenSSL reads
-/// both of its environment variables.
+/// The value of `ssl.ca.location` if `tls.ca_file` isn't configured. `variable` reads an
+/// environment variable. `None` leaves the setting unset, so that OpenSSL reads both
+/// `SSL_CERT_FILE` and `SSL_CERT_DIR` itself.
 fn default_ca_location(variable: impl Fn(&str) -> Option<String>) -> Option<String> {
     let mut paths = ["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(variable);
     match paths.find(|path| !path.is_empty()) {
-        // The OpenSSL in a release doesn't know this system's paths, so librdkafka must search.
+        // "probe" makes librdkafka search the usual paths. The OpenSSL that is built into a release
+        // doesn't know this system's paths.
         None => Some("probe".to_owned()),
         // On macOS, librdkafka searches by default, and would ignore the variables.
         Some(path) if cfg!(target_os = "macos") => Some(path),
@@ -309,15 +325,18 @@ fn default_ca_location(variable: impl Fn(&str) -> Option<String>) -> Option<Stri
     }
 }
 
-/// A client with a thread that serves its callbacks.
+/// The client that all sinks share, or the inspector's client. Both are producers, because a
+/// producer comes with a thread that serves its callbacks.
 pub(crate) struct SharedClient {
     pub(crate) inner: FutureProducer<Context>,
     context: Context,
-    /// Declared after `inner`, so that it's dropped later.
+    /// Holds a clone of `inner`. It is declared after `inner`, so it is dropped later, and the last
+    /// reference to the client goes to a background thread.
     _drop_in_background: DropInBackground,
 }
 
-/// Drops a client on a new thread. That waits for the client's threads, and so for name lookups.
+/// Drops a client on a new thread. Dropping a client can be slow, because it waits for the client's
+/// threads, which may be in a DNS lookup.
 pub(crate) struct DropInBackground(Option<Box<dyn Send + Sync>>);
 
 impl DropInBackground {
@@ -329,7 +348,7 @@ impl DropInBackground {
 impl Drop for DropInBackground {
     fn drop(&mut self) {
         let value = self.0.take();
-        // Without a thread, the value is dropped here.
+        // If no thread can be started, the value is dropped here.
         let _ = std::thread::Builder::new().name("kafka-close".to_owned()).spawn(|| drop(value));
     }
 }
@@ -368,7 +387,8 @@ pub(crate) fn position_list(
 
 /// Returns the next record or error. Returns `None` only if the queue is empty.
 ///
-/// The crate also returns `None` after each log line, and an outage leaves many of those.
+/// The crate's own `poll` also returns `None` whenever it has handled a log line, and an outage
+/// leaves many log lines in the queue.
 pub(crate) fn poll(
     consumer: &Consumer,
     wait: Duration,
@@ -387,7 +407,8 @@ pub(crate) fn resume(consumer: &Consumer, partitions: &TopicPartitionList) -> Re
     Ok(())
 }
 
-/// The offset after everything that a consumer has returned or skipped, if there was anything.
+/// The offset after the last one that a consumer has returned or skipped in a partition. `None` if
+/// it hasn't returned or skipped any.
 pub(crate) fn position(consumer: &Consumer, topic: &str, partition: i32) -> Option<i64> {
     match consumer.position().ok()?.find_partition(topic, partition)?.offset() {
         Offset::Offset(offset) => Some(offset),
@@ -440,7 +461,8 @@ mod tests {
         }
     }
 
-    /// The client logs a refused connection before it reports the error.
+    /// The client logs a refused connection before it reports the error, so the queue starts with a
+    /// log line.
     #[tokio::test]
     async fn a_poll_does_not_stop_at_a_log_line() {
         let consumer = consumer_at("127.0.0.1:1".to_owned());

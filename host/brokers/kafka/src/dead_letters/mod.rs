@@ -1,11 +1,12 @@
 //! Reads a topic with dead letters as if it were a queue.
 //!
-//! Kafka can't delete one record. So a *removal* adds the record to the commit of a dedicated group,
-//! and later readers skip it. If the commit is full, the removal fails. The store then remembers
-//! that the dead letter is resolved, and a later job removes it.
+//! Kafka can't delete one record. So a *removal* lists the record in the commit of a dedicated
+//! consumer group, and later readers skip it. If the commit is full, the removal fails. The host's
+//! store then remembers that the dead letter is resolved, and a later redrive or discard job
+//! removes it.
 //!
-//! A reader doesn't join that group, because the store's lock already keeps jobs apart. It delivers
-//! each record once, so it needs no leases.
+//! A reader commits for that group without joining it, because a lock in the store already keeps
+//! jobs from running concurrently. A reader delivers each record once, so it needs no leases.
 
 mod removed;
 
@@ -34,9 +35,10 @@ use crate::settings::dead_letter_group;
 use crate::source::{self, settle_error};
 use crate::wire::Record;
 
-/// Kafka forgets the offsets of a group without members, by default a week after their commit.
+/// How often the list of removed records is committed again. Kafka forgets the offsets of a group
+/// without members, by default a week after their commit.
 const RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
-/// A host may never run for a whole hour.
+/// The first renewal comes sooner, because a host may never run for a whole hour.
 const FIRST_RENEWAL_DELAY: Duration = Duration::from_mins(1);
 const POLL_TIME: Duration = Duration::from_millis(100);
 
@@ -45,12 +47,13 @@ const FULL: &str = "Kafka can't delete a record, and the list of removed dead le
 pub(crate) const CAPABILITIES: Capabilities =
     Capabilities { count_advances: false, ordering: Ordering::None, ..source::CAPABILITIES };
 
-/// Each partition with its removed records and its end. Blocks.
+/// Returns each partition's number, its removed records and its end offset. Blocks.
 fn load(client: &Client, topic: &str) -> Result<Vec<(i32, Removed, i64)>, Error> {
     let progress = client.inspector()?.progress(&dead_letter_group(topic), topic)?;
     let partitions = progress.into_iter().map(|(number, offsets, commit)| {
         let saved = Removed::new(commit.as_ref(), offsets.start);
-        // A truncated partition uses its offsets again, for other dead letters.
+        // If the list reaches past the partition's end, the partition was truncated. It will use
+        // those offsets again for other dead letters, so start with an empty list.
         let removed =
             if saved.end() > offsets.end { Removed::new(None, offsets.start) } else { saved };
         (number, removed, offsets.end)
@@ -65,8 +68,8 @@ pub(crate) fn depth(client: &Client, topic: &str) -> Result<u64, Error> {
 
 /// Repeats the commits until the task is aborted, so that removed dead letters don't come back.
 ///
-/// That may overwrite a job's commit. Then the store still knows the removal, and the next job
-/// repeats it.
+/// A renewal may overwrite the commit that a job has just made. The store still knows the job's
+/// removals, and the next job repeats them.
 pub(crate) async fn renew_regularly(client: Arc<Client>, topic: String) {
     sleep(FIRST_RENEWAL_DELAY).await;
     loop {
@@ -85,7 +88,8 @@ fn renew(client: &Client, topic: &str) -> Result<(), Error> {
     if commits.is_empty() { Ok(()) } else { commit(&client.consumer(&group)?, topic, &commits) }
 }
 
-/// Renews the token first, because nothing polls the consumer during a long redrive.
+/// Commits for the dedicated group. Renews the OAuth token first, because nothing polls the
+/// consumer during a long redrive, so the consumer doesn't ask for a new token.
 fn commit(consumer: &Consumer, topic: &str, commits: &[(i32, Commit)]) -> Result<(), Error> {
     consumer.context().renew_token(consumer.client().native_client())?;
     client::commit(consumer, topic, commits)
@@ -95,16 +99,17 @@ pub(crate) struct DeadLetterReader {
     client: Arc<Client>,
     topic: String,
     cursor: Arc<Mutex<Cursor>>,
-    /// Declared after `cursor`, so that it's dropped later.
+    /// Holds a clone of `cursor`. It is declared after `cursor`, so it is dropped later, and the
+    /// consumer closes on a background thread.
     _drop_in_background: DropInBackground,
 }
 
-/// All its methods block.
+/// A reader's consumer and its position in each partition. All methods block.
 struct Cursor {
     consumer: Consumer,
     topic: String,
     partitions: BTreeMap<i32, PartitionCursor>,
-    /// Why it can't read any further.
+    /// The error that has stopped the reading. Every later read returns it.
     failure: Option<Error>,
 }
 
@@ -117,8 +122,9 @@ struct PartitionCursor {
 }
 
 impl PartitionCursor {
-    /// Counts offsets without a record as removed, such as the markers of transactions. They would
-    /// stay in the depth forever.
+    /// Moves the position to `offset`, and counts the skipped offsets as removed. They have no
+    /// record, for example because they are the markers of transactions. Otherwise they would count
+    /// as waiting dead letters forever.
     fn skip_to(&mut self, offset: i64) {
         if offset > self.position {
             self.needs_commit |= self.removed.try_insert(self.position..offset);
@@ -156,7 +162,9 @@ impl Cursor {
         Ok(Self { consumer, topic, partitions, failure: None })
     }
 
-    /// Returns nothing only if it has read each partition to its end.
+    /// Returns up to `max` records that aren't removed, each with its partition. Returns none only
+    /// if every partition was read to its end, and `wait` has passed. Fails if no partition makes
+    /// progress for `timeout`.
     fn read(
         &mut self,
         max: usize,
@@ -182,14 +190,16 @@ impl Cursor {
             }
         }
 
-        // A job counts the dead letters again when it has seen all.
+        // Commit the offsets that `skip_to` has found empty. A job counts the dead letters again
+        // after it has read them all, and that count must not include those offsets.
         if records.is_empty() {
             self.commit()?;
         }
         Ok(records)
     }
 
-    /// Returns whether a partition has made progress.
+    /// Polls once, and adds a record to `records` unless it is removed. Returns whether a partition
+    /// has made progress.
     fn poll(&mut self, wait: Duration, records: &mut Vec<(i32, Record)>) -> Result<bool, Error> {
         match client::poll(&self.consumer, wait) {
             None => return Ok(false),
@@ -210,7 +220,8 @@ impl Cursor {
             }
             Some(Err(error)) => {
                 let error = from_kafka(error);
-                // After any other error, the client may skip records. They would count as removed.
+                // Only a connection's error is harmless. After any other error, the client may skip
+                // records, which `skip_to` would count as removed. So stop reading.
                 return match error.status {
                     Some(Code::BrokerTransportFailure | Code::AllBrokersDown | Code::Resolve) => {
                         Ok(false)
@@ -254,7 +265,8 @@ impl Cursor {
         Ok(())
     }
 
-    /// A release has nothing to do.
+    /// Removes the acknowledged records, and commits once for all of them. A release needs no work,
+    /// because the next reader gets every record that isn't removed.
     fn settle(&mut self, batch: &[Settlement]) -> Vec<Result<(), Error>> {
         let remove =
             |it: &Settlement| (it.action == Action::Remove).then(|| self.remove(&it.receipt));

@@ -5,19 +5,21 @@ use std::ops::Range;
 use crate::metadata::{Commit, Decoder, Encoder, MAX_LENGTH};
 
 const TAG: &str = "pumphouse-removed-1:";
-/// Removing the first record must always work, although a higher offset may need a longer text.
+/// The room that stays free in a commit. Removing the oldest dead letter must always work, but it
+/// raises the commit's offset, which may then need a longer text.
 const RESERVE: usize = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Removed {
     /// All offsets before this one are removed.
     offset: i64,
-    /// The later ones, in order. No range touches another, or `offset`.
+    /// The removed offsets after `offset`, in order. No range touches another range, or `offset`.
     ranges: Vec<Range<i64>>,
 }
 
 impl Removed {
-    /// `start` is the partition's oldest offset. Ignores the metadata of another program.
+    /// Reads the list from a commit, and ignores metadata that another program wrote. `start` is
+    /// the partition's oldest offset. All offsets before it count as removed.
     pub(super) fn new(commit: Option<&Commit>, start: i64) -> Self {
         let mut removed = Self { offset: commit.map_or(0, |it| it.offset), ranges: Vec::new() };
         let ranges = commit.and_then(read_ranges).unwrap_or_default();
@@ -47,7 +49,8 @@ impl Removed {
         (end - self.offset - removed).max(0).unsigned_abs()
     }
 
-    /// Returns false and changes nothing if the result wouldn't fit into a commit.
+    /// Adds a range of removed offsets. Returns false and changes nothing if the result wouldn't
+    /// fit into a commit.
     pub(super) fn try_insert(&mut self, range: Range<i64>) -> bool {
         let mut changed = self.clone();
         changed.insert(range);

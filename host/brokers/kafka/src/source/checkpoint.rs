@@ -1,8 +1,9 @@
 //! What a source commits for a partition, so that another host can continue its work.
 //!
-//! A *head* is the first unsettled record of its key, or an unsettled record without a key. The
-//! later records of a head's key are its *followers*. Only heads are listed: a follower can't be
-//! settled before its head, so its key and its offset show that it is unsettled.
+//! A record is *settled* once the host has removed it, after an ack or a rejection. A *head* is the
+//! first unsettled record of its key, or an unsettled record without a key. The later records of a
+//! head's key are its *followers*. Only heads are listed: a follower can't be settled before its
+//! head, so its key and its offset show that it is unsettled.
 
 use std::time::Duration;
 
@@ -30,10 +31,12 @@ pub(super) type KeyHash = u32;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Checkpoint {
-    /// A commit names only the topic, so it may reach a new topic with the same name. `None` if
-    /// another program has made the commit.
+    /// The id of the topic that the checkpoint describes. Kafka files a commit under the topic's
+    /// name, so a new topic with the same name may get it. `None` if another program has made the
+    /// commit.
     pub(super) topic_id: Option<TopicId>,
-    /// A hash of the cluster's id. `None` if the commit must not apply to a copy.
+    /// A hash of the cluster's id, which helps to recognize a topic that was copied to another
+    /// cluster with its commits. `None` if the checkpoint must not apply to such a copy.
     pub(super) cluster: Option<u32>,
     /// Each record before this offset is settled, unless it's a head or a follower.
     pub(super) next: i64,
@@ -45,12 +48,12 @@ pub(super) struct Checkpoint {
     pub(super) followers: u64,
     /// No follower has a lower offset.
     pub(super) first_follower: i64,
-    /// When the delays begin.
+    /// When the checkpoint was made. The heads' delays count from this time.
     pub(super) written_at: Timestamp,
 }
 
-/// Distinguishes a record from one that takes its offset after a truncation, such as an unclean
-/// election.
+/// Distinguishes a record from a later one with the same offset. A partition uses offsets again
+/// after a truncation, for example in an unclean leader election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Fingerprint {
     pub(super) offset: i64,
@@ -58,7 +61,8 @@ pub(super) struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// The id isn't enough, because a sender may give many records the same time.
+    /// Hashes the record's id, its key and the start of its body. The id has only the offset and
+    /// the timestamp to tell records apart, and a sender may give many records the same timestamp.
     pub(super) fn of(Record { offset, message, .. }: &Record) -> Self {
         let digest = Sha256::new()
             .chain_update(&message.id)
@@ -73,15 +77,16 @@ impl Fingerprint {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct SavedHead {
     pub(super) offset: i64,
-    /// Compaction may delete the head, and then only this identifies its followers.
+    /// The hash of the head's key. It is stored because compaction may delete the head, and then
+    /// only this hash identifies the followers.
     pub(super) key: Option<KeyHash>,
-    /// Includes a delivery that is in progress.
+    /// The number of deliveries so far, including one that is in progress.
     pub(super) deliveries: u32,
     pub(super) delay: Duration,
 }
 
 impl Checkpoint {
-    /// Everything before the offset is settled, and nothing after it.
+    /// A checkpoint at which all records before `offset` are settled, and no later ones.
     pub(super) fn at(offset: i64) -> Self {
         Self {
             topic_id: None,
@@ -100,7 +105,8 @@ impl Checkpoint {
         self.heads.first().map_or(self.next, |head| head.offset)
     }
 
-    /// How many unsettled records a partition with these offsets has. Counts gaps after `next` too.
+    /// The number of unsettled records in a partition that has the offsets from `start` to `end`.
+    /// Each offset from `next` on counts, even if it has no record.
     pub(super) fn depth(&self, start: i64, end: i64) -> u64 {
         let unread = end.saturating_sub(self.next.max(start)).max(0).unsigned_abs();
         let listed = if start < self.next { self.unsettled() } else { 0 };
@@ -135,7 +141,7 @@ impl Checkpoint {
                 encoder.offset_after(offset, self.next);
                 encoder.hash(hash);
             }
-            // A record's distance from `next` is at least 1.
+            // 0 means "no last record", because a record's distance from `next` is at least 1.
             None => encoder.number(0),
         }
 
@@ -158,7 +164,8 @@ impl Checkpoint {
         commit
     }
 
-    /// Ignores the metadata of another program. That may repeat records, but never skips one.
+    /// Reads a commit. If another program wrote its metadata, only the offset is used. That may
+    /// repeat records, but never skips one.
     pub(super) fn from_commit(commit: &Commit) -> Self {
         Self::read(commit).unwrap_or_else(|| Self::at(commit.offset))
     }

@@ -15,10 +15,11 @@ use crate::wire::Record;
 
 const TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_TIME: Duration = Duration::from_millis(100);
-/// After these errors, the record never arrives.
+/// After these errors, the client can't unpack the record's batch, so waiting is useless.
 const UNREADABLE: [Code; 2] = [Code::BadCompression, Code::MessageSizeTooLarge];
 
-/// Returns the partitions that have the expected record. Blocks.
+/// Returns the partitions that have the `expected` record at its offset. That record is the last
+/// one that the commit knows, so a match shows that the partition is a copy. Blocks.
 pub(super) fn find(
     client: &Client,
     SourceSpec { topic, group, .. }: &SourceSpec,

@@ -13,7 +13,8 @@ use crate::client::{self, Client, Consumer};
 use crate::metadata::{TopicId, are_different_topics};
 use crate::settings::{SourceSpec, Start};
 
-/// A partition's first window, and any loss that was found while loading it.
+/// The window (see `window.rs`) with which the new owner starts, and any loss of records that
+/// loading has found.
 pub(super) struct LoadedPartition {
     pub(super) number: i32,
     pub(super) window: Window,
@@ -36,8 +37,8 @@ impl LoadedPartition {
     }
 }
 
-/// Reads where the previous owners have stopped. Omits partitions without a leader, because waiting
-/// for one would stop the others too.
+/// Reads from the commits where the previous owners of these partitions have stopped. Omits
+/// partitions without a leader, because waiting for a leader would stop the other partitions too.
 pub(super) fn partitions(
     client: &Client,
     spec: &SourceSpec,
@@ -57,7 +58,9 @@ pub(super) fn partitions(
 
     let is_of_other_topic =
         |saved: &Checkpoint| saved.topic_id.is_some_and(|id| are_different_topics(id, topic_id));
-    // Within one cluster, a host may have read its last record from the new topic.
+    // A topic with another id may be a copy of the checkpoint's topic, but only in another cluster.
+    // In the same cluster, the topic was created again. A matching last record proves nothing
+    // there, because a running host may have read it from the new topic.
     let may_be_copy = |saved: &Checkpoint| {
         is_of_other_topic(saved) && saved.cluster.zip(cluster).is_some_and(|(old, new)| old != new)
     };
@@ -121,7 +124,8 @@ pub(super) fn start_at_end(
     Ok(())
 }
 
-/// Describes partitions that `start = "latest"` doesn't skip, because others have a commit.
+/// The warning about partitions whose existing records run despite `start = "latest"`. That setting
+/// doesn't apply, because the group has commits for other partitions.
 pub(crate) fn old_records_problem(spec: &SourceSpec, partitions: &[i32], records: u64) -> String {
     let SourceSpec { topic, group, .. } = spec;
     let numbers = Vec::from_iter(partitions.iter().map(i32::to_string)).join(",");

@@ -20,8 +20,9 @@ const CHECK_INTERVAL_AFTER_PROBLEM: Duration = Duration::from_secs(1);
 
 /// The memberships of one connection, by topic and group.
 ///
-/// A reload opens a new source while the old one finishes its calls. They share a membership. A
-/// second member would take the partitions away, and so abort long calls.
+/// A reload opens a new source while the old one finishes its calls. The two sources share a
+/// membership. If the new source joined as a second member, it would take partitions from the old
+/// one, and so abort long calls.
 #[derive(Default)]
 pub(crate) struct Memberships(Mutex<HashMap<(String, String), Weak<Membership>>>);
 
@@ -47,7 +48,7 @@ impl Memberships {
     }
 }
 
-/// Leaves the group when it's dropped.
+/// Owns the member's thread. The member leaves its group when this is dropped.
 pub(super) struct Membership {
     pub(super) shared: Arc<Shared>,
     has_left: CancellationToken,
@@ -76,7 +77,8 @@ impl Membership {
         Ok(membership)
     }
 
-    /// Returns when the group knows, so that other hosts needn't wait for the session's end.
+    /// Leaves the group, and waits until the group knows. Other hosts then needn't wait for our
+    /// session to time out.
     pub(super) async fn leave(self) {
         let has_left = self.has_left.clone();
         drop(self);
@@ -91,7 +93,8 @@ impl Drop for Membership {
     }
 }
 
-/// A consumer doesn't report that its topic is missing or replaced, or that a leader is away.
+/// Asks for the topic's metadata at intervals, and stores the result in the state. A consumer
+/// doesn't report that its topic is missing or replaced, or that a partition has no leader.
 async fn check_regularly(client: Arc<Client>, topic: String, shared: Arc<Shared>) {
     loop {
         let topic = topic.clone();

@@ -1,4 +1,7 @@
 //! Decides how far a subscription reads ahead, and divides its memory among its windows.
+//!
+//! A *window* keeps the unfinished records of one partition. A new window first *restores* the
+//! previous owner's, by reading those records again. See `window.rs`.
 
 use std::time::Duration;
 
@@ -7,14 +10,17 @@ use pumphouse_contract::Mono;
 use super::state::State;
 use super::window::MAX_BYTES;
 
-/// A subscription gets at least this, even if others have used up the host's memory for messages.
+/// A subscription's windows get at least this many bytes, even if other subscriptions have used up
+/// the host's memory for messages.
 const MIN_BYTES: usize = 256 << 10;
-/// A window with a small share may instead use this part of the free memory.
+/// If a window's equal share is small, the window may instead use the subscription's free memory,
+/// divided by this number.
 const FREE_MEMORY_DIVISOR: usize = 16;
 /// A window reads this many records ahead, even if few are received.
 const MIN_BACKLOG: usize = 250;
-/// It also reads as many as the subscription takes in this many seconds, because each pause drops
-/// what the client has fetched.
+/// On top of that, a window reads as many records as the subscription takes in this many seconds.
+/// This keeps pauses rare, which matters because each pause of a partition drops what the client
+/// has fetched ahead.
 const BACKLOG_SECONDS: usize = 4;
 
 /// Counts the records that receives have taken in this second and the last.
@@ -44,21 +50,23 @@ impl State {
         self.partitions.values().map(|it| it.window.bytes()).sum()
     }
 
-    /// The size that the windows share. It is half of the limit, because windows exceed their shares
-    /// with large records, or if more partitions arrive.
+    /// The number of bytes that is divided among the windows. It is only half of the subscription's
+    /// limit, because windows exceed their shares if records are large, or if more partitions
+    /// arrive.
     fn shared_bytes(&self) -> usize {
         (self.memory.limit() / 2).clamp(MIN_BYTES, MAX_BYTES)
     }
 
-    /// At the limit, only one restore still reads. One huge record that is deferred doesn't count,
-    /// because it must not hold up all other keys.
+    /// Whether the windows together have reached the subscription's limit. Then all partitions
+    /// pause, except that of `leading_restore`. The largest record that is being handled or
+    /// deferred doesn't count, because one huge record must not hold up all other keys.
     fn is_at_limit(&self, held_bytes: usize) -> bool {
         let limit = 2 * self.shared_bytes();
         let largest = || self.partitions.values().map(|it| it.window.largest_head()).max();
         held_bytes >= limit && held_bytes.saturating_sub(largest().unwrap_or(0)) >= limit
     }
 
-    /// The size at which a window is full.
+    /// The size at which a window is full. 0 if the subscription is at its limit.
     pub(super) fn max_window_bytes(&self, held_bytes: usize) -> usize {
         if self.is_at_limit(held_bytes) {
             return 0;
@@ -68,8 +76,9 @@ impl State {
         share.max(shared_bytes.saturating_sub(held_bytes) / FREE_MEMORY_DIVISOR)
     }
 
-    /// The partition that is read even at the limit. A restore can't deliver anything until it has all
-    /// its records, so restores would otherwise wait for each other forever.
+    /// The one restoring partition that is read even at the limit. A restore can't deliver anything
+    /// until it has all its records, so restores would otherwise wait for each other forever.
+    /// `None` if there is no restore, or if the other windows alone reach the limit.
     fn leading_restore(&self) -> Option<i32> {
         let windows = self.partitions.iter().map(|(number, it)| (*number, &it.window));
         let (mut restoring, others): (Vec<_>, Vec<_>) =
@@ -86,7 +95,8 @@ impl State {
         self.partitions.values().any(|it| it.window.left_to_restore() > 0)
     }
 
-    /// Returns the partitions that must not be fetched, now that one has grown.
+    /// Call this after the window of the partition `grown` got a record. Marks the partitions that
+    /// must stop fetching as paused, and returns them.
     pub(super) fn pause_full_windows(
         &mut self,
         grown: i32,
@@ -201,7 +211,7 @@ mod tests {
         let message = Arc::new(Message { body, ordering_key, ..Message::default() });
         let record = |offset| Record { offset, message: message.clone(), undecodable: None };
 
-        // A larger host had a head and 39 followers in each partition.
+        // A previous owner with more memory had 40 unfinished records of one key in each partition.
         let mut previous = Window::new(Checkpoint::at(0), 0);
         (0..40).for_each(|offset| previous.insert(record(offset), now));
         previous.take(40, now.mono, now.mono);

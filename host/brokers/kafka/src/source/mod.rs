@@ -1,7 +1,8 @@
 //! Receives from a topic, as a member of a consumer group.
 //!
-//! The source keeps each partition's unsettled records in a *window*, and leases them as a queue
-//! would. A receive or a settlement returns when Kafka has stored the window's *checkpoint*.
+//! The source keeps each partition's unfinished records in a *window*, and leases them as a queue
+//! would. Each commit stores a *checkpoint* of the window, from which another host can continue. A
+//! receive, an ack or a release returns only when Kafka has stored the new checkpoint.
 //!
 //! Read `checkpoint.rs` and `window.rs` first, which do no I/O. `member/` and `load.rs` talk to
 //! Kafka, and `state.rs` connects them with this file.
@@ -37,7 +38,9 @@ use crate::client::Client;
 use crate::client::error::Error;
 use crate::settings::{SYSTEM, SourceSpec, Start};
 
-/// Shorter than the pump's timeouts. If the pump cancelled a receive, its counts would stay raised.
+/// How long a receive or a settlement waits for Kafka. This is shorter than the pump's timeouts. If
+/// the pump cancelled a receive, nothing would undo the delivery counts that the receive has
+/// raised.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(4_500);
 
 pub(crate) const CAPABILITIES: Capabilities = Capabilities {
@@ -49,7 +52,7 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities {
     delay_counts_from_receive: false,
     max_lease: Duration::MAX,
     extends_lease: true,
-    // A host may die between the commit and the call.
+    // A count can be too high, because a host may die after committing it but before the call.
     counter: Counter::Approximate,
     count_advances: true,
     ordering: Ordering::Key,
@@ -74,8 +77,9 @@ pub(crate) struct GroupSource {
     client: Arc<Client>,
     spec: SourceSpec,
     memberships: Arc<Memberships>,
-    /// Starts with the first receive, unless a reload takes it over. A member that doesn't receive
-    /// would keep its partitions from other hosts.
+    /// Starts with the first receive, because a member that doesn't receive would keep its
+    /// partitions from other hosts. After a reload, the new source has the old source's membership
+    /// from the start.
     membership: Mutex<Option<Arc<Membership>>>,
     is_paused: watch::Sender<bool>,
 }
@@ -103,7 +107,8 @@ impl GroupSource {
         Some(work(&mut self.shared()?.state.lock()))
     }
 
-    /// `None` if the source is paused or closed before it has joined.
+    /// Starts the membership if there is none, and returns its shared state. `None` if the source
+    /// is paused or closed before it has joined.
     fn join(&self) -> Result<Option<Arc<Shared>>, Error> {
         let mut membership = self.membership.lock();
         if membership.is_none() && !*self.is_paused.borrow() {
@@ -112,7 +117,7 @@ impl GroupSource {
         Ok(membership.as_ref().map(|membership| membership.shared.clone()))
     }
 
-    /// Keeps the partitions for a session after `wait`.
+    /// Keeps the idle member from leaving its group until `wait` and a session timeout have passed.
     fn postpone_leaving(&self, state: &mut State, wait: Duration) {
         if !*self.is_paused.borrow() {
             let time = wait + self.client.settings.session_timeout;
@@ -142,8 +147,9 @@ impl GroupSource {
                 }
                 (state.is_member, state.next_available())
             };
-            // The host is ready after its first receive. With `start = "latest"`, records that are
-            // published before it has joined are skipped.
+            // Don't return an empty result before the member has joined. The host reports that it
+            // is ready after its first receive. But with `start = "latest"`, records that are
+            // published before the join are skipped.
             let end = if is_member { wait_end } else { deadline };
             if Instant::now() >= end {
                 if !is_member {
@@ -164,7 +170,8 @@ impl GroupSource {
     }
 }
 
-/// Returns the records whose counts Kafka stores in time, and puts the others back.
+/// Waits for the commits that store the records' raised delivery counts. Returns the records whose
+/// commit is confirmed by `deadline`, and puts the others back into their windows.
 async fn deliver(
     shared: &Shared,
     taken: Vec<LeasedBatch>,
@@ -180,7 +187,8 @@ async fn deliver(
                 for (data, ..) in records {
                     if let Some(partition) = state.partition_of(data) {
                         partition.window.put_back(data.delivery);
-                        // The commit with the raised count may still arrive.
+                        // Kafka may still store the commit with the raised count, so commit the
+                        // lower count again.
                         partition.mark_changed();
                     }
                 }
@@ -213,7 +221,8 @@ async fn confirm(shared: &Shared, commit: PendingCommit, deadline: Instant) -> R
     }
 }
 
-/// Changes the window. That stays in effect if its commit fails, and the next commit includes it.
+/// Applies an ack or a release to the window, and returns the commit to wait for. The change stays
+/// in effect even if that commit fails, and the next commit includes it.
 fn begin_settling(
     state: &mut State,
     settlement: &Settlement,
@@ -293,7 +302,8 @@ impl Source for GroupSource {
         });
     }
 
-    /// Needs no request. The member's commits keep the partition.
+    /// Needs no request, because leases exist only in the window. The member's regular commits keep
+    /// the partition ours.
     fn extend(&self, receipt: Receipt, lease: Duration) -> BoxFuture<'_, Result<(), SettleError>> {
         let until = self.client.clock.mono().plus(lease);
         let extend = |state: &mut State| {
@@ -308,8 +318,11 @@ impl Source for GroupSource {
         Box::pin(std::future::ready(result))
     }
 
-    /// Reads the clock itself. After a freeze, the member may not have noticed yet that its
-    /// partitions are gone, and a call would overtake those of the new owner.
+    /// Returns when this host can no longer be sure that it owns the delivery's partition.
+    ///
+    /// This reads the clock itself, instead of relying on the member's thread. After a freeze of
+    /// the host, that thread may not have noticed yet that its partitions are gone, and a call
+    /// would overtake the calls of the new owner.
     fn wait_until_lost<'a>(&'a self, receipt: &'a Receipt) -> BoxFuture<'a, ()> {
         let ownership = move |state: &mut State| {
             let time_left = state.owned_until.since(self.client.clock.mono());
@@ -327,7 +340,7 @@ impl Source for GroupSource {
         self.is_paused.send_replace(true);
     }
 
-    /// The member stays in its group, and keeps its windows.
+    /// During a pause, the member stays in its group and keeps its windows.
     fn set_paused(&self, is_paused: bool) {
         self.is_paused.send_replace(is_paused);
         self.with_state(|state| {
@@ -356,7 +369,8 @@ impl Source for GroupSource {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             self.interrupt();
-            // Ends our pause. A source that has taken over the membership may never receive.
+            // If this source was paused, `leave_at` is `None`, and the member would never leave.
+            // Set it again, because a new source that shares the membership may never receive.
             let leave_at = self.client.clock.mono().plus(self.client.settings.session_timeout);
             self.with_state(|state| _ = state.leave_at.get_or_insert(leave_at));
 

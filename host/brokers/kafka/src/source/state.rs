@@ -1,7 +1,9 @@
-//! What a source shares with the thread of its member.
+//! The state that a source shares with its member, the thread that takes part in the consumer
+//! group.
 //!
-//! A receive or a settlement changes a window, wakes the thread, and waits for its [`PendingCommit`]. The
-//! thread sends one commit at a time, with all changes so far.
+//! Each partition has a *window* with its unfinished records. A receive, an ack or a release
+//! changes a window, wakes the thread, and waits for its [`PendingCommit`]. The thread sends one
+//! commit at a time, with all changes so far.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,14 +26,16 @@ use crate::wire::Record;
 
 /// How long `status` shows a loss.
 const LOSS_SHOWN_FOR: Duration = Duration::from_hours(1);
-/// The client tries such a batch again twice a second.
+/// How long `status` shows a batch that couldn't be unpacked. The client tries such a batch again
+/// twice a second, so the entry stays as long as the problem does.
 const WAITING_BATCH_SHOWN_FOR: Duration = Duration::from_secs(10);
-/// `status` shows a restore that has this many offsets left.
+/// `status` mentions a window that must read at least this many more offsets to restore the
+/// previous owner's unfinished records.
 const LONG_RESTORE: u64 = 100_000;
 
 pub(super) struct Shared {
     pub(super) state: Mutex<State>,
-    /// Signals that a receive may now have another result.
+    /// Wakes waiting receives when there may be a new record or error.
     pub(super) changed: Notify,
     pub(super) wakeups: SyncSender<()>,
     pub(super) stopping: CancellationToken,
@@ -52,13 +56,14 @@ impl Shared {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) partitions: BTreeMap<i32, OwnedPartition>,
-    /// Further partitions of ours, which had no leader when they were assigned.
+    /// Partitions that are assigned to us, but have no window because they had no leader at that
+    /// time.
     pub(super) unloaded: Vec<i32>,
-    /// Until then, the group certainly gives these partitions to nobody else.
+    /// Until this time, the group certainly gives our partitions to no other host.
     pub(super) owned_until: Mono,
     /// Whether the group has accepted the current client, even without a partition.
     pub(super) is_member: bool,
-    /// Whether it has accepted any client of this membership.
+    /// Whether the group has accepted the current client or an earlier one of this membership.
     pub(super) has_ever_joined: bool,
     /// After this time, an idle member leaves its partitions to other hosts. Each receive postpones it,
     /// and a pause sets it to `None`.
@@ -67,7 +72,7 @@ pub(super) struct State {
     pub(super) member_error: Option<Error>,
     /// The error of the last request for the topic's metadata.
     pub(super) topic_error: Option<Error>,
-    /// The topic's id at the last request.
+    /// The topic's id, according to the last request for its metadata.
     pub(super) topic_id: Option<TopicId>,
     pub(super) without_leader: Vec<i32>,
     /// When the client last couldn't unpack a batch, and why.
@@ -84,14 +89,16 @@ pub(super) struct State {
 
 pub(super) struct OwnedPartition {
     pub(super) window: Window,
-    /// Makes the receipts of an earlier assignment invalid.
+    /// A unique number for this assignment of the partition. Receipts contain it, so those of an
+    /// earlier assignment are invalid.
     assignment: u64,
     /// Counts the changes of the window's checkpoint.
     version: u64,
     confirmed_version: watch::Sender<u64>,
-    /// If this is set, the partition delivers nothing more, and is given up by then.
+    /// If this is set, the partition delivers nothing more. It is given up when its calls have
+    /// ended, or at this time at the latest.
     pub(super) drain_deadline: Option<Mono>,
-    /// Since when the client fetches no records for it, because the window was full.
+    /// When fetching was paused because the window was full. `None` while the client fetches.
     pub(super) fetch_paused_at: Option<Mono>,
     /// Cancelled when the partition is dropped.
     pub(super) revoked: CancellationToken,
@@ -124,7 +131,7 @@ impl OwnedPartition {
         }
     }
 
-    /// Asks for a commit.
+    /// Notes that the window needs a commit, and returns a way to wait for that commit.
     pub(super) fn mark_changed(&mut self) -> PendingCommit {
         self.version += 1;
         PendingCommit {
@@ -145,7 +152,8 @@ impl OwnedPartition {
         self.version > *self.confirmed_version.borrow()
     }
 
-    /// Whether it may be given up now.
+    /// Whether a partition that is being given up may go now: its calls have ended and are
+    /// committed, or its deadline has passed.
     pub(super) fn is_drained(&self, now: Mono) -> bool {
         let is_idle = !self.window.has_leases(now) && !self.needs_commit();
         self.drain_deadline.is_some_and(|deadline| is_idle || now >= deadline)
@@ -195,7 +203,7 @@ impl State {
         Self { memory, ..Self::default() }
     }
 
-    /// `None` if the partition was given up since that delivery.
+    /// The partition that a receipt belongs to. `None` if it was given up since that delivery.
     pub(super) fn partition_of(&mut self, data: ReceiptData) -> Option<&mut OwnedPartition> {
         self.partitions.get_mut(&data.partition).filter(|it| it.assignment == data.assignment)
     }
@@ -241,14 +249,15 @@ impl State {
         errors.min_by_key(|error| error.kind.is_retryable()).cloned()
     }
 
-    /// Whether the host neither receives nor has a call, although nobody has paused it. Its store
-    /// or a destination may be unavailable, and other hosts may be able to work.
+    /// Whether the member should leave its group: the host has stopped receiving and has no call,
+    /// although nobody has paused it. This host's store or a destination may be unavailable, while
+    /// other hosts could handle the records.
     pub(super) fn is_unused(&self, now: Mono) -> bool {
         self.leave_at.is_some_and(|until| until < now)
             && !self.partitions.values().any(|it| it.window.has_leases(now) || it.needs_commit())
     }
 
-    /// What an operator should know although receives succeed.
+    /// The problems that `status` shows although receives succeed, joined into one text.
     pub(super) fn problem(&self, now: Mono) -> Option<String> {
         let recent = |event: &Option<(Mono, String)>, max_age| {
             event.as_ref().filter(|(at, _)| now.since(*at) < max_age).map(|(_, text)| text.clone())

@@ -1,10 +1,13 @@
-//! The unsettled records of one partition. There is no I/O and no clock here.
+//! A *window* keeps the *unsettled* records of one partition: those that were read, but not yet
+//! acknowledged or rejected. There is no I/O and no clock here.
 //!
-//! A record that was read waits in the *backlog* until a receive reaches it. It then becomes a head
-//! and is delivered, or it follows the head of its key. `checkpoint.rs` defines these words.
+//! A record that was read waits in the *backlog* until a receive reaches it. If no earlier record
+//! of its key is unsettled, it then becomes a *head* and is delivered. Otherwise it waits as a
+//! *follower* of its key's head.
 //!
-//! A new window first *restores* the previous owner's. It reads the heads and their followers
-//! again, and skips the settled records. It also reads the last record, to notice a truncation.
+//! A new window first *restores* the previous owner's window from the *checkpoint* in the last
+//! commit. It reads the heads and their followers again, and skips the settled records. It also
+//! reads the last record that the checkpoint knows, to notice a truncation.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -17,9 +20,9 @@ use super::checkpoint::{Checkpoint, Fingerprint, KeyHash, MAX_HEADS, SavedHead};
 use crate::wire::Record;
 
 pub(super) const MAX_RECORDS: usize = 10_000;
-/// For all partitions of a source together, on a host with plenty of memory.
+/// The most memory that is divided among the windows of a source, however much the host has.
 pub(super) const MAX_BYTES: usize = 64 << 20;
-/// A window that stays almost full reads this often.
+/// A window that stays almost full waits this long after a pause before it reads again.
 const REFILL_INTERVAL: Duration = Duration::from_secs(1);
 /// Timestamps are rounded down, so their difference can be too large by this much.
 const TIMESTAMP_PRECISION: Duration = Duration::from_millis(1);
@@ -31,8 +34,8 @@ pub(super) struct Now {
     pub(super) wall: Timestamp,
 }
 
-/// A thread can be suspended between reading the two clocks. In these orders, that makes a delay
-/// longer, and never shorter.
+/// A thread can be suspended between reading the two clocks. Each function reads them in the order
+/// in which a suspension makes the saved or restored delay longer, and never shorter.
 impl Now {
     pub(super) fn for_saving(clock: &dyn Clock) -> Self {
         let mono = clock.mono();
@@ -49,7 +52,7 @@ impl Now {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct DeliveryId {
     pub(super) offset: i64,
-    /// 1 for the first.
+    /// Which delivery of the record this is, starting at 1.
     pub(super) number: u32,
 }
 
@@ -60,9 +63,10 @@ pub(super) struct Window {
     backlog: VecDeque<Record>,
     /// The last record that was taken from the backlog. The checkpoint stores it.
     last_record: Option<Fingerprint>,
-    /// By offset.
+    /// The records that are being handled, or wait for their next delivery. By offset.
     heads: BTreeMap<i64, Head>,
-    /// Has an entry for the key of each head.
+    /// The records that wait behind each key's head. The key of every head has an entry, even if it
+    /// is empty.
     followers: HashMap<KeyHash, VecDeque<Record>>,
     /// The number and the size of all records.
     records: usize,
@@ -73,7 +77,7 @@ struct Head {
     record: Record,
     key: Option<KeyHash>,
     deliveries: u32,
-    /// How many of them don't count, and the number of the last such one.
+    /// How many of the deliveries don't count, and the number of the last one that doesn't.
     uncounted: u32,
     last_uncounted: u32,
     /// When its lease or its delay ends.
@@ -98,8 +102,8 @@ struct Restoring {
 }
 
 impl Restoring {
-    /// The first offset from `position` on that the restore must read. Skipping the others matters:
-    /// a record that was deferred for hours may have millions of settled ones after it.
+    /// The first offset from `position` on that the restore must read. Skipping the other offsets
+    /// matters: a record that was deferred for hours may have millions of settled records after it.
     fn next_needed_offset(&self, position: i64) -> i64 {
         let Checkpoint { heads, next, first_follower, last_record, .. } = &self.checkpoint;
         let head = heads.iter().map(|head| head.offset).find(|offset| *offset >= position);
@@ -119,13 +123,15 @@ fn key_of(record: &Record) -> Option<KeyHash> {
 }
 
 impl Window {
-    /// The partition must then be read from [`Self::position`]. `start` is its oldest offset.
+    /// Creates a window that restores `checkpoint`. The caller must then read the partition from
+    /// [`Self::position`]. `start` is the partition's oldest offset.
     pub(super) fn new(mut checkpoint: Checkpoint, start: i64) -> Self {
         let last_record = checkpoint.last_record.filter(|last| last.offset >= start);
         let mut position = checkpoint.offset().max(start);
         if let Some(last) = last_record {
             position = position.min(last.offset);
-            // The offsets from there to `next` had no records. After a truncation, they may have.
+            // The offsets between the last record and `next` had no records when the checkpoint was
+            // made. After a truncation they may have new ones, so don't skip them.
             checkpoint.next = last.offset + 1;
         }
 
@@ -147,7 +153,8 @@ impl Window {
         }
     }
 
-    /// The next offset that the window needs. A restore may move it far past the last record.
+    /// The next offset that the window needs. During a restore, it may be far past the last record
+    /// that was inserted.
     pub(super) fn position(&self) -> i64 {
         self.position
     }
@@ -160,7 +167,8 @@ impl Window {
     /// Whether a different record was at this offset when the checkpoint was made. The checkpoint
     /// then says nothing about the records that the partition has now.
     pub(super) fn is_replacement(&self, record: &Record) -> bool {
-        // This applies after the restore too, because an open transaction can hide the record.
+        // Compare the last record even after the restore has ended. An open transaction can hide
+        // that record until then.
         let last = self.last_record.filter(|last| last.offset == record.offset);
         let head = self.restoring.as_ref().and_then(|it| it.head_at(record.offset));
 
@@ -179,8 +187,8 @@ impl Window {
         let Checkpoint { next, written_at, .. } = restoring.checkpoint;
         let (key, saved) = (key_of(&record), restoring.head_at(record.offset));
 
-        // No window of ours gets this large. So the checkpoint is wrong, and it's safe to count the
-        // remaining records as unsettled.
+        // No window of ours gets this large, so the checkpoint must be wrong. End the restore, and
+        // treat the remaining records as unsettled, which loses none of them.
         let is_checkpoint_invalid = self.records > 2 * MAX_RECORDS || self.bytes > 4 * MAX_BYTES;
         if is_checkpoint_invalid || record.offset >= next {
             return self.push_backlog(record);
@@ -203,8 +211,9 @@ impl Window {
         self.restoring = (self.position < next).then_some(restoring);
     }
 
-    /// Notes that the partition has no more records for now. It may end with offsets that aren't
-    /// records, such as the marker of a transaction. Returns whether that changes the checkpoint.
+    /// Notes that the partition has no more records for now, and ends a restore. `end` may be past
+    /// the last record, because some offsets hold only the marker of a transaction. Returns whether
+    /// the checkpoint has changed.
     pub(super) fn reach_end(&mut self, end: i64) -> bool {
         let has_changed = self.restoring.take().is_some() || end > self.position;
         self.position = self.position.max(end);
@@ -221,7 +230,8 @@ impl Window {
         self.bytes += record.size();
     }
 
-    /// Returns the record's head, unless it becomes a follower.
+    /// Makes the record a head, and returns that head. If its key already has a head, makes it a
+    /// follower and returns `None`.
     fn admit(&mut self, record: Record, key: Option<KeyHash>) -> Option<&mut Head> {
         match key.map(|key| self.followers.entry(key)) {
             Some(Entry::Occupied(mut followers)) => {
@@ -250,7 +260,8 @@ impl Window {
 
     /// Leases up to `max` records, and counts their deliveries. Returns at most one of each key.
     pub(super) fn take(&mut self, max: usize, now: Mono, until: Mono) -> Vec<(DeliveryId, Record)> {
-        // A head that is settled now would take its unread followers out of the checkpoint.
+        // Deliver nothing during a restore. If a head were settled now, the checkpoint would lose
+        // track of the followers that weren't read yet.
         if self.restoring.is_some() {
             return Vec::new();
         }
@@ -285,8 +296,9 @@ impl Window {
         }
     }
 
-    /// Keeps a delivery in progress from counting. Its number isn't used again, because its
-    /// settlement may be repeated.
+    /// Keeps a delivery in progress from counting towards the record's delivery count. Unlike
+    /// `put_back`, this doesn't free the delivery's number: the caller has its receipt, and may
+    /// settle it more than once.
     pub(super) fn undo_count(&mut self, id: DeliveryId) {
         if let Some(head) = self.head_of(id)
             && head.last_uncounted != id.number
@@ -296,14 +308,15 @@ impl Window {
         }
     }
 
-    /// The number of counted deliveries before a new one.
+    /// How many counted deliveries the record had before the delivery `id`, which has just begun.
     pub(super) fn count_before(&self, id: DeliveryId) -> Count {
         let uncounted = self.heads.get(&id.offset).map_or(0, |head| head.uncounted);
         Count(id.number.saturating_sub(uncounted + 1))
     }
 
-    /// Whether the record was delivered again since. Only then is it too late to settle it. A
-    /// settlement that has already taken effect may be repeated, because its commit can fail.
+    /// Whether the record was delivered again after the delivery `id`. Only then is it too late to
+    /// settle `id`. A settlement that has already changed the window may be repeated, because its
+    /// commit can fail.
     pub(super) fn is_superseded(&self, id: DeliveryId) -> bool {
         self.heads.get(&id.offset).is_some_and(|head| head.deliveries != id.number)
     }
@@ -329,7 +342,7 @@ impl Window {
         }
     }
 
-    /// Returns false if the delivery is over.
+    /// Extends a delivery's lease. Returns false if the delivery is over.
     pub(super) fn extend(&mut self, id: DeliveryId, until: Mono) -> bool {
         let head = self.head_of(id).filter(|head| head.is_leased);
         head.map(|head| head.available_at = until).is_some()
@@ -360,7 +373,7 @@ impl Window {
         self.bytes
     }
 
-    /// In bytes.
+    /// The size of the largest head, in bytes.
     pub(super) fn largest_head(&self) -> usize {
         self.heads.values().map(|it| it.record.size()).max().unwrap_or(0)
     }
@@ -373,8 +386,9 @@ impl Window {
         self.restoring.is_none() && (self.records >= MAX_RECORDS || has_too_many_bytes)
     }
 
-    /// Whether to read again, `waited` after the window was full. Not immediately, because each
-    /// pause drops what the client has fetched ahead.
+    /// Whether a window that was full `waited` ago should read again. It doesn't read as soon as it
+    /// has a little room, because it would soon pause again, and each pause drops what the client
+    /// has fetched ahead.
     pub(super) fn needs_records(&self, max_bytes: usize, waited: Duration) -> bool {
         let is_half_empty = self.records <= MAX_RECORDS / 2 && self.bytes <= max_bytes / 2;
         let has_room_for_other_keys = self.backlog.is_empty() && !self.is_full(max_bytes);
@@ -397,7 +411,8 @@ impl Window {
             return checkpoint.clone();
         }
 
-        // The next owner needn't wait for a lease. It gets the partition only after our calls end.
+        // A leased head is saved without a delay. The next owner needn't wait for the lease,
+        // because it gets the partition only after our calls have ended.
         let save = |head: &Head| SavedHead {
             offset: head.record.offset,
             key: head.key,
@@ -410,7 +425,7 @@ impl Window {
             topic_id: None,
             cluster: None,
             next,
-            // A restore may have ended before it reached this record.
+            // The last record can be at or after `next`, if a restore ended before reaching it.
             last_record: self.last_record.filter(|last| last.offset < next),
             first_follower: first_followers.map(|record| record.offset).fold(next, i64::min),
             heads: self.heads.values().map(save).collect(),

@@ -47,7 +47,7 @@ fn s_6_a_deferred_record_holds_up_only_its_key() {
     assert_eq!(take(&mut window, 9, 500), [id(0, 2)]);
 }
 
-/// Advances by `step` at each reading.
+/// A clock that advances by `step` microseconds at each reading, as if the thread were suspended.
 struct SteppingClock {
     micros: AtomicU64,
     step: u64,
@@ -66,6 +66,7 @@ impl Clock for SteppingClock {
 #[test]
 fn a_takeover_never_shortens_a_delay() {
     let mut wrong = Vec::new();
+    // All numbers are microseconds.
     for (name, due, saved_at, saving_step, restoring_step) in [
         ("a delay with a fraction of a millisecond", 4_001_800, 900, 0, 0),
         ("a commit late in a millisecond", 4_000_900, 900, 0, 0),
@@ -216,11 +217,11 @@ fn a_record_at_the_offset_of_a_lost_transaction_marker_is_new() {
 
 #[derive(Debug, Clone)]
 enum Step {
-    /// Appends a record with this key, after this many offsets without one.
+    /// Appends a record with this key, after skipping this many offsets.
     Produce(Option<u32>, i64),
     Read(usize),
     Take(usize),
-    /// A receive whose commit isn't confirmed. It may have been stored.
+    /// A receive whose commit isn't confirmed. `is_stored` says whether Kafka stored it anyway.
     TakeInVain {
         is_stored: bool,
     },
@@ -250,7 +251,7 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What the settlements so far promise.
+/// The effect of the settlements so far: the removed offsets, and when each released one is due.
 #[derive(Default, Clone)]
 struct Settled {
     removed: BTreeSet<i64>,

@@ -40,7 +40,7 @@ fn a_budget_and_order_need_no_further_keys() {
 fn keys_of_a_subscription_that_cannot_work_are_errors() {
     for (old, new, key, code) in [
         (", start = 'earliest'", "", "source.kafka.start", Code::Missing),
-        // The client would read it as a pattern.
+        // librdkafka would read a name that starts with `^` as a regular expression.
         ("'orders'", "'^orders.*'", "source.kafka.topic", Code::WrongValue),
         ("'work'", "'dead.pumphouse'", "source.kafka.group", Code::WrongValue),
         ("'orders'", "'dead'", "dead_letter", Code::Rule(Rule::F5)),

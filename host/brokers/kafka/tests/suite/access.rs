@@ -14,7 +14,8 @@ use tokio::time::sleep;
 
 use crate::common::{Host, PROTOCOLS, Setup, assert_says, depth, next, server, wait_for_error};
 
-/// `keys` are those of `sasl`, in which `FILE` stands for the file with the secret.
+/// Makes the setup sign in with SASL, and writes `secret` to a file, which it also returns. `keys`
+/// are the keys of the table `sasl`, in which `FILE` stands for that file.
 pub(crate) async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, NamedTempFile) {
     let file = NamedTempFile::new().unwrap();
     fs::write(&file, secret).unwrap();
@@ -27,7 +28,7 @@ pub(crate) async fn sign_in(setup: Setup, keys: &str, secret: &str) -> (Setup, N
 
 pub(crate) const ALICE: &str = "mechanism = 'PLAIN', username = 'alice', password = FILE";
 
-/// Uses each kind of client.
+/// Publishes, receives, counts and reads dead letters, so that each kind of client signs in.
 async fn assert_works(host: &Host) {
     let (source, sink) = (host.source().await, host.sink().await);
     sink.publish(outgoing("a")).await.unwrap();

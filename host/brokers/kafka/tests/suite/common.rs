@@ -19,7 +19,7 @@ use tokio::sync::OnceCell;
 pub(crate) const LEASE: Duration = Duration::from_secs(600);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 pub(crate) const PROTOCOLS: [&str; 2] = ["consumer", "classic"];
-/// Java's client puts these keys into different ones of two partitions.
+/// Two keys that Java's client puts into different partitions, if the topic has two.
 pub(crate) const KEYS: [&str; 2] = ["a", "d"];
 
 pub(crate) async fn server() -> &'static Kafka {
@@ -43,7 +43,7 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    /// Creates nothing.
+    /// Chooses a new name for the topic, but creates nothing on the server.
     pub(crate) fn new(server: &Kafka) -> Self {
         Self {
             topic: unique("orders"),
@@ -70,7 +70,7 @@ impl Setup {
         (Self { addresses: vec![proxy.address()], ..self.clone() }, proxy)
     }
 
-    /// Sends keys and bodies with Java's client.
+    /// Sends pairs of a key and a body with Java's client. Returns the messages' ids.
     pub(crate) async fn send(&self, records: &[(&str, &str)]) -> Vec<String> {
         let records = Vec::from_iter(records.iter().map(|(key, body)| KafkaRecord::new(key, body)));
         server().await.send(&self.topic, &records).await.unwrap()
@@ -134,7 +134,7 @@ pub(crate) struct Host {
     pub(crate) subscription: Subscription,
 }
 
-/// Tries again as a host would, because a busy server may answer too late.
+/// Calls `open` again after a retryable error, as a host would. A busy server may answer too late.
 pub(crate) async fn open<T>(open: impl AsyncFn() -> Result<T, OpenError>) -> Result<T, OpenError> {
     let attempt = async || match open().await {
         Err(error) if error.is_retryable => None,
@@ -152,7 +152,7 @@ impl Host {
         self.try_source().await.unwrap().source
     }
 
-    /// Publishes to the source.
+    /// A sink that publishes to the source's topic.
     pub(crate) async fn sink(&self) -> Arc<dyn Sink> {
         self.connection
             .open_sink(self.subscription.source.publisher.as_ref().unwrap())

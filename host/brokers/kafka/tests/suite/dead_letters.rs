@@ -10,7 +10,8 @@ use serde_json::json;
 
 use crate::common::{LEASE, Setup, assert_says, depth, server};
 
-/// An empty receive must prove that there is nothing more, even without a wait.
+/// Receives until a receive is empty. A reader must return nothing only if it has no more dead
+/// letters, even if the request allows no wait.
 async fn read_all(reader: &dyn Source) -> Vec<Delivery> {
     let mut all = Vec::new();
     loop {
@@ -80,7 +81,8 @@ async fn the_markers_of_transactions_leave_the_depth_after_a_scan() {
         server().await.run(send).await.unwrap();
     }
 
-    // Kafka writes a marker shortly after it has confirmed the end of the transaction.
+    // Retry, because Kafka writes a transaction's marker shortly after it has confirmed the end of
+    // the transaction.
     pumphouse_test_support::eventually_some("one dead letter", async || {
         let letters = read_all(&*host.dead_letter_reader().await).await;
         let is_done = letters.len() == 1 && depth(&*sink).await == 1;

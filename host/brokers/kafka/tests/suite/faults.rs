@@ -100,8 +100,9 @@ async fn compressing_sender(compression: &str) -> FutureProducer {
         .unwrap()
 }
 
+/// A host with 64 MiB unpacks batches of up to 4 MiB, so it stops at the last record.
 #[tokio::test]
-async fn a_small_host_reads_a_backlog_that_expands_until_a_batch_is_too_large_for_it() {
+async fn a_small_host_decompresses_batches_until_one_is_too_large() {
     for compression in ["gzip", "snappy", "lz4", "zstd"] {
         let memory = MessageMemory::new(64 << 20);
         let setup = Setup { memory, ..Setup::with_partitions(1).await };
@@ -162,7 +163,8 @@ async fn an_outage_delivers_nothing_and_uses_up_no_deliveries() {
     assert!(matches!(polled, Err(ReceiveError::Unavailable(..))), "{polled:?}");
     assert_eq!(settled.unwrap_err().failure, SettleFailure::Retry);
 
-    // The commit of the failed receive may still arrive, and the session may have ended.
+    // The count may be 1 or 2. Each receive commits a raised count before it delivers. The failed
+    // receive's commit may still reach Kafka, and if the session has ended, nothing corrects it.
     proxy.network().restore().await;
     let again = next(&*source).await;
     assert_eq!(body(&again), "waits");
@@ -196,6 +198,7 @@ async fn a_leader_dies() {
     s_6_order_and_counts_survive_a_new_leader(&mut cluster).await;
 }
 
+/// Checks that no message overtakes another with the same key (S-6).
 async fn s_6_order_and_counts_survive_a_new_leader(cluster: &mut Kafka) {
     let setup = Setup::new(cluster);
     let host = setup.connect().await;
@@ -287,7 +290,7 @@ async fn a_running_host_notices_a_truncation_even_if_the_new_records_look_the_sa
         ack(&*source, &delivery).await;
     }
 
-    // The pause keeps the idle host in its group.
+    // A host that stops receiving leaves its group after a session timeout, unless it is paused.
     source.set_paused(true);
     let leader = cluster.call(json!({ "do": "leader", "topic": setup.topic })).await.unwrap();
     cluster.kill(leader);

@@ -51,7 +51,8 @@ async fn c_1_only_the_unsettled_records_of_a_silent_host_return() {
         ack(&*second, &follower).await;
         setup.wait_for_lag(0).await;
 
-        // The first host must not bring back what it remembers, even if the group is empty.
+        // The first host returns, and must not deliver the records that it still remembers. That
+        // holds even if the group is empty, and so would accept its commits.
         second.close().await;
         proxy.network().restore().await;
         setup.send(&[("slow", "new")]).await;
@@ -124,7 +125,7 @@ async fn a_partition_that_stays_goes_on_while_another_waits_for_its_call() {
             setup.send(&[("b", "during"), ("e", "during"), ("f", "during"), ("g", "during")]).await;
         assert!(ids.iter().any(|id| id.split(':').nth(1) != ids[0].split(':').nth(1)));
         let during = next(&*first).await;
-        // This would fail if a partition had already moved.
+        // These acks would fail if a partition had already moved to the second host.
         for call in calls.iter().chain([&during]) {
             ack(&*first, call).await;
         }
@@ -156,7 +157,7 @@ async fn c_1_the_count_rises_while_hosts_come_and_go() {
             let delivery = next(&*source).await;
             assert_eq!(count(&delivery), Count(number));
 
-            // A host without a partition is ready too.
+            // The successor gets no partition yet, but its receive must still succeed.
             let successor = setup.source().await;
             assert_idle(&*successor).await;
             release(&*source, &delivery, Duration::ZERO).await;
@@ -166,7 +167,7 @@ async fn c_1_the_count_rises_while_hosts_come_and_go() {
     .await;
 }
 
-/// Both last longer than a session.
+/// The pause and the call both last longer than a session timeout.
 #[tokio::test]
 async fn a_host_stays_in_its_group_during_a_pause_and_a_long_call() {
     with_each_protocol(1, async |setup| {
@@ -304,6 +305,7 @@ async fn latest_skips_only_what_the_topic_had_at_first() {
     .await;
 }
 
+/// A window keeps a partition's unfinished records. It has room for 200 keys and 10,000 records.
 async fn wait_for_full_window(source: &Arc<dyn Source>) {
     eventually("a full window", || source.problem().is_some()).await;
     assert_says(&source.problem().unwrap(), "deferred records fill the window of partition 0");

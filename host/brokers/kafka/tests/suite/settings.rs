@@ -19,7 +19,8 @@ enum Decision {
     Refuses,
 }
 
-/// The decisions for a source, for dead letters and for events.
+/// Each row has a setting, a value, and what the host does if a topic with that value is its
+/// source, takes its dead letters, or takes the events that a handler publishes.
 const DECISIONS: &[(&str, &str, [Decision; 3])] = &[
     ("cleanup.policy", "compact,delete", [Warns, Refuses, Warns]),
     ("compression.type", "uncompressed", [Works, Warns, Works]),
@@ -28,21 +29,22 @@ const DECISIONS: &[(&str, &str, [Decision; 3])] = &[
     ("message.timestamp.after.max.ms", "1000", [Works, Warns, Warns]),
     ("message.timestamp.before.max.ms", "1000", [Works, Warns, Warns]),
     ("message.timestamp.type", "LogAppendTime", [Works; 3]),
-    // More than the topic has replicas.
+    // This is more replicas than the topic has.
     ("min.insync.replicas", "2", [Works; 3]),
     ("retention.bytes", "1000000", [Warns, Warns, Works]),
-    // The host compares a source's retention with its retries.
+    // A source gets no warning here, because the host separately compares its retention with the
+    // subscription's retries.
     ("retention.ms", "3600000", [Works, Warns, Works]),
     ("unclean.leader.election.enable", "true", [Warns; 3]),
 ];
 
-/// Parts of the names of all other settings.
+/// A topic's other settings, which the host needn't check. Each entry is part of a name.
 const HARMLESS: &[&str] = &[
-    // They matter only with compaction.
+    // These matter only with compaction.
     "compaction.lag.ms",
     "delete.retention.ms",
     "min.cleanable.dirty.ratio",
-    // They say how and where the servers store records.
+    // These say how and where the servers store records.
     ".level",
     "file.delete.delay.ms",
     "flush.",
@@ -52,7 +54,7 @@ const HARMLESS: &[&str] = &[
     "remote.",
     "replication.throttled.replicas",
     "segment.",
-    // It concerns share groups.
+    // This concerns only Kafka's share groups, which the host doesn't use.
     "errors.deadletterqueue.group.enable",
 ];
 

@@ -61,7 +61,7 @@ fn client_config(setup: &Setup) -> ClientConfig {
     config
 }
 
-/// Commits the start of partition 0, as another host would.
+/// Commits offset 0 of partition 0 with this metadata, as another host would.
 async fn commit_metadata(tool: &BaseConsumer, topic: &str, metadata: &str) {
     let mut commit = TopicPartitionList::new();
     commit.add_partition(topic, 0).set_metadata(metadata);
@@ -79,7 +79,7 @@ async fn a_newer_commit_is_refused_and_stays_unchanged() {
     let source = setup.source().await;
     wait_for_error(&*source, "a newer pumphouse wrote the commit").await;
     setup.wait_for_members(0).await;
-    // Long enough for another attempt.
+    // Seven seconds are long enough for the host's next attempt, which comes after five.
     for _ in 0..70 {
         assert!(poll(&*source, 1).await.is_err());
         sleep(SECOND / 10).await;
@@ -132,7 +132,8 @@ async fn fill(setup: &Setup, partitions: i32, bodies: &[&str], time: Timestamp) 
     }
 }
 
-/// The proxy changes the cluster's id, so that a new topic looks like one in another cluster.
+/// The test creates the topic again, and copies the old commit to it. With `is_other_cluster`, a
+/// proxy changes the cluster's id, so that the new topic looks like a copy in another cluster.
 #[tokio::test]
 async fn a_copied_commit_applies_only_if_the_last_record_matches() {
     let test = async |is_other_cluster, bodies: [&str; 4], expected: &[(&str, Count)], lost| {
@@ -170,7 +171,8 @@ async fn a_copied_commit_applies_only_if_the_last_record_matches() {
 
     test(true, ["a", "b", "c", "d"], &[("b", Count(1)), ("d", Count(0))], 0).await;
     test(true, ["a", "b", "other", "d"], &[("a", Count(0))], 1).await;
-    // A running host may have read the last record from the new topic.
+    // In the same cluster, a matching last record proves nothing, because a running host may have
+    // read it from the new topic.
     test(false, ["a", "b", "c", "d"], &[("a", Count(0))], 1).await;
 }
 
@@ -196,7 +198,7 @@ async fn many_partitions_share_one_limit_for_memory_and_all_make_progress() {
             assert!(ids.insert(it.message.id.clone()));
             Settlement { receipt: it.receipt, action: Action::Remove }
         });
-        // If a commit is slow, the next one includes these.
+        // Ignore the results. If a commit is too slow, the next commit includes these acks.
         source.settle(batch.collect()).await;
     }
     setup.wait_for_lag(0).await;

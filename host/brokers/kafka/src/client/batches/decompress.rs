@@ -4,12 +4,13 @@ use std::io::Read;
 
 use super::Refusal;
 
-/// Java's clients start snappy's blocks with these bytes, and then two versions of four bytes each.
+/// Java's clients start snappy data with these bytes, followed by two version numbers of four bytes
+/// each.
 const JAVA_SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const JAVA_SNAPPY_VERSIONS_BYTES: usize = 8;
 
-/// Appends the records to `data`, which may grow to `max`. `codec` is Kafka's number for the
-/// compression, or 0 for none.
+/// Decompresses `packed` and appends the result to `data`, which may grow to `max` bytes. `codec`
+/// is Kafka's number for the compression, or 0 for none.
 pub(super) fn decompress(
     codec: i32,
     packed: &[u8],
@@ -31,7 +32,8 @@ fn read(decoder: impl Read, data: &mut Vec<u8>, max: usize) -> Result<(), Refusa
     if bytes > max { Err(Refusal::TooLarge) } else { Ok(()) }
 }
 
-/// librdkafka writes one block. Java's clients write several, each after its length.
+/// Reads both layouts of snappy. librdkafka writes one bare block. Java's clients write a header
+/// and then several blocks, each preceded by its length.
 fn read_snappy(packed: &[u8], data: &mut Vec<u8>, max: usize) -> Result<(), Refusal> {
     let Some(framed) = packed.strip_prefix(JAVA_SNAPPY_MAGIC) else {
         return read_snappy_block(packed, data, max);

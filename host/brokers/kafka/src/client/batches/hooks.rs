@@ -13,26 +13,30 @@ use rdkafka::types::RDKafkaRespErr;
 use super::{Batch, Refusal};
 use crate::client::Context;
 
-/// The contexts of our consumers, by address. A weak reference keeps the address from being reused.
-/// Other consumers in this process work as without the patch.
+/// The contexts of our consumers, by address. The weak reference keeps the address from being
+/// reused. Any other Kafka consumer in this process isn't listed, and works as it would without the
+/// patch.
 static CONSUMERS: RwLock<BTreeMap<usize, Weak<Context>>> = RwLock::new(BTreeMap::new());
-/// The batches that librdkafka has, by the address of their data.
+/// The unpacked batches that librdkafka is still using, by the address of their data.
 static BATCHES: Mutex<BTreeMap<usize, Batch>> = Mutex::new(BTreeMap::new());
 
-/// Makes a consumer's batches count. Call it before the consumer fetches anything.
+/// Makes librdkafka pass this consumer's batches to its `Unpacker`, which limits their memory. Call
+/// this before the consumer fetches anything.
 pub(crate) fn register(context: &Arc<Context>) {
     let mut consumers = CONSUMERS.write();
     consumers.retain(|_, context| context.strong_count() > 0);
     consumers.insert(Arc::as_ptr(context).addr(), Arc::downgrade(context));
 }
 
-/// The crate `rdkafka` gives each client the address of its context.
+/// Whether a client is one of our registered consumers. `context` is the client's opaque pointer,
+/// which the crate `rdkafka` sets to the address of the client's `Context`.
 #[unsafe(no_mangle)]
 extern "C" fn pumphouse_is_our_consumer(context: *const c_void) -> bool {
     CONSUMERS.read().contains_key(&context.addr())
 }
 
-/// After a success, `data` stays valid until [`pumphouse_free_batch`].
+/// Unpacks a batch, and writes the result's address to `data` and its size to `length`. The result
+/// stays valid until librdkafka calls [`pumphouse_free_batch`].
 ///
 /// # Safety
 /// `packed` points to `packed_length` bytes.
@@ -64,7 +68,7 @@ unsafe extern "C" fn pumphouse_unpack_batch(
     }
 }
 
-/// librdkafka calls it when it has freed a batch's last record.
+/// Frees an unpacked batch. librdkafka calls this when it has freed the batch's last record.
 #[unsafe(no_mangle)]
 extern "C" fn pumphouse_free_batch(data: *mut u8) {
     let batch = BATCHES.lock().remove(&data.addr());

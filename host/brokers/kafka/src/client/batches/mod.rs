@@ -1,8 +1,9 @@
 //! Unpacks the batches that a consumer fetches, if the host has memory for them (ADR 113).
 //!
-//! A sender chooses how far a batch expands: a few kilobytes can become a gigabyte. A batch lives
-//! until the consumer has polled its records, which is usually a moment later. But a window may keep
-//! a copy of a record for hours, so the largest record must also fit next to the other messages.
+//! A sender chooses how far a batch expands: a few kilobytes can become a gigabyte. An unpacked
+//! batch lives until the consumer has polled its records, which is usually a moment later. But the
+//! source may then keep a record for hours in its *window*, the list of a partition's unfinished
+//! records. So the batch's largest record must also fit next to the host's other messages.
 //!
 //! The client fetches a refused batch again, so a refusal loses nothing. All sizes are bytes.
 
@@ -30,14 +31,16 @@ const ORDINARY_BYTES: usize = 1_100_000;
 const MAX_DATA_BYTES: usize = 100_000_000;
 /// A consumer unpacks no further batch while this much waits for its poll.
 const MAX_QUEUED_BYTES: usize = 16 << 20;
-/// On a small host, it stops sooner, at this part of the memory for messages.
+/// On a small host, that limit is lower: the memory for messages, divided by this number.
 const QUEUED_DIVISOR: usize = 16;
 /// A batch that has waited for memory this long is reported.
 const MAX_SILENT_WAIT: Duration = Duration::from_secs(2);
-/// A partition waits at only one batch, so most of these are outdated when there are so many.
+/// A consumer forgets its refused batches when it has this many. A partition waits at only one
+/// batch at a time, so most of the entries are outdated by then.
 const MAX_REFUSED_BATCHES: usize = 10_000;
 
-/// The size of all consumers' batches. They may take as much again as the host's messages.
+/// The total size of the unpacked batches of all consumers. Its limit equals the host's memory for
+/// messages, and comes on top of that memory.
 static ALL_BATCHES: AtomicUsize = AtomicUsize::new(0);
 /// Large batches are decompressed one at a time, because their size is known only afterwards.
 static LARGE_BATCH: Mutex<()> = Mutex::new(());
@@ -47,7 +50,7 @@ static LARGE_BATCH: Mutex<()> = Mutex::new(());
 enum Refusal {
     /// It will probably fit in a moment.
     Later,
-    /// It has waited for a while, because other messages fill the host's memory.
+    /// It has waited for longer than `MAX_SILENT_WAIT`, because the host's memory is full.
     NoMemory,
     /// It never fits on this host.
     TooLarge,
@@ -56,12 +59,13 @@ enum Refusal {
 
 #[derive(Debug, Clone, Copy)]
 struct Size {
-    /// With the overhead of its records.
+    /// The unpacked bytes, plus `RECORD_OVERHEAD` for each record.
     total: usize,
     largest_record: usize,
 }
 
-/// What a consumer remembers about a refused batch, so that it needn't decompress it again.
+/// The size of a refused batch, and when it was refused. With these, the consumer needn't
+/// decompress the batch at each retry only to refuse it again.
 #[derive(Debug, Clone, Copy)]
 struct Refused {
     size: Result<Size, Refusal>,
@@ -72,14 +76,15 @@ struct Refused {
 #[derive(Debug)]
 pub(crate) struct Unpacker {
     memory: MessageMemory,
-    /// The size of its batches that librdkafka still has.
+    /// The size of this consumer's unpacked batches that librdkafka hasn't freed yet.
     queued: AtomicUsize,
-    /// By the hash of the packed bytes.
+    /// The refused batches, by the hash of their packed bytes.
     refused: Mutex<HashMap<u64, Refused>>,
     is_restoring: AtomicBool,
 }
 
-/// The records of one batch, in Kafka's format. It counts until it is dropped.
+/// The unpacked records of one batch, in Kafka's format. The batch counts towards the memory limits
+/// until it is dropped.
 #[derive(Debug)]
 struct Batch {
     data: Vec<u8>,
@@ -93,13 +98,15 @@ impl Unpacker {
         Arc::new(Self { memory, queued, refused, is_restoring })
     }
 
-    /// Lets large records through while a window is being restored. It frees no memory until it has
-    /// them all, so two restores would wait for each other forever.
+    /// Lets large records through while a window is being restored, which means that it reads the
+    /// previous owner's unfinished records again. Such a window frees no memory until it has all
+    /// those records. Without this exception, two restores could wait for each other forever.
     pub(crate) fn set_restoring(&self, is_restoring: bool) {
         self.is_restoring.store(is_restoring, Relaxed);
     }
 
-    /// `codec` is Kafka's number for the compression.
+    /// Decompresses a batch, unless the result doesn't fit in memory. `codec` is Kafka's number for
+    /// the compression, and `records` is the number of records in the batch.
     fn unpack(
         self: &Arc<Self>,
         codec: i32,
@@ -112,12 +119,14 @@ impl Unpacker {
         }
         self.check_earlier_refusal(packed)?;
 
-        // Its address identifies the batch, so even an empty one needs an allocation.
+        // `hooks.rs` identifies a batch by the address of its data, so even an empty batch needs an
+        // allocation.
         let (mut data, mut lock) = (Vec::with_capacity(packed.len().max(1)), None);
         let mut result = decompress(codec, packed, &mut data, ORDINARY_BYTES);
         if result == Err(Refusal::TooLarge) {
             lock = Some(LARGE_BATCH.lock());
-            // A buffer that grows would leave each of its earlier sizes to the allocator.
+            // Reserve the maximum right away. A growing buffer would leave each of its earlier,
+            // smaller allocations behind in the allocator.
             let max = MAX_DATA_BYTES.min(capacity / 2);
             data = Vec::with_capacity(max + 1);
             result = decompress(codec, packed, &mut data, max);
@@ -148,7 +157,8 @@ impl Unpacker {
         let batches = ALL_BATCHES.load(Relaxed);
         let batch_fits = total <= ORDINARY_BYTES || batches + total <= capacity;
 
-        // A record counts twice during its call: for its window, and for its pump.
+        // A record may take only half of the free memory, because it counts twice during its call:
+        // once in its window, and once in the subscription's pump.
         let free = capacity.saturating_sub(self.memory.used() + batches);
         let max_record = (free / 2).max(self.memory.equal_part()).max(ORDINARY_BYTES);
         let record_fits = largest_record <= max_record || self.is_restoring.load(Relaxed);
@@ -192,7 +202,8 @@ impl Drop for Batch {
     }
 }
 
-/// Each record starts with its length. Anything else counts as one record.
+/// The size of the largest record in an unpacked batch. Each record starts with its length. If the
+/// rest of the data doesn't have that form, it counts as one record.
 fn largest_record(mut data: &[u8]) -> usize {
     let mut largest = 0;
     while let Some((length, rest)) = split_length(data)
@@ -204,7 +215,8 @@ fn largest_record(mut data: &[u8]) -> usize {
     largest.max(data.len())
 }
 
-/// Reads Kafka's `varint`: seven bits in each byte, the lowest first. The lowest bit is the sign.
+/// Splits a record's length off the front of `data`. The length is a Kafka `varint`: seven bits in
+/// each byte, the lowest first. Its lowest bit is the sign, which the division by 2 removes.
 fn split_length(data: &[u8]) -> Option<(usize, &[u8])> {
     let last = data.iter().take(5).position(|byte| *byte < 0x80)?;
     let (bytes, rest) = data.split_at_checked(last + 1)?;
@@ -218,14 +230,16 @@ mod tests {
 
     const MIB: usize = 1 << 20;
 
-    /// A batch of records with these sizes in MiB.
+    /// Unpacks a zstd batch whose records have these sizes in MiB. The four bytes before each
+    /// record are its length as a `varint`.
     fn unpack(unpacker: &Arc<Unpacker>, sizes: &[u8]) -> Result<Batch, Refusal> {
         let record = |mib: &u8| [vec![0x80, 0x80, 0x80, *mib], vec![0; usize::from(*mib) * MIB]];
         let data = Vec::from_iter(sizes.iter().flat_map(record)).concat();
         unpacker.unpack(4, sizes.len(), &zstd::encode_all(&*data, 1).unwrap())
     }
 
-    /// One test, because all consumers of a process share a limit.
+    /// The cases are one test, because all consumers of a process share `ALL_BATCHES`. Separate
+    /// tests would run concurrently and disturb each other.
     #[test]
     fn a_batch_waits_for_other_batches_and_a_large_record_for_other_messages() {
         let memory = MessageMemory::with_capacity(16 * MIB);

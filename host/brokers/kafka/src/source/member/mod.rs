@@ -4,8 +4,9 @@
 //! because Kafka accepts any member's commit for any partition. The thread never waits for a
 //! handler, so neither a slow call nor a pause makes it leave the group.
 //!
-//! A confirmed commit proves that we were a member when we sent it. The group keeps us for a
-//! session after our last heartbeat, and the host relies on two thirds of a session.
+//! A confirmed commit proves that we were a member when we sent it. The group keeps a member for
+//! `session_timeout` after its last heartbeat. To be safe, the host trusts a commit for only two
+//! thirds of that time, and commits regularly to renew it.
 //!
 //! After any lasting error, a new client joins and continues from the last commit.
 
@@ -33,7 +34,7 @@ use crate::settings::{GroupProtocol, SourceSpec};
 const TICK: Duration = Duration::from_millis(100);
 const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(50);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// After an error that needs an operator.
+/// The delay before joining again after an error that an operator must fix.
 const LONG_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 const SESSION_EXPIRED: &str = "the session has expired; joining the consumer group again";
@@ -49,7 +50,8 @@ pub(super) fn run(client: &Client, spec: &SourceSpec, shared: &Shared, wakeups: 
             continue;
         }
 
-        // Each attempt to join would take partitions from the newer hosts.
+        // Once a newer Pumphouse has committed, check the commits before joining. Each attempt to
+        // join would otherwise take partitions from the newer hosts, only to fail again.
         let checked = if has_seen_newer_commit { check_commits(client, spec) } else { Ok(()) };
         if let Err(error) = checked.and_then(|()| run_session(client, spec, shared, wakeups)) {
             has_seen_newer_commit |= is_newer_commit(&error);
@@ -95,8 +97,8 @@ fn run_session(
     };
     let result = member.work(wakeups).map_err(|error| member.with_cause(error));
 
-    // The calls must end before the group can give their partitions to others, and closing may take
-    // a while.
+    // Drop the partitions now, which aborts their calls. The calls must end before the group gives
+    // the partitions to other hosts, and closing the client may take a while.
     shared.update(|state| {
         state.partitions.clear();
         state.memory.set(0);
@@ -105,8 +107,8 @@ fn run_session(
         state.member_error = result.clone().err();
     });
     consumer.context().decline_rebalances(&consumer);
-    // Otherwise, a member without partitions wouldn't leave a classic group. All others would wait
-    // for the end of its session.
+    // Without this, a member that has no partitions wouldn't leave a classic group. All other
+    // members would wait for the end of its session.
     consumer.unsubscribe();
     result
 }
@@ -118,11 +120,12 @@ struct Member<'a> {
     consumer: &'a Consumer,
     /// The topic's id when this member joined.
     topic_id: TopicId,
-    /// For [`Checkpoint::cluster`].
+    /// The hash of the cluster's id, which each commit stores as [`Checkpoint::cluster`].
     cluster: Option<u32>,
-    /// Reads the partitions that stay, during a long rebalance.
+    /// During a long rebalance, reads the partitions that this host keeps. See `second_reader.rs`.
     second_reader: Option<Arc<Consumer>>,
-    /// The size of all windows. Adding them up for each record would be slow.
+    /// The size of the records in all windows. It is kept here, because adding it up for each new
+    /// record would be slow.
     held_bytes: usize,
     /// If this is set, the member finishes its calls and leaves.
     leave_reason: Option<Error>,
@@ -133,10 +136,12 @@ struct Member<'a> {
 }
 
 impl Member<'_> {
-    /// Returns when the partitions are no longer needed, or with the reason why it can't keep them.
+    /// Reads, commits and rebalances in a loop. Returns `Ok` if the source is closed or no longer
+    /// used, and an error if this member can't keep its partitions.
     fn work(&mut self, wakeups: &Receiver<()>) -> Result<(), Error> {
         loop {
-            // The last commit must include everything that was settled before the stop.
+            // Read the flag before committing. The last commit must include everything that was
+            // settled before the stop.
             let is_stopping = self.shared.stopping.is_cancelled();
             let has_more = self.read()?;
             self.check_topic_id();
@@ -164,8 +169,9 @@ impl Member<'_> {
         }
     }
 
-    /// The client would continue at its old offsets in a topic that is created again. Our commits
-    /// have the old id, so the next owner starts at the beginning and reports the loss.
+    /// Starts to leave the group if the topic was deleted and created again. The client would
+    /// continue at its old offsets in the new topic. Our commits have the old topic's id, so the
+    /// next owner starts at the beginning and reports the loss.
     fn check_topic_id(&mut self) {
         let state = self.shared.state.lock();
         let has_changed = state.is_member
@@ -181,7 +187,8 @@ impl Member<'_> {
         }
     }
 
-    /// Drops the partitions under the same lock, so that no receive takes a record in between.
+    /// Drops the partitions and returns true if the host no longer receives. The check and the drop
+    /// happen under one lock, so that no receive takes a record in between.
     fn give_up_if_unused(&self) -> bool {
         let mut state = self.shared.state.lock();
         let is_unused = state.is_unused(self.client.clock.mono());
@@ -216,7 +223,8 @@ impl Member<'_> {
         self.drain(|_| true);
     }
 
-    /// Commits the windows that have changed, or all if the lease needs a renewal.
+    /// Commits the windows that have changed. At `renew_at`, commits all windows, because only a
+    /// confirmed commit proves that this host still owns its partitions.
     fn commit(&mut self) -> Result<(), Error> {
         self.check_membership()?;
         let now = Now::for_saving(&*self.client.clock);
@@ -257,7 +265,9 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// An empty group accepts a commit from a client that isn't a member, so success isn't enough.
+    /// Fails if the client knows that it has lost its partitions. A successful commit alone
+    /// wouldn't show that, because an empty group accepts a commit from a client that isn't a
+    /// member.
     fn check_membership(&self) -> Result<(), Error> {
         if self.consumer.assignment_lost() {
             Err(Error::unavailable(SESSION_EXPIRED))
@@ -266,7 +276,7 @@ impl Member<'_> {
         }
     }
 
-    /// Succeeds if the same request may work later, with this client.
+    /// Returns `Ok` if the failed request may work later with this client, and otherwise the error.
     fn ignore_if_retryable(&self, error: Error) -> Result<(), Error> {
         use Code::{IllegalGeneration, RebalanceInProgress, StaleMemberEpoch};
         match error.status {

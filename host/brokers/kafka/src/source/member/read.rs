@@ -1,4 +1,5 @@
-//! Moves records from the client into the windows.
+//! Moves records from the client into the *windows*, which keep each partition's unfinished
+//! records.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,9 +19,11 @@ use crate::source::state::OwnedPartition;
 use crate::source::window::Now;
 use crate::wire::Record;
 
-/// A commit that is due waits for at most this many records.
+/// How many records are read in one go. A commit that is due waits for at most this many.
 const MAX_POLL_BATCH: usize = 500;
-/// A seek discards prefetched records, so shorter gaps are read and ignored instead.
+/// A window may skip records that were already handled. The client seeks only past a gap of this
+/// many offsets, because a seek discards prefetched records. It reads a shorter gap, and the window
+/// ignores those records.
 const MIN_SEEK_DISTANCE: i64 = 10_000;
 const SEEK_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -91,21 +94,24 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// If this fails, the window ignores the records in between.
+    /// Makes the client continue at `position`. A failure is harmless, because the window ignores
+    /// the records before its position.
     pub(super) fn skip_to(&self, consumer: &Consumer, number: i32, position: i64) {
         let _ = consumer.seek(&self.spec.topic, number, Offset::Offset(position), SEEK_TIMEOUT);
     }
 
-    /// A replaced record doesn't show where the new records begin.
+    /// Reads a partition again from its oldest offset, after one of its records was found replaced.
+    /// That record shows a truncation, but not where the new records begin.
     fn rewind_to_beginning(&mut self, number: i32, saved: &Checkpoint) {
         match self.client.inspector().and_then(|it| it.offsets(&self.spec.topic, number)) {
             Ok(offsets) => self.rewind(number, saved, offsets.start),
-            // The next member compares the record again.
+            // Leave the group. After joining again, the member compares the record again.
             Err(error) => self.start_leaving(error),
         }
     }
 
-    /// The client doesn't name the partition, so this rewinds each one at the reported position.
+    /// Rewinds after the client has reported a truncation. The report doesn't name the partition,
+    /// so this rewinds each partition that is at the reported position.
     fn rewind_after(&mut self, from: &Consumer, truncation: Truncation) {
         let (now, state) = (Now::for_saving(&*self.client.clock), self.shared.state.lock());
         let checkpoints =
@@ -115,14 +121,16 @@ impl Member<'_> {
 
         for (number, saved) in checkpoints {
             let position = client::position(from, &self.spec.topic, number);
-            // If only the backlog was truncated, the checkpoint is still right.
+            // If the truncation hit only records that no receive has reached yet, the checkpoint is
+            // still right.
             if position == Some(truncation.position) && truncation.end < saved.next {
                 self.rewind(number, &saved, saved.offset().min(truncation.end));
             }
         }
     }
 
-    /// Replaces a truncated partition's window. The member commits that, and then joins again.
+    /// Gives a truncated partition a new window that starts at `offset`. The member commits the new
+    /// window, and then leaves the group and joins again.
     fn rewind(&mut self, number: i32, saved: &Checkpoint, offset: i64) {
         let partition = LoadedPartition::after_truncation(number, saved, offset);
         self.shared.update(|state| partition.add_to(state, self.spec, self.client.clock.mono()));
@@ -131,7 +139,8 @@ impl Member<'_> {
         self.start_leaving(Error::unavailable(text));
     }
 
-    /// The client has heard from this partition, so it has a leader.
+    /// Leaves and joins the group again if this partition was assigned without a leader, and so has
+    /// no window. The client has just heard from the partition, so it has a leader now.
     fn leave_if_unloaded(&mut self, number: i32) {
         if self.shared.state.lock().unloaded.contains(&number) {
             let text = format!("partition {number} has a leader again; joining again to read it");
@@ -162,7 +171,8 @@ impl Member<'_> {
 
     fn handle_error(&mut self, from: &Consumer, error: Error) -> Result<(), Error> {
         let with_cause = from.context().with_cause(error.clone());
-        // Any sender can cause this, so the member stays.
+        // Only report a batch that can't be unpacked. Any sender can cause that, so it must not
+        // make the member leave.
         if let Some(problem) = explain_waiting_batch(&with_cause) {
             self.shared.state.lock().waiting_batch = Some((self.client.clock.mono(), problem));
             return Ok(());
@@ -172,14 +182,16 @@ impl Member<'_> {
         let must_leave = match error.status {
             Some(Code::Fatal) => return Err(error),
             _ if error.kind == ErrorKind::Gone => return Err(error),
-            // Retention also causes this error. The next member reports that loss.
+            // The offset to read no longer exists, because of a truncation or of retention. A loss
+            // to retention is reported after the member has joined again.
             Some(Code::AutoOffsetReset | Code::LogTruncation) => {
                 if let Some(truncation) = Truncation::parse(&cause) {
                     self.rewind_after(from, truncation);
                 }
                 true
             }
-            // The client would skip these records, which would look like a gap between offsets.
+            // The client would skip these unreadable records, and the window would take them for
+            // offsets without a record. So leave, and try again.
             Some(Code::BadMessage | Code::InvalidMessage | Code::NotImplemented) => true,
             // The client recovers from an outage itself.
             _ => !error.kind.is_retryable(),
@@ -192,7 +204,8 @@ impl Member<'_> {
     }
 }
 
-/// A partition that is being given up takes no records, because its next owner reads them.
+/// Returns the partition, unless it is being given up. Such a partition takes no more records,
+/// because its next owner will read them.
 fn active(
     partitions: &mut BTreeMap<i32, OwnedPartition>,
     number: i32,

@@ -56,7 +56,8 @@ impl Member<'_> {
         self.topic_id = inspector.topic_id(&self.spec.topic)?;
         self.cluster = inspector.cluster_hash();
 
-        // Later, missing offsets mean that the topic was created again, and all its records are new.
+        // Apply `start = "latest"` only at the first join. If the offsets are missing at a later
+        // join, the topic was created again, and all its records are new.
         if !self.shared.state.lock().has_ever_joined && self.spec.start == Start::Latest {
             load::start_at_end(self.client, self.spec, self.topic_id, self.consumer)?;
         }
@@ -69,7 +70,8 @@ impl Member<'_> {
         Ok(())
     }
 
-    /// Stops delivering from some partitions. Returns whether all of them may be given up now.
+    /// Stops delivering from the chosen partitions, so that their calls can end. Returns whether
+    /// all of them may be given up now.
     pub(super) fn drain(&self, is_chosen: impl Fn(&i32) -> bool) -> bool {
         let (now, mut are_drained) = (self.client.clock.mono(), true);
         for (number, partition) in &mut self.shared.state.lock().partitions {
@@ -85,7 +87,8 @@ impl Member<'_> {
         let mut state = self.shared.state.lock();
         state.partitions.retain(|number, _| !numbers.contains(number));
         state.unloaded.retain(|number| !numbers.contains(number));
-        // The client doesn't report a session that ends during a rebalance.
+        // Check the session ourselves, because the client doesn't report one that ends during a
+        // rebalance.
         if !state.partitions.is_empty() && state.owned_until <= self.client.clock.mono() {
             return Err(Error::unavailable(SESSION_EXPIRED));
         }
@@ -93,7 +96,7 @@ impl Member<'_> {
 
         tracing::info!(topic = self.spec.topic, group = self.spec.group, partitions = ?numbers, "partitions revoked");
         let list = partition_list(&self.spec.topic, numbers);
-        // A pause would still be in effect if the partition came back.
+        // Resume the partitions first. A pause would still be in effect if one came back to us.
         client::resume(self.consumer, &list)?;
         self.consumer.context().end_rebalance();
         self.consumer.incremental_unassign(&list).map_err(from_kafka)
@@ -104,7 +107,9 @@ impl Member<'_> {
         let positions = loaded.iter().map(|it| (it.number, it.window.position()));
         let mut positions = client::position_list(topic, positions)?;
         let loaded_numbers = Vec::from_iter(loaded.iter().map(|it| it.number));
-        // The client reports the end or a new record of such a partition when it has a leader again.
+        // Partitions without a leader couldn't be loaded, so assign them at their end. When one has
+        // a leader again, the client reports its end or a new record, and `leave_if_unloaded` makes
+        // the member join again.
         let unloaded = Vec::from_iter(numbers.iter().filter(|it| !loaded_numbers.contains(it)));
         for number in &unloaded {
             positions.add_partition_offset(topic, **number, Offset::End).map_err(from_kafka)?;

@@ -1,7 +1,8 @@
 //! Reads the partitions that this host keeps, while those that move wait for their calls.
 //!
-//! The member's client fetches nothing until we answer its rebalance. So a second client, which is
-//! no member, reads meanwhile. A window ignores the records that it gets twice.
+//! The member's client fetches nothing until we answer its rebalance. So a second client, which
+//! doesn't join the group, reads until then. If both clients read a record, the partition's window
+//! ignores the second copy.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::rebalance::DRAIN_TIMEOUT;
 use crate::client::DropInBackground;
 use crate::client::error::Error;
 
-/// Most rebalances end sooner.
+/// How long a rebalance must have waited before the second client starts. Most end sooner.
 const START_DELAY: Duration = Duration::from_millis(500);
 
 impl Member<'_> {
