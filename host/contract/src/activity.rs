@@ -1,4 +1,6 @@
 //! What subscriptions do with their messages, for `pumphouse status` and `pumphouse tail`.
+//!
+//! A *binding* is one handler of a subscription.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,19 +11,20 @@ use crate::{Count, FaultKind, Outcome, Timestamp};
 /// The maximum number of a handler's [`FailedRequest`]s that are kept.
 pub const MAX_FAILED_REQUESTS: usize = 16;
 
-/// What a subscription, or one of its bindings, has done since the host started it.
+/// The outcomes and errors of a subscription, or of one of its bindings, since the host started it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Activity {
     /// How many messages had each outcome.
     pub counts: Counts,
     /// The last fault of the handler's current version.
     pub last_error: Option<RecentError>,
-    /// Those of the handler's current version, in all its subscriptions. Only a binding has them.
+    /// The failed requests of the handler's current version, from all of the handler's
+    /// subscriptions. Empty in the activity of a whole subscription.
     pub failed_requests: Vec<FailedRequest>,
 }
 
-/// Recent requests or background work of a handler that have failed in the same way, whatever their
-/// calls answered.
+/// A group of a handler's recent requests, or of its background tasks, that have failed in the same
+/// way. They are recorded even if the handler acknowledged its message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedRequest {
     /// Whether the handler lacks a grant. Otherwise, a server or background work has failed.
@@ -47,7 +50,7 @@ pub struct RecentError {
     pub at: Timestamp,
 }
 
-/// What happened to one delivery in one binding.
+/// The record of how one binding handled one delivery, as `pumphouse tail` shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeliveryRecord {
     /// The time of the decision.
@@ -68,8 +71,8 @@ pub struct DeliveryRecord {
     pub outcome: Outcome,
     /// `None` if the handler wasn't called, or its call was aborted.
     pub call: Option<CallRecord>,
-    /// The first of the handler's messages that their destinations have confirmed, in the handler's
-    /// order.
+    /// The messages that the handler has published and their destinations have confirmed, in the
+    /// handler's order. A long list is cut off.
     pub published: Vec<PublishedMessage>,
     /// How many messages were confirmed, including those that `published` omits.
     pub published_count: usize,
@@ -80,7 +83,7 @@ pub struct DeliveryRecord {
 pub struct PublishedMessage {
     /// The destination's name in `grants.publish`.
     pub destination: Arc<str>,
-    /// The message's [identity](crate::copy::names::IDEMPOTENCY_KEY).
+    /// The message's [`idempotency-key` header](crate::copy::names::IDEMPOTENCY_KEY).
     pub idempotency_key: String,
     /// The size of the body in bytes.
     pub body_bytes: usize,
@@ -95,7 +98,8 @@ pub struct CallRecord {
     pub batch_size: usize,
     /// The kind and text of its fault, if it failed.
     pub fault: Option<(FaultKind, String)>,
-    /// The last lines that the handler logged or printed. In a batch, the first message has them.
+    /// The last lines that the handler logged or printed. In a batch, only the first message's
+    /// record has these lines.
     pub output: Vec<String>,
 }
 
@@ -104,7 +108,7 @@ pub struct CallRecord {
 pub struct DeliveryPage {
     /// The deliveries, oldest first.
     pub deliveries: Vec<Arc<DeliveryRecord>>,
-    /// How many were dropped before they were read.
+    /// How many records were dropped from the buffer before this read could return them.
     pub skipped: u64,
     /// The cursor for the next read.
     pub next: u64,

@@ -1,6 +1,8 @@
 //! Batches: calls that have several messages (B-1 to B-8).
 //!
 //! A message that gets a separate call runs *alone*. To the sandbox, that is a batch of one.
+//!
+//! Codes such as B-1 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use crate::{CallReport, CallUsage, Fault, FaultKind, Outcome};
 
 /// The maximum of `batch.size`.
 pub const MAX_BATCH_SIZE: usize = 1_000;
-/// A message that would make its batch larger than this starts the next batch instead.
+/// The maximum size of a batch. A message that would exceed it starts the next batch instead.
 pub const MAX_BATCH_BYTES: usize = 4 << 20;
 /// The default of a subscription's `concurrency`.
 pub const DEFAULT_CONCURRENCY: usize = 16;
@@ -71,8 +73,9 @@ impl BatchReport {
         self.result.is_err() || self.outcomes().iter().any(Outcome::is_deferral)
     }
 
-    /// Whether the handler has asked for a hold, and has deferred every message. No message is to blame
-    /// then.
+    /// Whether the handler has deferred every message and asked for a *hold*, a time in which its
+    /// subscription starts no calls. The cause is then outside the messages, for example an
+    /// overloaded service.
     #[must_use]
     pub fn defers_all_for_hold(&self) -> bool {
         self.hold.is_some()
@@ -80,7 +83,7 @@ impl BatchReport {
             && self.outcomes().iter().all(Outcome::is_deferral)
     }
 
-    /// The report of a message that ran alone.
+    /// Converts the report of a batch of one into the report of its only message.
     #[must_use]
     pub fn into_only(self) -> CallReport {
         self.map_result(|result| match <[_; 1]>::try_from(result?) {
@@ -128,7 +131,8 @@ fn wrong_length(outcomes: usize, messages: usize) -> Fault {
     Fault::new(FaultKind::InvalidResult, detail)
 }
 
-/// The fault of a batch whose handler has answered, but whose transaction was rolled back (B-4).
+/// The fault of a batch whose transaction was rolled back, because the handler didn't acknowledge
+/// every message (B-4).
 #[must_use]
 pub fn partial_transaction(outcomes: &[Outcome]) -> Fault {
     let others = outcomes.iter().filter(|outcome| **outcome != Outcome::Ack).count();
@@ -140,7 +144,8 @@ pub fn partial_transaction(outcomes: &[Outcome]) -> Fault {
     Fault::new(FaultKind::Error, detail)
 }
 
-/// The peak of memory can't be divided, so each message keeps it.
+/// Returns one message's equal share of a call's usage. The peak of memory can't be divided, so
+/// each message gets the whole value.
 fn share_of(usage: CallUsage, messages: u32) -> CallUsage {
     CallUsage {
         cpu: usage.cpu / messages,

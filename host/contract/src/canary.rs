@@ -1,8 +1,9 @@
 //! A canary: a new version that gets a share of a handler's messages before it replaces the current
 //! one.
 //!
-//! Only its acknowledgements count. After any other result, the active version gets the message in
-//! the same delivery. [`is_chosen`] selects the messages, and [`verdict`] ends the trial.
+//! If the canary doesn't acknowledge a message, its answer is ignored, and the active version gets
+//! the message in the same delivery. [`is_chosen`] selects the canary's messages, and [`verdict`]
+//! decides whether to promote it or roll it back.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -122,7 +123,8 @@ impl CanaryRecorder {
         self.failed.fetch_add(1, Ordering::Release);
     }
 
-    /// Counts a message that says nothing about the canary.
+    /// Counts a message that the canary didn't acknowledge, possibly through no fault of its own,
+    /// as in an outage.
     pub fn record_inconclusive(&self) {
         self.inconclusive.fetch_add(1, Ordering::Relaxed);
     }
@@ -132,7 +134,8 @@ impl CanaryRecorder {
         self.is_active_failing.store(!is_ack, Ordering::Relaxed);
     }
 
-    /// Whether the active version didn't acknowledge its latest message.
+    /// Whether the active version failed to acknowledge its latest message. While that is true, the
+    /// canary isn't blamed for its own failures.
     #[must_use]
     pub fn is_active_failing(&self) -> bool {
         self.is_active_failing.load(Ordering::Relaxed)

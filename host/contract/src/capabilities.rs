@@ -1,20 +1,22 @@
 //! What a source can do.
+//!
+//! Codes such as C-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
 /// How precise a source's delivery counter is (C-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Counter {
-    /// The n-th delivery says n.
+    /// The counter is exactly the number of deliveries.
     Exact,
-    /// The n-th delivery says n or more.
+    /// The counter is the number of deliveries, or higher.
     Approximate,
 }
 
 /// The order that a source keeps (S-6).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ordering {
-    /// None.
+    /// Messages may arrive in any order.
     None,
     /// Messages with the same ordering key stay in order, also when they are delivered again.
     Key,
@@ -27,28 +29,32 @@ pub struct Capabilities {
     pub system: &'static str,
     /// The maximum number of messages in one receive.
     pub receive_batch: usize,
-    /// The maximum number of settlements in one request.
+    /// The maximum number of messages that one request can *settle*: remove or release.
     pub settle_batch: usize,
     /// The maximum wait of one receive.
     pub max_wait: Duration,
-    /// The maximum delay of a release.
+    /// The maximum delay of a *release*, which returns a message to its source for a later
+    /// delivery.
     pub max_delay: Duration,
     /// Whether the maximum delay counts from the receive, so that the handler's time reduces it
     /// (SQS).
     pub delay_counts_from_receive: bool,
-    /// The maximum lease.
+    /// The maximum *lease*: the time for which the broker hides a delivered message from other
+    /// readers.
     pub max_lease: Duration,
     /// Whether `Source::extend` can extend a lease without raising the delivery count. If not, a
     /// pump receives only what its handler can start immediately, and messages wait only briefly.
     pub extends_lease: bool,
     /// How precise the delivery counter is.
     pub counter: Counter,
-    /// Whether the count increases at all (C-8).
+    /// Whether the delivery count increases with each delivery. False if the broker doesn't count
+    /// (C-8).
     pub count_advances: bool,
     /// The order that the source keeps.
     pub ordering: Ordering,
-    /// Whether one receive may return several messages with the same key. A pump then receives one
-    /// message at a time: if the first were deferred, the others would lose a delivery without
-    /// having been handled (C-18).
+    /// Whether one receive may return several messages with the same ordering key. If so, the host
+    /// receives one message at a time. Otherwise, deferring the first message would force it to
+    /// release the others too, and each would use up one of its `max_deliveries` without a call
+    /// (C-18).
     pub batch_may_share_key: bool,
 }

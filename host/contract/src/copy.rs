@@ -1,4 +1,11 @@
-//! The copy of a rejected message that goes to its rejection destination (C-7, C-11).
+//! Dead letters, and the headers that the host reserves for them (C-7, C-11).
+//!
+//! When a message is rejected, the host publishes a *copy* of it, the dead letter, and then removes
+//! the *original*. The copy has extra headers, the *rejection metadata*, which say why and where
+//! the original was rejected. To *redrive* a dead letter is to give it to its handler again. A
+//! *sink* is the code that publishes to one broker's queue or topic.
+//!
+//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +22,8 @@ pub mod names {
     /// The original's queue or topic, as configured. On Pub/Sub, the subscription if its topic is
     /// unknown.
     pub const ORIGINAL_TOPIC: &str = "originalTopic";
-    /// The first that the original has of [`BRIGHTER_TYPE`], `type` and [`AMQP_TYPE`], or else an
-    /// empty text.
+    /// The original's type. It comes from the header [`BRIGHTER_TYPE`], or else `type`, or else
+    /// [`AMQP_TYPE`]. Empty if the original has none of them.
     pub const ORIGINAL_MESSAGE_TYPE: &str = "originalMessageType";
     /// The reason. A message with this header is a dead letter.
     pub const REJECTION_REASON: &str = "rejectionReason";
@@ -64,22 +71,26 @@ pub mod names {
     /// doesn't see them.
     pub const HISTORY: [&str; 2] = [REDRIVE_COUNT, FIRST_REJECTION];
 
-    /// The identity of a message that a handler has published. A repeat has the same one.
+    /// Identifies a message that a handler has published. If the message is published again, for
+    /// example after a crash, it has the same value, so that readers can drop the repeat.
     pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
-    /// The attribute with the type of a message from Brighter, such as `MT_EVENT`.
+    /// The attribute with the type of a message from Brighter (a messaging library for .NET), such
+    /// as `MT_EVENT`.
     pub const BRIGHTER_TYPE: &str = "message-type";
     /// AMQP's property `type`.
     pub const AMQP_TYPE: &str = "amqp-type";
-    /// What a copy needs to have the types of an original from RabbitMQ. Handlers don't see it.
+    /// Describes the AMQP data types of a message from RabbitMQ, so that its dead letter can be
+    /// published with the same types. Handlers don't see this header.
     pub const AMQP_ORIGINAL: &str = "pumphouse-amqp";
 
-    /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of them
-    /// is a counter.
+    /// Pub/Sub adds attributes with this prefix when it dead-letters a message itself. One of these
+    /// attributes is a delivery counter.
     pub const MOVED_PREFIX: &str = "CloudPubSubDeadLetterSource";
 
     /// The names that brokers and their clients use for delivery counters. A header with such a
-    /// name is an old copy of a counter. It is never read, shown to a handler or published (C-6).
+    /// name is a stale count, left over from an earlier delivery. It is never read, shown to a
+    /// handler or published (C-6).
     pub const COUNTERS: [&str; 3] =
         ["ApproximateReceiveCount", "googclient_deliveryattempt", "RECONSUME_TIME"];
 }
@@ -87,11 +98,11 @@ pub mod names {
 /// Marks the end of a shortened text.
 const ELLIPSIS: &str = "…";
 
-/// The maximum length of each metadata text except the description, in bytes. The headers have the
-/// whole type.
+/// The maximum length of each metadata text except the description, in bytes. Shortening
+/// `originalMessageType` loses nothing, because the copy also has the original's type header.
 const MAX_TEXT: usize = 1_024;
 
-/// The maximum length of the description in a copy that was too large, in bytes.
+/// If a destination refuses a copy as too large, its description is shortened to this many bytes.
 pub const SHORT_DESCRIPTION: usize = 256;
 
 /// A message to publish.
@@ -121,9 +132,9 @@ impl From<Message> for Outgoing {
 }
 
 impl Outgoing {
-    /// Makes a dead letter smaller. The first call shortens the description. Each further call
-    /// drops the less useful half of the metadata; the last one drops the reason. Returns false if
-    /// there is nothing left to drop.
+    /// Makes a dead letter smaller, after its destination has refused it. If the description is
+    /// long, shortens it. Otherwise, drops the less useful half of the remaining metadata. The
+    /// reason is the last field to go. Returns false if there is nothing left to drop.
     pub fn reduce_metadata(&mut self) -> bool {
         let Some(metadata) = self.rejection.as_mut().filter(|it| it.kept > 0) else {
             return false;
@@ -153,7 +164,8 @@ pub enum CauseCode {
     Committed,
     /// The source couldn't decode the message, so its body needs correcting.
     Undecodable,
-    /// The call failed. The fault's own text starts at this byte of the description.
+    /// The call failed. The description is the host's explanation followed by the fault's own text,
+    /// and this number is the byte offset of that text.
     Fault(u32),
 }
 
@@ -180,7 +192,8 @@ impl CauseCode {
     #[must_use]
     pub fn fault_offset(self) -> Option<u32> {
         match self {
-            // The prefix has a fixed length, so the header needs no offset.
+            // The host's explanation is always the same here, so the offset can be computed, and
+            // the header needn't contain it.
             Self::Committed => RejectionCause::Committed(String::new()).fault_offset(),
             Self::Undecodable => None,
             Self::Fault(offset) => Some(offset),
@@ -188,8 +201,8 @@ impl CauseCode {
     }
 }
 
-/// The rejection metadata of a copy. Sinks write it as headers, or pack it if their brokers
-/// allow few headers.
+/// The rejection metadata of a copy. A sink writes one header for each field, or packs several
+/// fields into one header if its broker allows only a few.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectionMetadata {
     /// `originalTopic`.
@@ -212,7 +225,8 @@ pub struct RejectionMetadata {
     pub rejected_by: String,
     /// `deliveryCount`.
     pub deliveries: u32,
-    /// How many of these fields are written. The most useful come first.
+    /// How many of the fields above are written, in the order of `pairs`.
+    /// `Outgoing::reduce_metadata` lowers this number.
     pub kept: usize,
 }
 
@@ -233,9 +247,10 @@ impl RejectionMetadata {
 
         if let Some(cause) = self.cause {
             let position = match cause {
-                // Only the reason matters more, because it identifies a dead letter.
+                // Right after the reason. Only the reason matters more, because readers recognize a
+                // dead letter by that header.
                 CauseCode::Committed | CauseCode::Undecodable => 1,
-                // Right after the description, which it points into.
+                // Right after the description, because this value is an offset into it.
                 CauseCode::Fault(_) => 5,
             };
             pairs.insert(position, (names::REJECTION_CAUSE, cause.wire_value()));
@@ -275,8 +290,8 @@ pub fn clean(text: &str) -> String {
     text.replace(is_refused, "\u{fffd}")
 }
 
-/// Whether these are the headers of a dead letter. Only use this for sources that hold dead
-/// letters: elsewhere, the names have no meaning (C-7).
+/// Whether these are the headers of a dead letter. Trust the answer only on a source that is meant
+/// to hold dead letters. On other sources, any sender could have set the header (C-7).
 #[must_use]
 pub fn is_dead_letter(headers: &Headers) -> bool {
     headers.get(names::REJECTION_REASON).is_some()
@@ -294,10 +309,12 @@ pub fn rejected_at(headers: &Headers) -> Option<Timestamp> {
     Timestamp::parse(headers.text(names::REJECTION_TIMESTAMP)?)
 }
 
-/// The message as its handler sees it: without headers that look like a broker's delivery counter
-/// (C-6), the history of its redrives, or the metadata of a copy that another tool moved back to
-/// its own source (C-7). `origin` is what this source's copies have as `originalTopic`. Only copies
-/// the message if it has such headers.
+/// Returns the message as its handler sees it. Clones the message only if it must change.
+///
+/// Hides the headers that look like a broker's delivery counter (C-6), and the history of redrives.
+/// Also hides the rejection metadata if another tool has moved a dead letter back to the source
+/// that rejected it (C-7). To recognize that case, it compares `originalTopic` with `origin`, the
+/// name that this source writes into its own dead letters.
 #[must_use]
 pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: bool) -> Arc<Message> {
     let was_moved_back = !reads_dead_letters
@@ -323,7 +340,8 @@ pub fn for_handler(message: &Arc<Message>, origin: &str, reads_dead_letters: boo
     Arc::new(message)
 }
 
-/// The media type, if only a header has it. The header stays, so that copies keep its spelling.
+/// Returns the media type from a header, if the message's `content_type` isn't set. The header
+/// stays in the message, so that a dead letter keeps the sender's spelling of its name.
 fn content_type_in_headers(message: &Message) -> Option<String> {
     if message.content_type.is_some() {
         return None;
@@ -395,10 +413,11 @@ pub fn to_dead_letter(
     }
 }
 
-/// Lets a destination drop a second dead letter of the same message. Two different messages must
-/// never get the same id, because one would be lost.
+/// Returns the id by which a destination can drop a second dead letter of the same message. Two
+/// different messages must never get the same id, because one would be lost.
 fn deduplication_id(message: &Message, reason: Reason, origin: RejectionOrigin<'_>) -> String {
-    // Two bindings can reject the same message. Their versions may differ between hosts.
+    // Two handlers can reject the same message, so the id includes the subscription and the
+    // handler. It omits `@version`, because hosts may run different versions.
     let binding = origin.rejected_by.split('@').next().unwrap_or_default();
     let id = format!("{binding}/{}/{}/{}", origin.source, message.id, reason.wire_name());
 

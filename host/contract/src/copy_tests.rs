@@ -1,6 +1,11 @@
+//! Tests of `copy.rs`. A *copy* is the dead letter that the host makes of a rejected message.
+//!
+//! Codes such as C-7 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
+
 use super::*;
 use crate::HeaderValue;
 
+/// Returns the dead letter of a message with these headers, rejected on its third delivery.
 fn rejected(headers: Headers) -> Outgoing {
     let message = Message {
         id: "m-1".into(),
@@ -80,7 +85,7 @@ fn c_11_two_messages_with_the_same_id_are_not_duplicates_if_their_positions_diff
     assert_eq!(id(Some("1"), Timestamp(0)), id(Some("1"), Timestamp(9)));
 }
 
-/// The reason goes last, because it marks a message as a copy (C-7).
+/// The reason is dropped last, because readers recognize a dead letter by that header (C-7).
 #[test]
 fn c_11_metadata_is_dropped_until_only_the_original_is_left() {
     let mut copy = rejected([("own", "x")].into_iter().collect());
@@ -96,6 +101,7 @@ fn c_11_metadata_is_dropped_until_only_the_original_is_left() {
         left.push((pairs.len(), pairs.first().map(|(name, _)| *name), size < 500));
     }
     let reason = Some(names::REJECTION_REASON);
+    // The first step only shortens the description. Each later one halves the number of fields.
     let expected = [(8, reason), (4, reason), (2, reason), (1, reason), (0, None)];
     assert_eq!(left, expected.map(|(count, first)| (count, first, true)));
     assert!(copy.is_bare_copy());

@@ -1,4 +1,6 @@
 //! Delivery counts. The broker counts, the host only reads the number (C-1 to C-6).
+//!
+//! Codes such as C-1 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,8 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct Count(pub u32);
 
 impl Count {
-    /// The count that belongs to the n-th delivery. `None` if `n` is less than 1 or has more than
-    /// 32 bits.
+    /// Converts the number of a delivery, which starts at 1, to its count, which starts at 0.
+    /// `None` if `n` is less than 1 or has more than 32 bits.
     #[must_use]
     pub fn before(n: i64) -> Option<Self> {
         u32::try_from(n).ok()?.checked_sub(1).map(Self)
@@ -32,9 +34,9 @@ pub enum BrokerCount {
     Approximate(Count),
     /// The broker doesn't count. Handlers see 0.
     Unreported,
-    /// The broker's counter isn't a number of deliveries. The pump releases such a message without
-    /// calling the handler: if each delivery were taken for the first, the message would be retried
-    /// forever.
+    /// The broker's counter can't be parsed as a number of deliveries. The host returns such a
+    /// message to its source without calling the handler. If it assumed a count of 0 instead, the
+    /// message would never reach `max_deliveries`.
     Unreadable(String),
 }
 
@@ -70,7 +72,7 @@ impl BrokerCount {
 mod tests {
     use super::*;
 
-    /// C-2, C-3.
+    /// A broker counts from 1, and a handler from 0 (C-2, C-3).
     #[test]
     fn c_6_a_counter_is_a_number_of_deliveries_or_unreadable() {
         for (text, count) in

@@ -1,6 +1,12 @@
 //! Decides what happens to a delivery: [`admit`] before the handler's call, [`decide`] after it.
 //!
 //! Both are pure functions. Callers pass the message's age and a random number.
+//!
+//! The host *releases* a message by returning it to its source, for a later delivery. It *rejects*
+//! one by publishing a *copy*, the dead letter, and removing the original. A *fault* is a call that
+//! ended without an answer. The *budget* is the setting `max_deliveries`.
+//!
+//! Codes such as C-17 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::time::Duration;
@@ -19,7 +25,7 @@ pub const MAX_DELAY_AFTER_FAILED_COPY: Duration = Duration::from_secs(10);
 /// age with a backoff of 0.
 const MIN_RETRY_TIME: Duration = Duration::from_secs(1);
 
-/// What the decisions need to know about a delivery.
+/// The facts about a delivery that `decide` needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DeliveryInfo {
     /// The number of earlier deliveries.
@@ -28,9 +34,11 @@ pub struct DeliveryInfo {
     pub count_advances: bool,
     /// Whether the message is a dead letter, read from its rejection destination (C-7).
     pub is_dead_letter: bool,
-    /// The time since the first delivery. If the broker doesn't report that, the host measures it
-    /// for a retry window, and otherwise uses [`estimate_age`]. If the count doesn't advance
-    /// either, the time since publication.
+    /// The time since the first delivery, as the broker reports it.
+    ///
+    /// If the broker doesn't report it and `retry.window` is set, the host measures that time.
+    /// Without a window, it uses [`estimate_age`]. If the broker doesn't count deliveries either,
+    /// this is the time since the message was published.
     pub age: Option<Duration>,
     /// The maximum delay that the broker still supports for this delivery.
     pub max_delay: Duration,
@@ -54,8 +62,7 @@ pub enum Decision {
     Release {
         /// The time until its next delivery.
         delay: Duration,
-        /// Whether the broker doesn't support the delay that was asked for, so that this one is
-        /// shorter.
+        /// Whether `delay` is shorter than requested, because the broker supports no longer one.
         is_shortened: bool,
     },
     /// Publish a copy to the reason's destination, then remove the original.
@@ -105,14 +112,15 @@ pub enum RejectionCause {
     },
     /// The source couldn't decode the message.
     Undecodable(String),
-    /// No binding wants the message (S-4).
+    /// The message matches the `when` condition of no handler (S-4).
     Unmatched,
-    /// No binding matches, and some can't tell, because the body isn't a JSON object.
+    /// No handler's `when` matches, and at least one of them needs a field of the body, which isn't
+    /// a JSON object.
     UnreadableBody,
 }
 
-/// Starts the text of a fault after a commit (T-6). Never match on it, because a handler can write
-/// the same text.
+/// The start of the error text if a transaction is committed but its messages can't be published
+/// (T-6). Never recognize that case by this text, because a handler can write the same text.
 pub const COMMITTED_ERROR_PREFIX: &str =
     "the transaction is committed, but not all messages were published: ";
 
@@ -215,7 +223,8 @@ pub fn decide(
         Ok(Outcome::Reject(Rejection { reason, description })) => {
             Decision::Reject(*reason, RejectionCause::Handler(description.clone()))
         }
-        // Neither the message nor its handler caused this, so no budget applies.
+        // Neither the message nor its handler caused this fault, so the message is never rejected
+        // for it, not even at `max_deliveries`.
         Err(fault) if fault.kind.is_host_fault() => Decision::Release {
             delay: short_backoff(delivery, policy, jitter),
             is_shortened: false,
@@ -260,10 +269,12 @@ fn defer(
     Decision::Release { delay, is_shortened: delay < wanted }
 }
 
-/// Estimates the time since a message's first delivery, for brokers that don't report it.
-/// Time in a backlog must not count, so the time since publication is only an upper bound.
+/// Estimates the time since a message's first delivery, for brokers that don't report it. Adds up
+/// the backoffs of the earlier deliveries. The time since publication is only an upper bound,
+/// because it includes the wait in a backlog.
 ///
-/// It limits the free retries after a hold. It can be too high, so it must not end a retry window.
+/// The estimate can be too high, so it must not be used to end a retry window. It decides whether a
+/// message is too old for the uncounted retries that `hold.rs` describes.
 #[must_use]
 pub fn estimate_age(
     count: Count,
@@ -285,14 +296,15 @@ fn backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Du
     }
 }
 
-/// The delay of a message that returns through no fault of its handler, for example after a failed
-/// publish (C-13).
+/// Returns the usual backoff, but at most ten seconds. It is for a message that is released through
+/// no fault of its handler, for example after a failed publish (C-13).
 #[must_use]
 pub fn short_backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Duration {
     full_backoff(delivery, policy, jitter).min(MAX_DELAY_AFTER_FAILED_COPY)
 }
 
-/// The delay of a message whose dead letter its destination refuses (C-13).
+/// Returns the usual backoff, up to the broker's maximum delay. It is for a message whose dead
+/// letter was refused by the destination (C-13).
 #[must_use]
 pub fn full_backoff(delivery: &DeliveryInfo, policy: &Policy, jitter: JitterSample) -> Duration {
     backoff(delivery, policy, jitter).min(delivery.max_delay)
@@ -339,7 +351,8 @@ mod tests {
         Err(Fault::new(FaultKind::Trap, "boom"))
     }
 
-    /// C-4, C-5: rejected if c + 1 ≥ R, and never if R is −1.
+    /// A deferral rejects the message on the last delivery that `max_deliveries` allows, and never
+    /// if that is −1 (C-4, C-5). Each row has `max_deliveries`, the count and the expected reason.
     #[test]
     fn c_4_a_deferral_is_rejected_at_the_budget() {
         let table: &[(i64, u32, Option<Reason>)] = &[
@@ -400,7 +413,7 @@ mod tests {
         }
     }
 
-    /// Undecodable messages stay unacceptable.
+    /// If such a message is also undecodable, its reason is `Unacceptable` instead.
     #[test]
     fn c_17_a_handler_does_not_get_a_message_that_killed_the_host_three_times() {
         let killed = |calls| admit(None, calls);
@@ -443,7 +456,8 @@ mod tests {
         assert_eq!(decide(&DEFER, &uncounted, &policy(-1), JITTER), release(8));
     }
 
-    /// Only a deferral is rejected, so every message is handled at least once.
+    /// The window only affects deferrals. So even a message that is older than the window gets a
+    /// call, and may be acknowledged.
     #[test]
     fn s_3_a_deferral_after_the_window_is_a_delivery_error() {
         let windowed = Policy { window: Some(Duration::from_secs(60)), ..policy(-1) };
@@ -461,6 +475,8 @@ mod tests {
     #[test]
     fn an_estimated_age_leaves_out_the_time_in_a_backlog() {
         let s = Duration::from_secs;
+        // Each expected age is the sum of the earlier backoffs and the 2 s since the receive,
+        // unless the message was published more recently.
         let (usual, none) = (Backoff::default(), Backoff { base: s(0), ..Backoff::default() });
         for (count, backoff, since_publication, expected) in [
             (0, usual, Some(s(9_000)), 2),

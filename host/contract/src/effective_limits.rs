@@ -29,7 +29,7 @@ pub struct EffectiveHandler {
     pub name: String,
     /// The component's file.
     pub component: String,
-    /// Whether instances are reused.
+    /// Whether calls reuse an instance or each gets a fresh one, as a text to display.
     pub instances: &'static str,
     /// The limits for one call.
     pub limits: Vec<Limit>,
@@ -41,10 +41,10 @@ pub struct EffectiveHandler {
 /// How many messages of a subscription can be in calls concurrently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EffectiveConcurrency {
-    /// The lowest of its `concurrency` and the limits of its handler, its tenant and the host. A
-    /// limit on calls counts as that many full batches.
+    /// The lowest of the subscription's `concurrency` and the limits of its handler, its tenant and
+    /// the host. Those limits count calls, so with batches they are multiplied by `batch.size`.
     pub max_messages: usize,
-    /// The key of that limit, if it is lower than `concurrency`.
+    /// The configuration key of the lowest limit. `None` if none is lower than `concurrency`.
     pub limited_by: Option<String>,
 }
 

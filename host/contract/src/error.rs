@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// An error that is one sentence for a person, such as why a name is invalid.
 ///
-/// It can be displayed, but not searched. If a caller must tell two failures apart, use an enum.
+/// It deliberately has no methods such as `contains`, so that no code branches on its text. If a
+/// caller must tell two failures apart, use an enum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error("{0}")]
 pub struct TextError(String);

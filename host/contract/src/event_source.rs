@@ -1,8 +1,10 @@
-//! What the events of AWS Lambda and Cloud Run functions say about a source.
+//! Describes a source to handlers that were written for AWS Lambda or Cloud Run functions. Such a
+//! handler gets its message as an *event*, a JSON document that also names the queue or topic.
 
 use serde::{Deserialize, Serialize};
 
-/// A source on a broker that has its own event. Other sources get stand-in names.
+/// The names of a source on SQS or Pub/Sub. Events about the sources of other brokers get
+/// placeholder names instead.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventSource {
     /// For the event of AWS Lambda.
@@ -11,8 +13,8 @@ pub enum EventSource {
     Pubsub {
         /// `projects/PROJECT/subscriptions/ID`.
         subscription: String,
-        /// `projects/PROJECT/topics/ID`. Unknown with `provision = "assume"`, unless the
-        /// configuration names it.
+        /// `projects/PROJECT/topics/ID`. With `provision = "assume"`, the host doesn't look the
+        /// topic up, so this is `None` unless the configuration names it.
         topic: Option<String>,
     },
 }
@@ -28,10 +30,11 @@ impl EventSource {
     }
 }
 
-/// What an event says about a source on SQS.
+/// The details of a source on SQS that appear in its events.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SqsQueue {
-    /// Unknown with `provision = "assume"`, unless the configuration names the queue by it.
+    /// The queue's ARN. With `provision = "assume"`, the host doesn't look it up, so this is `None`
+    /// unless the configuration names the queue by its ARN.
     pub arn: Option<String>,
     /// The SNS topic in the configuration: its ARN if that is known, and otherwise its name.
     pub topic: Option<String>,

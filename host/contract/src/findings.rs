@@ -2,6 +2,8 @@
 //! message is received.
 //!
 //! All rules run, also if an earlier one found something. Only errors prevent a start.
+//!
+//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -41,7 +43,7 @@ pub enum Rule {
     F5 = 5,
     /// Messages are retried without a delay.
     F6 = 6,
-    /// Messages may return after their marks for deduplication have expired.
+    /// A duplicate may arrive after `deduplicate.ttl`, when the host has forgotten the message.
     F7 = 7,
 }
 
@@ -80,12 +82,13 @@ pub struct Finding {
     pub subscription: String,
     /// What happens, why, and what to do about it.
     pub text: String,
-    /// For a loop, the index of the destination that starts it. The index counts the subscription's
-    /// configured destinations in this order: `dead_letter`, `invalid_message`, `publishes_to`.
+    /// If messages would go in a loop, the index of this subscription's destination that leads into
+    /// the loop. The index counts the configured destinations in this order: `dead_letter`,
+    /// `invalid_message`, `publishes_to`.
     pub loop_start: Option<usize>,
 }
 
-/// What the rules need to know about a subscription.
+/// The facts about a subscription that the rules check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubscriptionInfo {
     /// The subscription's name.
@@ -100,10 +103,11 @@ pub struct SubscriptionInfo {
     pub budget: Budget,
     /// The number of its handlers.
     pub handlers: u32,
-    /// The number of deliveries after which the broker itself moves a message, if known.
+    /// The number of deliveries after which the broker's own dead-letter policy moves a message, if
+    /// known.
     pub native_limit: Option<u32>,
     /// The number of deliveries after which other clients of the same source stop, if known. The
-    /// broker itself does nothing (RocketMQ with POP).
+    /// broker itself doesn't enforce this limit. RocketMQ has one in its POP mode.
     pub advisory_limit: Option<u32>,
     /// Why the delivery count doesn't advance at this source, if it doesn't.
     pub uncounted_because: Option<String>,
@@ -175,8 +179,9 @@ fn suspicious_budget(info: &SubscriptionInfo) -> Option<String> {
     ))
 }
 
-/// How many deliveries a message can need beyond `max_deliveries`: one for each handler that still
-/// waits when another has used them up (C-20).
+/// Returns how many deliveries a message can need beyond `max_deliveries`. All handlers share the
+/// message's count. When one handler has used it up, each other handler may still be waiting for
+/// its retry, and needs one more delivery (C-20).
 fn extra_deliveries(info: &SubscriptionInfo) -> u32 {
     let has_retries = matches!(info.budget, Budget::Deliveries(2..));
     if has_retries { info.handlers.saturating_sub(1) } else { 0 }
@@ -201,7 +206,7 @@ fn native_limit_first(info: &SubscriptionInfo) -> Option<String> {
     ))
 }
 
-/// The broker itself doesn't apply this limit, but other clients of the same source do.
+/// Warns if `max_deliveries` isn't below a limit that only other clients of the source apply.
 fn advisory_limit_passed(info: &SubscriptionInfo) -> Option<String> {
     let Budget::Deliveries(budget) = info.budget else { return None };
     let limit = info.advisory_limit.filter(|limit| budget >= *limit)?;
@@ -223,6 +228,7 @@ pub fn budget_unenforceable(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -
     ))
 }
 
+/// If the subscription reads dead letters, explains why their delivery count doesn't advance.
 fn reads_dead_letters(info: &SubscriptionInfo, all: &[SubscriptionInfo]) -> Option<String> {
     let named = all.iter().find(|other| destinations(other).any(|to| *to == info.source));
     match named {
@@ -247,6 +253,7 @@ fn unbounded(info: &SubscriptionInfo) -> Option<String> {
     })
 }
 
+/// Warns if some rejected messages have no destination.
 fn discards(info: &SubscriptionInfo) -> Option<String> {
     let configured = Destinations {
         dead_letter: info.dead_letter.is_some(),
@@ -289,7 +296,7 @@ fn max_deliveries(info: &SubscriptionInfo) -> Option<u32> {
 }
 
 /// How long after its first delivery a message can come back. `None` if nothing limits the retries,
-/// which F-4 reports.
+/// which `unbounded` reports.
 fn redelivery_time(info: &SubscriptionInfo) -> Option<Duration> {
     let backoff = Backoff { base: info.backoff, max: info.max_backoff, jitter: Jitter::None };
     let by_budget = max_deliveries(info).map(|deliveries| {
@@ -317,13 +324,15 @@ fn destinations(info: &SubscriptionInfo) -> impl Iterator<Item = &Address> {
     info.dead_letter.iter().chain(&info.invalid_message)
 }
 
-/// Everywhere that a subscription can send messages, each with the verb for errors.
+/// Returns all destinations of a subscription, each with the verb that describes it in the error
+/// about a loop.
 fn exits(info: &SubscriptionInfo) -> impl Iterator<Item = (&'static str, &Address)> {
     let rejected = destinations(info).map(|to| ("rejects", to));
     rejected.chain(info.publishes_to.iter().map(|to| ("publishes", to)))
 }
 
-/// Messages that are rejected or published must not lead back to their first source (F-5).
+/// Returns one error for each loop, in which rejected or published messages lead back to the source
+/// that they came from (F-5).
 fn loops(subscriptions: &[SubscriptionInfo]) -> Vec<Finding> {
     let mut seen: Vec<Vec<usize>> = Vec::new();
     let mut findings = Vec::new();
@@ -368,7 +377,8 @@ fn loop_finding(chain: &[usize], subscriptions: &[SubscriptionInfo]) -> Option<F
     })
 }
 
-/// The shortest chain of destinations from a subscription back to its own source.
+/// Finds the shortest loop through the subscription with the index `start`. Returns the indexes of
+/// the subscriptions that a message would pass, beginning with `start`.
 fn chain_back_to(start: usize, subscriptions: &[SubscriptionInfo]) -> Option<Vec<usize>> {
     let goal = subscriptions.get(start)?;
     let mut previous: HashMap<usize, usize> = HashMap::new();

@@ -1,3 +1,8 @@
+//! Tests of `findings.rs`, which warns about risky settings of subscriptions. The *budget* is
+//! `max_deliveries`, and the *native limit* is the broker's own limit on deliveries.
+//!
+//! A test whose name starts with `f_6` checks rule F-6 of `docs/how-it-works/rules.md`.
+
 use super::*;
 
 fn queue(name: &str) -> Address {
@@ -120,6 +125,8 @@ fn f_6_applies_whenever_there_are_retries() {
 #[test]
 fn f_7_the_limit_that_is_reached_first_applies() {
     let deduplicate_ttl = Some(Duration::from_secs(123));
+    // Three deliveries end within 123 s (three leases of 40 s, and delays of 1 s and 2 s), so the
+    // much longer window doesn't matter.
     let window = Some(Duration::from_hours(1));
     assert_eq!(found(&[SubscriptionInfo { deduplicate_ttl, window, ..valid("a") }]), []);
 }
@@ -127,6 +134,7 @@ fn f_7_the_limit_that_is_reached_first_applies() {
 #[test]
 fn f_4_any_limit_is_enough() {
     let unlimited = || SubscriptionInfo { budget: Budget::Unlimited, ..valid("a") };
+    // A retry window or the broker's own limit can replace `max_deliveries`.
     let windowed = SubscriptionInfo { window: Some(Duration::from_secs(60)), ..unlimited() };
     let native = SubscriptionInfo { native_limit: Some(5), ..unlimited() };
     assert_eq!(found(&[windowed]), []);

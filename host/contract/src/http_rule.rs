@@ -47,7 +47,7 @@ impl HttpRule {
         }
     }
 
-    /// Parses `[SCHEME://]HOST[:PORT]`. The rest is as in [`HttpRule::new`].
+    /// Parses `[SCHEME://]HOST[:PORT]`. The other fields get the defaults of [`HttpRule::new`].
     ///
     /// # Errors
     /// The text has another form.
@@ -187,12 +187,14 @@ impl HttpHost {
         self.is_wildcard
     }
 
-    /// Of two hosts that match the same server, the more specific one has the higher number.
+    /// Ranks hosts that match the same server. A more specific host gets a higher number, and `*`
+    /// gets 0.
     pub(crate) fn specificity(&self) -> usize {
         if self.is_any() { 0 } else { self.name.len() }
     }
 
-    /// Whether the host has a private address for certain, without resolving its name.
+    /// Whether the host is `localhost` or a private address. Doesn't resolve names, so it is false
+    /// for any other name.
     #[must_use]
     pub fn is_private(&self) -> bool {
         let v4 = |ip: Ipv4Addr| ip.is_loopback() || ip.is_private() || ip.is_link_local();

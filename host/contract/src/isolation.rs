@@ -36,7 +36,8 @@ impl Default for Isolation {
     }
 }
 
-/// What really separates a host's tenants.
+/// The isolation that is in effect on a host. It can be weaker than configured, if the system
+/// refuses a part of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IsolationStatus {
     /// Where handlers run.
@@ -49,7 +50,8 @@ impl IsolationStatus {
     /// The status of a host without isolation.
     pub const NONE: Self = Self { isolation: Isolation::None, missing: Vec::new() };
 
-    /// Whether handlers run in workers, and all of those have had this part.
+    /// Whether handlers run in workers, and this part of the confinement was applied to every
+    /// worker.
     #[must_use]
     pub fn has(&self, part: ConfinementPart) -> bool {
         self.isolation == Isolation::Process && self.missing.iter().all(|it| it.part != part)
@@ -146,7 +148,7 @@ pub enum WorkerFailure {
     Protocol,
     /// It exited, or died of an invalid instruction or address.
     Crashed,
-    /// It neither answered nor computed.
+    /// It didn't answer by a call's deadline, although it used hardly any processor time.
     Unresponsive,
     /// The kernel or another program killed it.
     Killed,
@@ -225,7 +227,8 @@ impl fmt::Display for Shortage {
 /// The workers of one tenant on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct WorkerStatus {
-    /// The process ids of those that run now. A tenant usually has one worker, or none if it is idle.
+    /// The process ids of those that run now. A tenant usually has one worker, or none if it is
+    /// idle.
     pub processes: Vec<u32>,
     /// Their private memory and the buffers of their connections, in bytes.
     pub memory: u64,
@@ -233,9 +236,9 @@ pub struct WorkerStatus {
     pub failures: Vec<(WorkerFailure, u64)>,
     /// The most recent failure, with its time.
     pub last_failure: Option<(WorkerFailure, Timestamp)>,
-    /// What the host has run short of, if the tenant's calls or deployments wait for it now,
-    /// or were just aborted for it.
+    /// The resource that the host lacks, if the tenant's calls or deployments are waiting for it or
+    /// were just aborted because of it.
     pub waits_for: Option<Shortage>,
-    /// For memory and connections, the figures behind `waits_for`, and what helps.
+    /// If `waits_for` is memory or connections, a text with the figures and a remedy.
     pub shortage_cause: Option<String>,
 }

@@ -1,4 +1,5 @@
-//! What the event of a function for AWS Lambda needs in addition to the message.
+//! Extra data for handlers that were written as AWS Lambda functions. Such a function gets its
+//! message inside an SQS or SNS *event*, which has more fields than our own messages.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,19 +9,21 @@ use crate::batch::MAX_BATCH_SIZE;
 /// The header with the custom types of a message's attributes, such as `Number.int`.
 pub const TYPES_HEADER: &str = "pumphouse-types";
 
-/// The start of the receipt handles that functions get. SQS doesn't know these handles, so a
-/// function can't remove its message before its work is safe.
+/// The start of the receipt handles that functions get. The host makes these handles up. With a
+/// real one, a function could delete its message from SQS before the host has committed the call's
+/// work.
 const RECEIPT_HANDLE_PREFIX: &str = "pumphouse-receipt-";
 
-/// The receipt handle of a delivery. It ends with the message's position in its batch, unless that
-/// is 0.
+/// The receipt handle of a delivery. If the message isn't the first of its batch, the handle ends
+/// with a dot and the message's position.
 #[must_use]
 pub fn receipt_handle(message_id: &str, count: Count, position: usize) -> String {
     let suffix = if position == 0 { String::new() } else { format!(".{position}") };
     format!("{RECEIPT_HANDLE_PREFIX}{message_id}-{}{suffix}", count.0)
 }
 
-/// The position in a [`receipt_handle`]. `None` if the handle isn't from a host.
+/// Reads the message's position in its batch from a [`receipt_handle`]. `None` if the handle isn't
+/// from a host.
 #[must_use]
 pub fn position_in_receipt_handle(handle: &str) -> Option<usize> {
     let suffix = handle.strip_prefix(RECEIPT_HANDLE_PREFIX)?.rsplit_once('.');
@@ -28,9 +31,11 @@ pub fn position_in_receipt_handle(handle: &str) -> Option<usize> {
     (position < MAX_BATCH_SIZE).then_some(position)
 }
 
-/// The headers with the fields of an SNS envelope. They are headers so that dead letters keep them.
+/// The names of the headers that hold the fields of an SNS envelope, the JSON that SNS wraps around
+/// a message. The fields are stored as headers so that dead letters keep them.
 pub mod sns_headers {
-    /// SNS's id. If SNS delivers a message twice, it stays the same, unlike SQS's id.
+    /// SNS's message id. If SNS sends a message to SQS twice, the two have different SQS ids, but
+    /// the same SNS id.
     pub const MESSAGE_ID: &str = "snsMessageId";
     /// The time at which SNS accepted the message.
     pub const TIMESTAMP: &str = "snsTimestamp";
@@ -46,10 +51,10 @@ pub mod sns_headers {
 /// `lambda_trigger`: the service whose event a function expects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum LambdaTrigger {
-    /// A record has `body` and `messageAttributes`.
+    /// Each record of the event has the fields `body` and `messageAttributes`.
     #[default]
     Sqs,
-    /// A record has `Sns`.
+    /// Each record of the event has the field `Sns`.
     Sns,
 }
 
@@ -66,7 +71,8 @@ pub struct LambdaMetadata {
     pub system_attributes: Vec<(String, String)>,
     /// `MD5OfMessageAttributes`.
     pub attributes_md5: Option<String>,
-    /// The headers that the source made from system attributes. The sender didn't set them.
+    /// The names of the headers that the host has added to the message, from its system attributes.
+    /// The sender didn't set them, so the event doesn't list them as message attributes.
     pub added_headers: Vec<String>,
     /// From the SNS envelope, if the message had a signed one.
     pub sns_signature: Option<SnsSignature>,

@@ -1,13 +1,16 @@
 //! The lease of a delivery: the time during which the broker doesn't deliver the message to anyone
 //! else.
+//!
+//! To *settle* a delivery is to tell the broker to remove the message, or to deliver it again
+//! later.
 
 use std::time::Duration;
 
 use crate::Mono;
 use crate::capabilities::Capabilities;
 
-/// The maximum lease if the host can renew it. The messages of a host that dies stay hidden for
-/// this long.
+/// The maximum lease if the host can renew it. It is short, because the messages of a host that
+/// dies stay hidden until their leases end.
 const MAX_RENEWABLE_LENGTH: Duration = Duration::from_mins(1);
 
 /// The lease of one delivery.
@@ -39,8 +42,8 @@ impl Lease {
 pub struct LeaseBudget {
     /// The handler's deadline.
     pub deadline: Duration,
-    /// The time that the lease lasts longer than the deadline. It is needed to start the call, to
-    /// publish a dead letter and to settle.
+    /// How much longer than the deadline the lease lasts. The host needs that time to start the
+    /// call, to publish a dead letter and to settle.
     pub margin: Duration,
     /// The timeout of a settlement request.
     pub settle_timeout: Duration,

@@ -1,17 +1,18 @@
 //! The delivery contract: the rules that every broker, pump and handler of Pumphouse follows.
 //!
 //! This crate knows no broker, no WebAssembly and no async runtime. The pure functions [`admit`]
-//! and [`decide()`] decide what happens to a message. The [`ports`] are the traits that connect a
-//! pump to everything else.
+//! and [`decide()`] decide what happens to a message. A *pump* is the loop that receives the
+//! messages of one subscription and calls its handlers. The [`ports`] are the traits that connect
+//! it to everything else.
 //!
-//! Imports point one way, in this order:
+//! Each of these layers imports only from those below it:
 //!
 //! 1. [`ports`] has the traits.
 //! 2. The rules are in `decide`, `copy`, `hold`, `canary` and `findings`.
 //! 3. Their plain data is in `message`, `lease`, `outcome`, `policy`, `count` and `time`.
 //!
-//! The other modules have types that several crates need, although none of those crates may depend
-//! on another.
+//! The other modules have types that several crates share. They are here so that those crates
+//! needn't depend on each other.
 //!
 //! # Example
 //!

@@ -1,4 +1,6 @@
 //! Messages and their deliveries.
+//!
+//! Codes such as C-6 refer to `docs/how-it-works/rules.md`.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -12,7 +14,8 @@ use crate::{BrokerCount, Lease, Timestamp};
 /// The header with a message's type. A dead letter repeats it as `originalMessageType`.
 pub const TYPE_HEADER: &str = "type";
 
-/// Even an empty header takes this much room.
+/// The bytes that `Message::footprint` adds for each header, because even an empty one takes
+/// memory.
 const HEADER_OVERHEAD: usize = 64;
 
 /// A header's value, with the broker's data type, so that a dead letter can keep it.
@@ -168,8 +171,8 @@ pub struct Message {
 }
 
 impl Message {
-    /// Roughly the bytes that it takes to keep the message. A sender can fill any field, so a limit
-    /// on memory must count this, and not only the body.
+    /// The approximate memory that the message occupies, in bytes. Limits on memory must use this
+    /// instead of the body's size, because a sender can make any field large.
     #[must_use]
     pub fn footprint(&self) -> usize {
         let Self { id, headers, content_type, ordering_key, published_at: _, body } = self;
@@ -209,18 +212,19 @@ pub struct Delivery {
     /// The queue whose dead-letter policy moved the message here, if the broker reports it. A
     /// sender can't forge this.
     pub moved_from: Option<String>,
-    /// Where the broker stores the message, if senders choose message ids. It tells two messages
-    /// with the same id apart, and may change when a message is delivered again.
+    /// The message's position at the broker. It is set only on brokers where senders choose the
+    /// message ids, to tell two messages with the same id apart. It may change when a message is
+    /// delivered again.
     pub position: Option<String>,
     /// The delivery count that the broker reports.
     pub broker_count: BrokerCount,
     /// When the message was first delivered, if the broker reports it (S-3).
     pub first_received_at: Option<Timestamp>,
-    /// For the event of AWS Lambda. `None` on other brokers.
+    /// The details from SQS that handlers written for AWS Lambda get. `None` on other brokers.
     pub lambda_metadata: Option<Arc<LambdaMetadata>>,
     /// How long the broker doesn't deliver the message to anyone else.
     pub lease: Lease,
-    /// Identifies the delivery when it's settled.
+    /// Identifies the delivery when the host removes the message, or returns it to the source.
     pub receipt: Receipt,
 }
 

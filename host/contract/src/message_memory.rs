@@ -1,19 +1,23 @@
 //! Limits the memory of the messages that all subscriptions have received or read ahead.
 //!
-//! A holder may have as much as it leaves free. So the limits don't add up to more than the whole,
-//! however many there are. Others may have exceeded theirs, so a small equal part is always allowed.
-//! All sizes are bytes.
+//! A *holder* is anything that keeps messages in memory, such as a subscription's pump. Each holder
+//! may use half of the capacity that the other holders don't use. So the holders together stay
+//! within the capacity, however many there are.
+//!
+//! A holder can exceed its limit, because it learns the size of a message only after receiving it.
+//! To keep that from blocking the others, each holder also has a small guaranteed part. All sizes
+//! are bytes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// A source ends a batch once it has this much, if its broker allows that. So a receive stays small
-/// even if its messages are much larger than expected.
+/// A source stops adding messages to a receive once it has this many bytes, if its broker allows
+/// that. So a receive stays small even if its messages are much larger than expected.
 pub const MAX_RECEIVE_BYTES: usize = 8 << 20;
 
 /// Messages get an eighth of the host's memory.
 const HOST_DIVISOR: usize = 8;
-/// The parts that are always allowed add up to a quarter of that.
+/// The guaranteed parts of all holders add up to a quarter of the memory for messages.
 const GUARANTEED_DIVISOR: usize = 4;
 
 /// The memory for the messages of one host. Clones share it.
@@ -32,31 +36,32 @@ impl Default for MessageMemory {
 }
 
 impl MessageMemory {
-    /// For a host whose container or machine has this much memory.
+    /// Creates the memory for the messages of a host. `host_memory` is the size of its container or
+    /// machine.
     #[must_use]
     pub fn new(host_memory: u64) -> Self {
         Self::with_capacity(usize::try_from(host_memory).unwrap_or(usize::MAX) / HOST_DIVISOR)
     }
 
-    /// A separate amount, whose holders share it in the same way.
+    /// Creates a memory with exactly this capacity.
     #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
         Self { capacity, used: Arc::default(), holders: Arc::default() }
     }
 
-    /// The size of the whole, of which one holder gets at most half.
+    /// The capacity that all holders share. One holder gets at most half of it.
     #[must_use]
     pub fn capacity(&self) -> usize {
         self.capacity
     }
 
-    /// The whole, divided by the number of holders.
+    /// The capacity, divided by the number of holders.
     #[must_use]
     pub fn equal_part(&self) -> usize {
         self.capacity / self.holders.load(Relaxed).max(1)
     }
 
-    /// What all holders have together.
+    /// The bytes that all holders use together.
     #[must_use]
     pub fn used(&self) -> usize {
         self.used.load(Relaxed)
@@ -85,7 +90,8 @@ impl Default for MessageHolder {
 }
 
 impl MessageHolder {
-    /// How much it may have in all: half of what the others leave, or its guaranteed part.
+    /// The maximum that this holder may use: half of what the others leave free, but at least its
+    /// guaranteed part.
     pub fn limit(&self) -> usize {
         let of_others = self.memory.used().saturating_sub(self.held());
         let guaranteed = self.memory.equal_part() / GUARANTEED_DIVISOR;
@@ -97,18 +103,18 @@ impl MessageHolder {
         &self.memory
     }
 
-    /// How much it has.
+    /// The bytes that this holder uses.
     pub fn held(&self) -> usize {
         self.held.load(Relaxed)
     }
 
-    /// Counts more until the guard is dropped, even beyond the limit.
+    /// Adds bytes to this holder's count until the guard is dropped, even beyond the limit.
     pub fn count(self: &Arc<Self>, bytes: usize) -> CountedBytes {
         self.add(bytes);
         CountedBytes { holder: self.clone(), bytes }
     }
 
-    /// Counts more, even beyond the limit.
+    /// Adds bytes to this holder's count, even beyond the limit.
     pub fn add(&self, bytes: usize) {
         self.held.fetch_add(bytes, Relaxed);
         self.memory.used.fetch_add(bytes, Relaxed);

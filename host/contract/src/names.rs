@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 const SHORT_DIGEST_LENGTH: usize = 12;
 
-/// The tenant in the name of a token or a handler.
+/// Returns the tenant from the `tenant/name` of a token or a handler. Empty if there is no slash.
 #[must_use]
 pub fn tenant_of(name: &str) -> &str {
     name.split_once('/').map_or("", |(tenant, _)| tenant)

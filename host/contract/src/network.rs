@@ -46,6 +46,8 @@ const NON_PUBLIC_V6: [Network6; 4] = [
     v6(0x5f00, 0, 0, 16),     // segment identifiers
 ];
 
+// The addresses of these three IPv6 networks contain an IPv4 address. 6to4 has it right after the
+// prefix, and the other two at the end.
 const MAPPED: Network6 = (Ipv6Addr::new(0, 0, 0, 0, 0, 0xffff, 0, 0), 96);
 const SIX_TO_FOUR: Network6 = v6(0x2002, 0, 0, 16);
 const NAT64: Network6 = v6(0x64, 0xff9b, 0, 96);
@@ -65,13 +67,15 @@ const METADATA_V6: [Network6; 4] = [
 ];
 const METADATA_NAMES: [&str; 2] = ["metadata.google.internal", "metadata.goog"];
 
-/// AWS gives ordinary services these link-local addresses.
+/// AWS gives ordinary services these link-local addresses, so they don't count as metadata
+/// addresses.
 const VPC_LATTICE: Network4 = v4(169, 254, 171, 0, 24);
-/// Some IPv6 metadata addresses end with 169.254.169.254: Oracle Cloud's, OpenStack's and NAT64
-/// translations.
+/// The metadata address of most clouds. An IPv6 address that ends with these 32 bits counts as a
+/// metadata address too, which covers Oracle Cloud, OpenStack and NAT64 translations.
 const USUAL_METADATA: Ipv4Addr = Ipv4Addr::new(169, 254, 169, 254);
 
-/// Rarer networks whose addresses end with an IPv4 address: compatible, translated, local NAT64.
+/// Rarer IPv6 networks whose addresses end with an IPv4 address: IPv4-compatible, IPv4-translated,
+/// and NAT64 for local use.
 const OTHER_EMBEDDINGS: [Network6; 3] =
     [v6(0, 0, 0, 96), (Ipv6Addr::new(0, 0, 0, 0, 0xffff, 0, 0, 0), 96), v6(0x64, 0xff9b, 1, 48)];
 
@@ -107,7 +111,7 @@ fn is_metadata_v6(address: Ipv6Addr) -> bool {
 }
 
 /// Whether an address belongs to the public internet. If an IPv6 address represents an IPv4
-/// address, that one decides.
+/// address, the answer is that for the IPv4 address.
 #[must_use]
 pub fn is_public(address: IpAddr) -> bool {
     match address {

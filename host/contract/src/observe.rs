@@ -1,4 +1,10 @@
-//! The events of a pump, for metrics.
+//! The events that become metrics. They come from a *pump*, the loop that receives the messages of
+//! one subscription and calls its handlers.
+//!
+//! To *settle* a message is to remove it from its source, or to *release* it for a later delivery.
+//! A *copy* is the dead letter of a rejected message.
+//!
+//! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -18,10 +24,11 @@ pub enum Event<'a> {
     ReceiveFailed { kind: &'static str, took: Duration },
     /// A receive didn't return in time and was abandoned.
     ReceiveTimedOut,
-    /// The call of a batch with this many messages ended. If it failed, they now run alone. Each
-    /// message also has the events of a call, with its share of the usage.
+    /// The call of a batch with this many messages ended. If it failed, each of its messages now
+    /// gets a separate call. Each message of the batch also reports the usual events of a call,
+    /// with its share of the usage.
     BatchEnded { messages: usize, has_failed: bool },
-    /// A handler's call started. No event follows if the call is aborted.
+    /// A handler's call started. If a shutdown aborts the call, no event reports its end.
     CallStarted,
     /// A handler's call ended.
     CallEnded {
@@ -36,10 +43,12 @@ pub enum Event<'a> {
         usage: CallUsage,
         message_id: &'a str,
     },
-    /// A handler's call ended without a decision, because a conflict or an outage ended its
-    /// transaction, the host aborted it, or its batch failed. The delivery goes on (T-3, T-4, B-3).
+    /// A handler's call ended without a decision, and the same delivery will be tried again. Either
+    /// a conflict or an outage ended its transaction, or the host aborted it, or its batch failed
+    /// (T-3, T-4, B-3).
     CallInterrupted { took: Duration, usage: CallUsage },
-    /// The host aborted a call, because its tenant lacked memory or connections.
+    /// The host aborted a call, because its tenant lacked memory or connections. This event only
+    /// counts the cause. `CallInterrupted` or `CallEnded` follows.
     CallAborted,
     /// A message was rejected without calling the handler.
     RejectedWithoutCall { reason: Reason },
@@ -49,7 +58,7 @@ pub enum Event<'a> {
     Duplicate,
     /// A message lacks the header that `deduplicate.key` names.
     KeyMissing,
-    /// No binding wants a message (S-4).
+    /// A message matches the `when` condition of no handler (S-4).
     Unmatched,
     /// A handler asked for a longer delay than the broker supports (S-2).
     DelayShortened,
@@ -70,7 +79,8 @@ pub enum Event<'a> {
     Discarded { reason: Reason },
     /// The redrive of a dead letter ended.
     Redriven { result: DeadLetterResult },
-    /// A settlement succeeded or failed for the last time. `took` includes waiting for the batch.
+    /// A settlement succeeded, or its last try failed. `took` includes the wait for other
+    /// settlements that share its request to the broker.
     Settled {
         /// [`Action::label`](crate::ports::Action::label).
         action: &'static str,

@@ -1,7 +1,8 @@
 //! Limits the room that ordering keys take in indexes and lists.
 //!
-//! Only the size of a message limits its key on some brokers. The message always keeps its whole
-//! key, because refusing or changing it would lose a dead letter or its order.
+//! On some brokers, a key can be as long as a whole message. Only indexes and lists use the short
+//! form. The message itself always keeps its whole key: refusing a long key would lose a dead
+//! letter, and changing it would break the order.
 
 use crate::copy::shorten;
 use crate::names::hash;

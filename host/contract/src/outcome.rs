@@ -1,4 +1,6 @@
 //! The result of a handler's call: an outcome if it answered, a fault if it didn't.
+//!
+//! Codes such as C-10 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::time::Duration;
@@ -38,7 +40,7 @@ impl Outcome {
 pub struct Rejection {
     /// Determines the destination.
     pub reason: Reason,
-    /// Explains the rejection to the person who reads the copy.
+    /// Explains the rejection to the person who reads the dead letter.
     pub description: String,
 }
 
@@ -96,7 +98,7 @@ pub struct Fault {
     pub backtrace: Vec<String>,
     /// The last lines that the handler logged or printed.
     pub last_logs: Vec<String>,
-    /// What the call asked for and didn't get. Only hints depend on it.
+    /// The kind of grant that the call needed and didn't have. It is only used to show hints.
     pub missing_grant: Option<MissingGrant>,
     /// The delay that the handler chose before it failed. It replaces the backoff.
     pub retry_delay: Option<Duration>,
@@ -129,7 +131,8 @@ impl Fault {
     #[must_use]
     pub fn frames_to_show(&self) -> &[String] {
         let [frame] = self.backtrace.as_slice() else { return &self.backtrace };
-        // `price (handler.py:17)` or `at handler.js:17`
+        // Extract the file and line from a frame such as `price (handler.py:17)` or
+        // `at handler.js:17`.
         let place = frame.trim_end_matches(')').rsplit(['(', ' ']).next().unwrap_or_default();
         if self.detail.contains(&format!("({place})")) { &[] } else { &self.backtrace }
     }
@@ -267,12 +270,12 @@ pub struct CallReport<T = Outcome> {
     pub waited: Duration,
     /// The last lines that the handler logged or printed. Empty if its logging is off.
     pub output: Vec<String>,
-    /// How long the handler wants its subscription to start no calls. Within the limits of
-    /// [`crate::hold`].
+    /// The *hold* that the handler has asked for: the time in which its subscription starts no
+    /// calls. It is within the limits of [`crate::hold`].
     pub hold: Option<Duration>,
     /// Whether the host ended the call early, because its tenant lacked memory or connections. The
-    /// fault is then `starved`, `usage.memory_peak` is what the call had reserved, and the same call
-    /// may succeed later.
+    /// fault is then `starved`, `usage.memory_peak` is what the call had reserved, and the same
+    /// call may succeed later.
     pub was_aborted: bool,
 }
 

@@ -1,4 +1,6 @@
 //! The settings for retries and rejections.
+//!
+//! Codes such as C-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,7 +16,8 @@ pub enum Budget {
     Unlimited,
     /// 1 or more.
     Deliveries(u32),
-    /// 0 or less than −1. The first deferral rejects the message, and finding F-1 warns (C-5).
+    /// The number is 0 or less than −1, which is probably a mistake. The first deferral rejects the
+    /// message, and `pumphouse check` warns about the setting (C-5, F-1).
     Suspicious(i64),
 }
 
@@ -29,7 +32,8 @@ impl Budget {
         }
     }
 
-    /// Whether a deferral at this count rejects the message: c + 1 ≥ R (C-4, C-5).
+    /// Whether a deferral at this count rejects the message, because this is the last delivery that
+    /// `max_deliveries` allows, or a later one (C-4, C-5).
     #[must_use]
     pub fn is_spent_by(self, count: Count) -> bool {
         match self {
@@ -39,8 +43,10 @@ impl Budget {
         }
     }
 
-    /// Whether the count is so high that earlier deliveries must have ended without an outcome: c ≥
-    /// R. Otherwise, the deferral at c + 1 = R would have rejected the message (C-17).
+    /// Whether the message has been delivered more often than `max_deliveries` allows.
+    ///
+    /// The last allowed delivery should have ended in an ack or a rejection. So an earlier delivery
+    /// must have been cut short, perhaps because the message crashed the host (C-17).
     #[must_use]
     pub fn is_exceeded_by(self, count: Count) -> bool {
         matches!(self, Self::Deliveries(max) if count.0 >= max)
@@ -98,14 +104,15 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// The delay for a delivery count: base × 2^count, at most `max`.
+    /// The delay after the delivery with this count: `base`, doubled for each earlier delivery, but
+    /// at most `max`.
     #[must_use]
     pub fn after(&self, count: Count, jitter: JitterSample) -> Duration {
         let factor = 1u32.checked_shl(count.0.min(31)).unwrap_or(u32::MAX);
         self.randomize(self.base.saturating_mul(factor), jitter)
     }
 
-    /// The sum of the first delays, without jitter.
+    /// The total time that a message waits in its first `delays` retries, without jitter.
     #[must_use]
     pub fn total(&self, delays: u32) -> Duration {
         let delay = |count: u32| self.base.saturating_mul(1 << count).min(self.max);
@@ -114,8 +121,9 @@ impl Backoff {
         growing.saturating_add(delay(31).saturating_mul(delays.saturating_sub(31)))
     }
 
-    /// The same delay for a message whose count doesn't advance. After n delays, its age is about
-    /// base × (2^n − 1), and the next delay is base × 2^n.
+    /// Like `after`, but computes the delay from the message's age, for brokers that don't count
+    /// deliveries. If delays double, each one is `base` longer than all earlier ones together, and
+    /// their sum is roughly the age.
     #[must_use]
     pub fn after_age(&self, age: Duration, jitter: JitterSample) -> Duration {
         if self.base.is_zero() {
@@ -144,7 +152,7 @@ impl Backoff {
 /// What happens to a message after a fault.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum OnFault {
-    /// It's deferred. The budget and the window apply.
+    /// It's deferred, until `max_deliveries` or `retry.window` is reached.
     #[default]
     Defer,
     /// It's rejected as `delivery-error`.
@@ -225,7 +233,8 @@ mod tests {
 
     const MS: fn(u64) -> Duration = Duration::from_millis;
 
-    /// C-5: a budget of 0 or less than -1 is spent by the first delivery.
+    /// Each row has `max_deliveries`, the count, and whether a deferral rejects. With 0 or less
+    /// than −1, the first deferral already does (C-5).
     #[test]
     fn c_4_the_last_delivery_spends_the_budget() {
         let table: &[(i64, u32, bool)] = &[

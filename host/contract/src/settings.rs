@@ -29,14 +29,18 @@ impl Default for Limits {
 /// Limits that all handlers of a tenant share. Tenants without configuration have the defaults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TenantLimits {
-    /// `limits.weight`: the tenant's share of processor time, relative to other tenants. At least 1.
+    /// `limits.weight`: the tenant's share of processor time, relative to other tenants.
+    /// At least 1.
     pub weight: u32,
     /// `limits.max_running`: maximum number of calls that compute concurrently. At least 1. Further
     /// calls wait.
     pub max_running: usize,
-    /// `limits.concurrency`: maximum number of concurrent instances in each pool. At least 1; by
-    /// default a quarter of the pool. Further calls wait. A pool that is smaller than
-    /// `host.max_instances` lowers the limit in proportion, but not below the default.
+    /// `limits.concurrency`: maximum number of the tenant's concurrent instances in each of the
+    /// sandbox's pools of instances. At least 1; by default a quarter of the pool. Further calls
+    /// wait.
+    ///
+    /// If a pool is smaller than `host.max_instances`, the limit for that pool shrinks by the same
+    /// factor, but not below the default.
     pub instances: Option<usize>,
     /// `limits.log_rate`: average log output per second, in bytes.
     pub log_bytes_per_second: u64,

@@ -1,7 +1,13 @@
 //! The part of the store that the delivery rules need: locks, marks and unfinished calls.
 //!
+//! The *store* is the database in which hosts keep their own data. A *mark* records that a message
+//! was handled, so that its duplicates are skipped. A call is *unfinished* if the host died during
+//! it.
+//!
 //! The crate `pumphouse-store` has the other parts. All times come from the store's clock, never
 //! from a host's.
+//!
+//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,7 +35,8 @@ pub type StoreResult<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 pub struct Key {
     /// What the key stands for.
     pub kind: KeyKind,
-    /// For messages, `tenant/subscription/handler`: each consumer remembers its own.
+    /// The namespace of `name`. For messages, it is `tenant/subscription/handler`, so that one
+    /// handler's marks don't affect another handler.
     pub scope: Arc<str>,
     /// Any text, of any length.
     pub name: String,
@@ -42,7 +49,7 @@ pub enum KeyKind {
     Deduplication,
     /// A message that may have crashed a host, by its id (C-17).
     Suspect,
-    /// A destination of dead letters that a job reads, by its name.
+    /// A queue of dead letters, by its name. A job that reads the queue locks it.
     Destination,
 }
 
@@ -51,7 +58,8 @@ pub enum KeyKind {
 pub struct IdHash(pub i64);
 
 impl IdHash {
-    /// Part of the schema: after a change, no message would recognize its mark.
+    /// Hashes an id. Never change this function: marks store its result, so no message would
+    /// recognize its own mark any more.
     #[must_use]
     pub fn of(id: &str) -> Self {
         Self(i64::from_be_bytes(Sha256::digest(id).first_chunk().copied().unwrap_or_default()))
@@ -78,7 +86,7 @@ pub struct KeyLock {
 }
 
 impl KeyLock {
-    /// Calls `release` when it's dropped. That must not block.
+    /// Creates a lock that calls `release` when it's dropped. `release` must not block.
     pub fn new(key: Key, token: i64, release: impl FnOnce() + Send + Sync + 'static) -> Self {
         Self { key, token, release: Some(Box::new(release)) }
     }
@@ -119,7 +127,8 @@ pub enum Change {
     /// Sets the number of calls for a suspect message that have begun but not ended. The store
     /// keeps it for 14 days, the longest time that SQS keeps a message.
     UnfinishedCalls(u32),
-    /// Stores nothing, and only renews the lock. Use it before a step that the store can't refuse.
+    /// Stores nothing, and only renews the lock. Use it to confirm that you still have the lock,
+    /// before a step outside the store, such as a handler's call.
     Renew,
 }
 
@@ -129,7 +138,8 @@ pub enum Change {
 pub enum CommitResult {
     /// The change is on disk.
     Stored,
-    /// This attempt stored nothing, because the lock has ended. An earlier one may have.
+    /// This attempt stored nothing, because the lock has ended. An earlier attempt whose answer was
+    /// lost may have stored the change.
     LockLost,
 }
 
@@ -141,8 +151,11 @@ pub trait KeyStore: Send + Sync {
     /// Stores a change, unless the lock has ended. It is safe to repeat after an error.
     fn commit<'a>(&'a self, lock: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult>;
 
-    /// Returns the first message that has published with this key (P-3). If there is none, records
-    /// `id` for `ttl`. Call it with the key's lock. It is safe to repeat after an error.
+    /// Returns the id of the first message with this deduplication key whose handler has published
+    /// messages. If there is none yet, records `id` for `ttl` and returns it. Duplicates use that
+    /// id to publish with the same `idempotency-key` headers (P-3).
+    ///
+    /// Call it while you have the key's lock. It is safe to repeat after an error.
     fn first_id<'a>(&'a self, key: &'a Key, id: IdHash, ttl: Duration) -> StoreResult<'a, IdHash>;
 
     /// The number of calls for a message that began and never ended, because the host was killed
@@ -155,7 +168,7 @@ pub trait KeyStore: Send + Sync {
     /// Whether a request has failed since the last successful [`check`](Self::check).
     fn has_failed(&self) -> bool;
 
-    /// Waits until dropped locks are released and forgotten binding states are removed, for at most
-    /// a second.
+    /// Waits for background cleanup, for at most a second: the release of dropped locks, and the
+    /// removals that `BindingStates::forget` has started.
     fn flush(&self) -> BoxFuture<'_, ()>;
 }

@@ -15,14 +15,14 @@ pub struct TcpRule {
     pub port: u16,
     /// Whether the server may have an address that isn't on the public internet.
     pub private: bool,
-    /// The limit for all instances of the handler on one host.
+    /// The maximum number of connections, for all instances of the handler on one host together.
     pub max_connections: usize,
 }
 
 /// Why a text isn't a valid rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TcpRuleError {
-    /// The error doesn't repeat the URL, because that may have a password.
+    /// The text is a URL. The error doesn't repeat it, because it may contain a password.
     #[error("expected only a host and a port, such as \"redis.internal:6379\", and not a URL")]
     Url,
     /// There is no default port.
@@ -34,8 +34,9 @@ pub enum TcpRuleError {
 }
 
 impl TcpRule {
-    /// Three hosts stay below the 151 connections that MySQL allows by default. And 16 calls can run
-    /// with a client for MongoDB, which opens three.
+    /// The default of `max_connections`. It is low enough that three hosts stay below MySQL's
+    /// default limit of 151. It is high enough for 16 concurrent calls with MongoDB's client, which
+    /// opens three connections in each.
     pub const DEFAULT_MAX_CONNECTIONS: usize = 48;
 
     /// Parses `HOST:PORT`. The rule allows only public addresses.

@@ -52,7 +52,7 @@ impl Timestamp {
     #[must_use]
     pub fn parse_clamped(text: &str) -> Option<Self> {
         let at = text.parse::<jiff::Timestamp>().ok().or_else(|| {
-            // Jiff's timestamps end two days before the year 10000.
+            // Jiff refuses the last two days of the year 9999, so treat those as its maximum.
             let pieces = jiff::fmt::temporal::Pieces::parse(text).ok()?;
             let is_too_late = pieces.offset().is_some() && pieces.date().year() == 9999;
             is_too_late.then_some(jiff::Timestamp::MAX)

@@ -32,7 +32,8 @@ pub struct TraceContext {
 impl TraceContext {
     /// Parses a `traceparent` header, without allocating. Returns `None` if it's invalid.
     ///
-    /// Of later versions than 00, only the first four parts are read, as the specification demands.
+    /// If the version is later than 00, only the first four parts are read, as the specification
+    /// demands.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let (version, rest) = text.split_once('-')?;
@@ -57,8 +58,8 @@ impl TraceContext {
         headers.text_in_any_case(TRACEPARENT).and_then(Self::parse)
     }
 
-    /// Whether the `tracestate` in these headers belongs to this context. It doesn't if a new trace
-    /// has started.
+    /// Whether this context is part of the same trace as the `traceparent` in these headers. Only
+    /// then may their `tracestate` be passed on with it.
     #[must_use]
     pub fn continues(self, headers: &Headers) -> bool {
         Self::of(headers).is_some_and(|other| other.trace_id == self.trace_id)

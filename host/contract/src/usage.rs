@@ -1,4 +1,6 @@
 //! The resources that tenants and their handlers have used.
+//!
+//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -22,9 +24,10 @@ pub struct Usage {
     pub faults: [u64; FaultKind::ALL.len()],
     /// Calls that a shutdown aborted. `calls` doesn't include them.
     pub dropped: u64,
-    /// How often background work has failed or was cut off.
+    /// How often work that a handler left running in the background has failed or was cut off.
     pub background_failures: u64,
-    /// The total duration of `calls`, from handing each to its worker until its end.
+    /// The total duration of `calls`. Each is measured from the time when the host hands it to the
+    /// tenant's worker process.
     pub duration: Duration,
     /// The duration of the longest call.
     pub duration_peak: Duration,
@@ -75,6 +78,7 @@ impl Usage {
     /// then. Peaks and `instances` keep their current values.
     #[must_use]
     pub fn since(&self, before: &Self) -> Self {
+        // A counter that has decreased shows a restart.
         if self.calls < before.calls || self.cpu < before.cpu {
             return *self;
         }
@@ -94,7 +98,8 @@ impl Usage {
         }
     }
 
-    /// Combines each pair of increasing numbers. The other numbers keep the values of `self`.
+    /// Applies `with` to each counter of `self` and the same counter of `other`. Peaks and
+    /// `instances` keep the values of `self`.
     #[must_use]
     pub fn combine(&self, other: &Self, with: fn(u64, u64) -> u64) -> Self {
         let time =
@@ -185,7 +190,7 @@ pub struct TenantStatus {
     pub waiting: usize,
     /// Whether its subscriptions receive fewer messages, because its calls wait too long (C-18).
     pub throttled: bool,
-    /// Its workers.
+    /// The processes that run its handlers.
     pub workers: WorkerStatus,
 }
 
@@ -194,7 +199,7 @@ pub trait Tenants: Send + Sync {
     /// All tenants that have limits or had handlers, sorted by name.
     fn list(&self) -> Vec<TenantStatus>;
 
-    /// What separates them.
+    /// The isolation between the tenants that is in effect.
     fn isolation(&self) -> IsolationStatus;
 }
 

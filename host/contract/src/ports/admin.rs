@@ -1,4 +1,7 @@
-//! What the admin API needs from a running host.
+//! The traits and types through which the admin API inspects and controls a running host.
+//!
+//! A *pump* is the loop that receives the messages of one subscription. A *binding* is one handler
+//! of a subscription.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +17,7 @@ use crate::store::StoreResult;
 use crate::{Message, Outgoing};
 
 /// A message that is being retried.
-// The age comes first, so that an older message is greater.
+// `age_seconds` is the first field, so that the derived `Ord` sorts by age.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 pub struct UnfinishedMessage {
     /// The time since its first delivery. On most brokers, only deliveries to one host count.
@@ -42,7 +45,8 @@ pub enum Condition {
     Failing,
     /// The broker answers, but messages have waited for a minute or more, and none has succeeded.
     Stalled,
-    /// The last receive failed or timed out.
+    /// The last receive failed or timed out, or the pump waits for something that its messages
+    /// need, such as a database.
     Waiting,
     /// The pump receives nothing more, and finishes or releases its messages.
     Draining,
@@ -69,7 +73,7 @@ impl Condition {
     }
 }
 
-/// Who pauses or resumes a subscription.
+/// The party that pauses or resumes a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Actor {
@@ -86,7 +90,7 @@ pub struct SubscriptionStatus {
     pub name: String,
     /// The condition of its pump.
     pub condition: Condition,
-    /// What an operator should look at, if anything.
+    /// A problem that an operator should look at, if there is one.
     pub problem: Option<String>,
     /// The number of messages in progress.
     pub in_flight: usize,
@@ -97,8 +101,8 @@ pub struct SubscriptionStatus {
     /// The handler's full name, if one handler gets all messages. Otherwise
     /// [`all_handlers`](crate::routing::all_handlers).
     pub handler: String,
-    /// What it has done so far: the total of its bindings, also those that a reload has
-    /// removed, and of its unmatched messages.
+    /// The subscription's outcomes so far. The counts include bindings that a reload has removed,
+    /// and messages that matched no handler.
     pub activity: Activity,
     /// Its bindings, in the order in which they are called.
     pub bindings: Vec<BindingStatus>,
@@ -111,7 +115,7 @@ pub struct SubscriptionStatus {
 pub struct BindingStatus {
     /// The handler's full name.
     pub handler: String,
-    /// What it has done so far in this subscription.
+    /// The handler's outcomes so far in this subscription.
     pub activity: Activity,
 }
 
@@ -125,8 +129,8 @@ impl SubscriptionStatus {
         ) && self.problem.is_none()
     }
 
-    /// Like [`Self::is_healthy`], but also true if a handler fails messages or lacks a grant. Such a
-    /// subscription still receives, and may handle some of its messages.
+    /// Like [`Self::is_healthy`], but also true if a handler fails messages or lacks a grant. Such
+    /// a subscription still receives, and may handle some of its messages.
     #[must_use]
     pub fn is_working(&self) -> bool {
         let mut requests = self.bindings.iter().flat_map(|it| &it.activity.failed_requests);
@@ -161,10 +165,11 @@ pub trait Subscriptions: Send + Sync {
     /// Pauses or resumes a subscription. A pause lasts across restarts, and applies to all hosts
     /// that share the store.
     ///
+    /// Returns false, and changes nothing, if a tenant tries to change a pause that the operator
+    /// has set.
+    ///
     /// # Errors
     /// The change is in effect on this host, but couldn't be saved.
-    ///
-    /// A tenant can't change the operator's pause. The result is then false, and nothing has changed.
     fn set_paused<'a>(
         &'a self,
         subscription: &'a str,

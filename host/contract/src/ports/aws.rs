@@ -27,8 +27,8 @@ pub struct AwsRole {
     pub arn: String,
     /// Names the handler in AWS's logs.
     pub session_name: String,
-    /// Names the tenant. A role's trust policy can require it, so that the host can't be tricked
-    /// into assuming the role for another tenant.
+    /// Names the tenant. A role's trust policy can require this id, so that another tenant can't
+    /// trick the host into assuming the role.
     pub external_id: String,
 }
 

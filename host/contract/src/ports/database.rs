@@ -2,6 +2,12 @@
 //!
 //! Values are in PostgreSQL's text format, which loses nothing. The SDKs convert them, so the host
 //! needs to know no types.
+//!
+//! With `deduplicate`, a transaction also inserts a *mark*: a row which records that its message
+//! was handled, and which stores the messages that the call publishes. The host's *store* is
+//! another database, with the host's own data.
+//!
+//! Codes such as T-1 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,7 +20,8 @@ use crate::error::TextError;
 use crate::future::BoxFuture;
 use crate::store::IdHash;
 
-/// Reads a database's URL, or says why it can't. May block. The error never contains the URL.
+/// Reads a database's URL, or says why it can't. May block. The error never contains the URL, which
+/// may have a password.
 pub type ReadUrl = Arc<dyn Fn() -> Result<String, TextError> + Send + Sync>;
 
 /// `grants.database.transactions`: who begins and ends transactions.
@@ -23,11 +30,11 @@ pub enum TransactionMode {
     /// The host. Each call is one transaction (T-1).
     #[default]
     PerCall,
-    /// The handler. What it commits stays, whatever becomes of its call (T-8).
+    /// The handler. Its commits stay even if the call fails afterwards (T-8).
     Manual,
 }
 
-/// What a handler's driver knows about the transaction.
+/// The state of the transaction, as the SQL driver inside a handler sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TransactionStatus {
     /// The host begins and ends it. All other values mean that transactions are manual.
@@ -49,12 +56,13 @@ pub struct DatabaseGrant {
     pub read_url: ReadUrl,
     /// The maximum number of connections of this host.
     pub max_connections: usize,
-    /// Whether the database may be on the server of the host's store, which the handler can stop.
+    /// Whether the database may be on the same server as the host's store. That is risky, because a
+    /// handler's statements can bring the server down.
     pub allow_store_server: bool,
     /// Who begins and ends transactions.
     pub transactions: TransactionMode,
-    /// The handler's `limits.deadline`. The server ends a transaction that is idle for much longer,
-    /// so a frozen host holds no locks.
+    /// The handler's `limits.deadline`. The server is told to end a transaction that is idle for
+    /// much longer, so that a frozen host can't keep its locks.
     pub deadline: Duration,
 }
 
@@ -63,11 +71,13 @@ pub trait Databases: Send + Sync {
     /// Creates a pool of connections. Doesn't connect yet.
     fn open(&self, grant: DatabaseGrant) -> Arc<dyn Database>;
 
-    /// Waits a few seconds at most, until the transactions of all pools have ended on their servers.
-    /// Call it after the last call, or a statement that ignores cancellation may keep running.
+    /// Waits a few seconds at most, until the transactions of all pools have ended on their
+    /// servers. Call it after the last call, or a statement that ignores cancellation may keep
+    /// running.
     fn close(&self) -> BoxFuture<'_, ()>;
 
-    /// The servers of the host's store, if it has any. `grants.tcp` can't reach them.
+    /// The servers of the host's store, if it has any. The host refuses handlers' TCP connections
+    /// to them, even with `grants.tcp`.
     fn store_servers(&self) -> Option<Arc<dyn StoreServers>> {
         None
     }
@@ -99,22 +109,24 @@ pub enum DatabaseUnavailable {
 pub struct Mark {
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
-    /// What the message shares with its duplicates. The sender may choose it: any length, any text.
+    /// The deduplication key, which the message shares with its duplicates. The sender may choose
+    /// it, so it can be any text of any length.
     pub key: String,
-    /// The message. A redriven one counts as its original.
+    /// The hash of the message's id. A redriven dead letter uses the id of its original.
     pub id: IdHash,
-    /// How long the mark stops other messages. It stops its own until it is removed, which is at
-    /// least this long after it was last found.
+    /// How long other messages with the same key are skipped as duplicates. The message that wrote
+    /// the mark is skipped for as long as the row exists. The row stays for at least `ttl` after a
+    /// delivery has last found it.
     pub ttl: Duration,
 }
 
-/// A mark that an earlier transaction has committed. The handler can write to the table of marks, so
-/// don't trust it.
+/// A mark that an earlier transaction has committed. The handler can write to the table of marks,
+/// so don't trust it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredMark {
-    /// The message that wrote it.
+    /// The hash of the id of the message that wrote the mark.
     pub id: IdHash,
-    /// The outgoing messages of its call.
+    /// The encoded messages that the handler published in the call that wrote the mark.
     pub messages: Bytes,
 }
 
@@ -128,7 +140,7 @@ pub enum Begun {
 
 /// The result of [`Database::begin_batch`].
 pub struct BegunBatch {
-    /// Has the new marks, in the order in which they were given.
+    /// The open transaction. It has inserted the new marks, in the order in which they were given.
     pub transaction: Arc<dyn Transaction>,
     /// For each given mark, whether it was inserted.
     pub is_new: Vec<bool>,
@@ -145,9 +157,10 @@ pub trait Database: Send + Sync {
     /// The database is unavailable. Nothing was changed.
     fn begin(&self, mark: Option<Mark>) -> BoxFuture<'_, Result<Begun, DatabaseUnavailable>>;
 
-    /// Like [`Self::begin`], for several messages, whose marks have different keys. Inserts only
-    /// the marks whose keys have none yet, not even an expired one. The other messages must run
-    /// alone, so that `begin` decides what their marks mean.
+    /// Like [`Self::begin`], for several messages, whose marks have different keys. Skips a mark if
+    /// the table already has one with that key, even an expired one. The message of a skipped mark
+    /// must leave the batch and call `begin`, which decides whether the existing mark applies to
+    /// it.
     ///
     /// # Errors
     /// The database is unavailable. Nothing was changed.
@@ -167,12 +180,14 @@ pub trait Database: Send + Sync {
         TransactionMode::PerCall
     }
 
-    /// A statement that the host can't end. No transaction begins while there is one.
+    /// Returns a statement that has outlived its call and that the host can't end, if there is one.
+    /// No transaction begins while it runs.
     fn runaway_statement(&self) -> Option<RunawayStatement> {
         None
     }
 
-    /// A long wait for a lock that any transaction has had in the last few seconds.
+    /// Returns the wait, if one of this database's transactions has waited long for a lock in the
+    /// last few seconds.
     fn lock_wait(&self) -> Option<LockWait> {
         None
     }
@@ -209,16 +224,18 @@ pub trait Queryable: Send + Sync {
 /// With manual transactions, it is the call's connection. A commit then checks that the handler has
 /// left no changes uncommitted, and a rollback undoes only those.
 pub trait Transaction: Queryable {
-    /// Why the call may have failed through no fault of the handler, if there was such an event.
+    /// The conflict or outage that has hit this transaction, if any. The call may then have failed
+    /// through no fault of the handler.
     fn interruption(&self) -> Option<Interruption>;
 
-    /// The long wait for a lock of a statement that is running or was abandoned.
+    /// Returns the wait, if this transaction's running or abandoned statement has waited long for a
+    /// lock.
     fn lock_wait(&self) -> Option<LockWait> {
         None
     }
 
-    /// Stores outgoing messages in the transaction's marks, and commits. `messages` has those of each
-    /// mark, in order. If the future is dropped, the transaction may have been committed.
+    /// Stores outgoing messages in the transaction's marks, and commits. `messages` has one entry
+    /// for each mark, in order. If the future is dropped, the transaction may have been committed.
     ///
     /// # Errors
     /// The transaction wasn't committed, or the host can't know whether it was.
@@ -303,8 +320,9 @@ impl Statement {
 /// A parameter of a statement.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameter {
-    /// The OID of its type. With 0, the server infers the type. With 705 (`unknown`) it does so too,
-    /// and a value such as `\x7b7d` stands for its bytes, also if the type is `text` or `jsonb`.
+    /// The OID of its type. With 0, the server infers the type. With 705 (`unknown`), the server
+    /// infers it too, but the value is read as bytes in hexadecimal. So `\x7b7d` means `{}`, even
+    /// for a `text` or `jsonb` column.
     pub type_oid: u32,
     /// `None` for `NULL`.
     pub value: Option<String>,

@@ -20,7 +20,7 @@ pub trait GoogleIam: fmt::Debug + Send + Sync {
     /// doesn't retry.
     ///
     /// # Errors
-    /// Google gives no token, or the account is the host's own.
+    /// Google gives no token, or the account is the host's own, which no handler may use.
     fn generate_token<'a>(
         &'a self,
         account: &'a str,
@@ -44,7 +44,7 @@ impl GoogleTokenKind {
         Self::Access(CLOUD_SCOPE.to_owned())
     }
 
-    /// Checks the text, which a handler or a sender has chosen.
+    /// Checks the length of the scopes or the audience, which a handler or a sender has chosen.
     ///
     /// # Errors
     /// It is empty or too long.
@@ -68,13 +68,14 @@ pub struct GoogleToken {
     pub value: String,
     /// When it stops working.
     pub expires: SystemTime,
-    /// The host's project. Needed only with a token for [`CLOUD_SCOPE`], and only if
-    /// [`project_of_account`] finds none.
+    /// The id of the host's own Google Cloud project, as a fallback for the handler. It is set only
+    /// in a token for [`CLOUD_SCOPE`], and only if [`project_of_account`] finds no project in the
+    /// account's address.
     pub host_project: Option<String>,
 }
 
 impl GoogleToken {
-    /// Zero if it has expired.
+    /// The time until the token expires. Zero if it has expired.
     #[must_use]
     pub fn expires_in(&self) -> Duration {
         self.expires.duration_since(SystemTime::now()).unwrap_or_default()

@@ -1,4 +1,11 @@
-//! What handles messages.
+//! The traits through which the host calls a handler. The sandbox implements them. Their caller is
+//! usually a *pump*, the loop that receives the messages of one subscription.
+//!
+//! A `Handler` returns its current `Version`. A version waits for a free *instance*, a copy of its
+//! component in memory, and returns a `Call`, which runs one `Batch` of messages. A *tenant* is the
+//! team or customer that owns the handler.
+//!
+//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::fmt;
 use std::iter::once;
@@ -94,8 +101,8 @@ impl Batch {
     }
 }
 
-/// What the caller lends to one call. The sandbox never publishes or commits: the caller does that
-/// if the handler acknowledges.
+/// The outbox, transaction and span that the caller lends to one call. The sandbox never publishes
+/// or commits: the caller does that if the handler acknowledges.
 #[derive(Clone, Default)]
 pub struct Effects {
     /// `None` without `grants.publish`.
@@ -131,11 +138,13 @@ pub trait Outbox: Send + Sync {
     /// The destination isn't granted or would refuse the message, or the outbox is full.
     fn add(&self, destination: &str, message: Outgoing) -> Result<(), OutboxError>;
 
-    /// Counts all later messages in `memory`, and keeps that as long as it has them.
+    /// Counts the size of each message that is added from now on in `memory`. The outbox keeps
+    /// `memory` alive for as long as it has the messages.
     fn count_in(&self, _memory: Arc<dyn CallMemory>) {}
 }
 
-/// Counts data that the host holds for a call as its tenant's memory, until it is dropped.
+/// Charges a tenant for the memory of data that the host keeps for a call, such as outgoing
+/// messages. Dropping it ends the charge.
 pub trait CallMemory: Send + Sync {
     /// Counts this many more bytes. If the host has no room for them, it may abort the call.
     fn add(&self, bytes: usize);
@@ -149,7 +158,8 @@ pub trait CallMemory: Send + Sync {
 pub trait Handler: Send + Sync {
     /// The current version, with the current secrets. Ask for it when the limits allow a call, so
     /// that a message that has waited gets neither an old handler nor an old secret. Keep it until
-    /// the message is settled, so that logs and dead letters name the version that ran.
+    /// the broker has removed or taken back the message, so that logs and dead letters name the
+    /// version that ran.
     fn version(&self) -> Arc<dyn Version>;
 
     /// The new version that gets a share of the messages, if there is one. Ask for it at the same
@@ -162,7 +172,7 @@ pub trait Handler: Send + Sync {
     fn max_calls(&self) -> Option<usize>;
 
     /// Waits until the tenant can run more calls, and returns how many. `None` means that the
-    /// number doesn't matter now. A pump calls this before each receive, so that it receives less
+    /// tenant needs no limit now. A pump calls this before each receive, so that it receives less
     /// if the tenant's calls wait too long (C-18).
     ///
     /// Takes no longer than a call's deadline, unless the handler's credentials can't be renewed or
@@ -172,8 +182,9 @@ pub trait Handler: Send + Sync {
         Box::pin(std::future::ready(None))
     }
 
-    /// Waits until the tenant has room for data of this size that belongs to no running call.
-    /// `None` if nothing counts the tenant's memory. Cancel-safe.
+    /// Waits until the tenant has memory for this many bytes of data outside a running call, such
+    /// as stored messages that must be published again. Returns the counter for that data, or
+    /// `None` if the tenant's memory isn't limited. Cancel-safe.
     fn wait_for_memory(&self, _bytes: usize) -> BoxFuture<'_, Option<Arc<dyn CallMemory>>> {
         Box::pin(std::future::ready(None))
     }
@@ -237,7 +248,7 @@ pub trait Version: Send + Sync {
         })
     }
 
-    /// The same for a batch of one.
+    /// Like `call_batch`, for a single message.
     fn call(&self, invocation: Invocation) -> BoxFuture<'_, CallReport> {
         Box::pin(async move { self.call_batch(invocation.into()).await.into_only() })
     }
@@ -245,13 +256,13 @@ pub trait Version: Send + Sync {
 
 /// A call that can start immediately. Dropping it frees its instance.
 pub trait Call: Send {
-    /// Calls the handler with these messages. The sandbox enforces the deadline and all other limits: the call ends at
-    /// most 100 ms after its deadline, or two seconds if its worker must be killed. Dropping the
-    /// future aborts the call. With [`Invocation::may_start_late`], the deadline may start after a
-    /// short wait.
+    /// Calls the handler with these messages. The sandbox enforces the deadline and all other
+    /// limits: the call ends at most 100 ms after its deadline, or two seconds after it if the
+    /// tenant's worker process must be killed. Dropping the future aborts the call. With
+    /// [`Invocation::may_start_late`], the deadline may start after a short wait.
     fn run_batch(self: Box<Self>, batch: Batch) -> BoxFuture<'static, BatchReport>;
 
-    /// The same for a batch of one.
+    /// Like `run_batch`, for a single message.
     fn run(self: Box<Self>, invocation: Invocation) -> BoxFuture<'static, CallReport> {
         let call = self.run_batch(invocation.into());
         Box::pin(async { call.await.into_only() })
@@ -271,7 +282,7 @@ where
     }
 }
 
-/// Those that take no batches can use a plain closure.
+/// A handler that takes no batches can use a plain closure as its call.
 impl<F, R> Call for F
 where
     F: FnOnce(Invocation) -> R + Send,
@@ -293,19 +304,21 @@ where
     }
 }
 
-/// A canary on one host.
+/// A *canary* on one host: a new version on trial, which gets a share of the handler's messages.
 pub struct RunningCanary {
     /// The new version, with the current secrets.
     pub version: Arc<dyn Version>,
     /// Its share of the messages.
     pub percent: u8,
-    /// Its results. They outlast new secrets and reloads.
+    /// Counts the canary's results. The same recorder is kept if secrets change or the
+    /// configuration is reloaded.
     pub recorder: Arc<CanaryRecorder>,
 }
 
 impl RunningCanary {
-    /// Whether the canary gets this message. One that has failed too often gets no more, even if
-    /// the store is unavailable and its rollback has to wait.
+    /// Whether the canary gets this message. A canary that has failed too often gets no more
+    /// messages, even before it is rolled back. The rollback needs the store, which may be
+    /// unavailable.
     #[must_use]
     pub fn accepts(&self, message: &Message) -> bool {
         !self.recorder.has_failed_too_often() && is_chosen(message, self.percent)

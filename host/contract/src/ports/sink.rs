@@ -1,4 +1,7 @@
-//! Where messages are published to.
+//! The trait that each broker implements to publish messages: dead letters, and those that handlers
+//! send. A *sink* publishes to one queue or topic, its *destination*.
+//!
+//! Codes such as S-7 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -20,7 +23,7 @@ pub enum PublishError {
     /// The destination has no room for the message now. It wasn't published.
     #[error("destination {0} is full: {1}; try again later")]
     Full(String, String),
-    /// The broker refused a dead letter. It may accept the copy with less metadata.
+    /// The broker refused a dead letter. It may accept the dead letter with less metadata.
     #[error("destination {0} refused the dead letter: {1}")]
     CopyRefused(String, String),
 }
@@ -34,7 +37,7 @@ pub struct Depth {
     pub oldest_age: Option<Duration>,
 }
 
-/// Where messages are published to.
+/// Publishes to one destination.
 pub trait Sink: Send + Sync {
     /// The destination as configured, for logs and errors.
     fn name(&self) -> &str;
@@ -45,15 +48,16 @@ pub trait Sink: Send + Sync {
     }
 
     /// Publishes a message, waits for the broker's confirmation and returns the broker's message
-    /// id. Never retries, and creates no destination that the host couldn't have created at its
-    /// start. If the call is dropped, the message may have been published.
+    /// id. Never retries, and creates a missing destination only if the host would also create it
+    /// at its start. If the future is dropped, the message may have been published.
     ///
     /// # Errors
     /// The message wasn't published, or the host can't know whether it was.
     fn publish(&self, message: Outgoing) -> BoxFuture<'_, Result<String, PublishError>>;
 
-    /// Checks a handler's message without a request, so that the handler learns during its call
-    /// what the broker would refuse. By default, it checks the body's size and allows no delay.
+    /// Checks a handler's message locally, without asking the broker. The message is sent only
+    /// after the call, so this is the handler's only chance to learn that the broker would refuse
+    /// it. By default, it checks the body's size and allows no delay.
     ///
     /// # Errors
     /// Why the broker would refuse the message, for the handler's author.
@@ -85,8 +89,8 @@ pub trait Sink: Send + Sync {
     }
 }
 
-/// Publishes a dead letter. If the destination refuses it, tries again with less metadata.
-/// Returns the copy that was published.
+/// Publishes a dead letter. If the destination refuses it, tries again with less metadata. Returns
+/// the dead letter as it was finally published.
 ///
 /// # Errors
 /// The error of the last attempt.

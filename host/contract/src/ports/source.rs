@@ -1,4 +1,10 @@
-//! Where messages come from.
+//! The trait that each broker implements to deliver messages. Its user is a *pump*, the loop that
+//! runs one subscription.
+//!
+//! A broker hides a delivered message from other readers for a limited time, its *lease*. The pump
+//! then *settles* the delivery: it removes the message, or *releases* it for a later delivery.
+//!
+//! Codes such as C-11 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,7 +119,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// Describes the source for the events of functions. Only SQS and Pub/Sub implement this.
+    /// Describes the source to handlers that were written for AWS Lambda or Cloud Run functions.
+    /// Only SQS and Pub/Sub implement this.
     fn event_source(&self) -> Option<Arc<EventSource>> {
         None
     }
@@ -141,18 +148,21 @@ pub trait Source: Send + Sync {
         false
     }
 
-    /// Makes a later [`Action::Remove`] of this delivery a rejection. The host calls it for a
-    /// rejected message that has no destination. Implement it with [`Source::routes_rejections`].
+    /// Tells the source to report a later [`Action::Remove`] of this delivery to the broker as a
+    /// rejection, not as an ack. The host calls it for a rejected message that has no destination.
+    /// Implement it with [`Source::routes_rejections`].
     fn mark_rejected(&self, _receipt: &Receipt) {}
 
-    /// Whether a delivery can be released without counting it. The host then releases the messages
-    /// that wait long for their database, because another host may reach it.
+    /// Whether a delivery can be released without raising its count. If so, the host releases
+    /// messages during a long outage of their handler's database, because another host may still
+    /// reach that database.
     fn can_undo_count(&self) -> bool {
         false
     }
 
-    /// Keeps this delivery from counting. The host then releases it. It may call this repeatedly.
-    /// Implement it with [`Source::can_undo_count`].
+    /// Keeps this delivery from raising the message's count. The host releases the delivery
+    /// afterwards, and may call this method more than once for it. Implement it with
+    /// [`Source::can_undo_count`].
     fn undo_count(&self, _receipt: &Receipt) {}
 
     /// Extends the lease of a delivery, so that it ends `lease` from now. Doesn't raise the
@@ -169,18 +179,19 @@ pub trait Source: Send + Sync {
         Box::pin(std::future::pending())
     }
 
-    /// Decodes one of this source's rejected messages with its current settings, for a redrive.
-    /// `None` if no setting affects how this source decodes messages.
+    /// Decodes a rejected message again, with this source's current settings, before the message is
+    /// redriven (given to its handler again). `None` if no setting affects how this source decodes
+    /// messages.
     fn decode_again(&self, _message: &Message) -> Option<Result<Message, TextError>> {
         None
     }
 
-    /// Ends the waits of receives in progress if no message can be lost by it. Makes a shutdown
-    /// quicker.
+    /// Makes the receives in progress return early, to speed up a shutdown. A source does nothing
+    /// here if ending a receive could lose messages.
     fn interrupt(&self) {}
 
-    /// Like [`Source::interrupt`], but only until it's called with `false`. A source that buffers
-    /// messages releases them, so that other hosts get them.
+    /// Like [`Source::interrupt`], but temporary: `true` begins a pause, and `false` ends it. A
+    /// source that buffers messages releases them, so that other hosts get them.
     fn set_paused(&self, _is_paused: bool) {}
 
     /// The number of messages that the broker has pushed and no receive has returned yet. The
@@ -201,8 +212,8 @@ pub trait Source: Send + Sync {
         0
     }
 
-    /// What an operator should look at although receives succeed, such as a recent loss. The status
-    /// shows it. Must not block.
+    /// A problem that an operator should look at although receives succeed, such as recently lost
+    /// messages. The status shows it. Must not block.
     fn problem(&self) -> Option<String> {
         None
     }

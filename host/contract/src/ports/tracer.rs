@@ -26,8 +26,8 @@ pub struct TracedDelivery<'a> {
     pub subject: SpanSubject<'a>,
 }
 
-/// Each message has a span. A call with several messages has one more, which is the parent of the
-/// call's requests and statements.
+/// The thing that a span describes. Each message has a span. A call with several messages has one
+/// more, which is the parent of the call's requests and statements.
 #[derive(Debug, Clone, Copy)]
 pub enum SpanSubject<'a> {
     /// A message, with the delivery count that the handler sees.
@@ -48,7 +48,8 @@ pub trait ParentSpan: Send + Sync {
 
 /// The span of one delivery.
 pub trait ProcessSpan: ParentSpan {
-    /// Records that the answer of a call to this version doesn't count, and another call follows.
+    /// Records that a call's answer was ignored, and that the delivery gets another call. `version`
+    /// is the digest of the handler's version that gave the answer.
     fn record_retry(&self, cause: RetryCause, version: &str);
 
     /// Links the span of a message to that of its batch, or the other way round.
@@ -61,7 +62,8 @@ pub trait ProcessSpan: ParentSpan {
 /// Why one delivery calls its handler again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RetryCause {
-    /// A canary didn't acknowledge the message.
+    /// A canary (a new version on trial) didn't acknowledge the message, so the active version gets
+    /// it.
     Canary,
     /// The transaction conflicted with another one.
     Conflict,
@@ -92,7 +94,7 @@ pub enum DeliveryResult<'a> {
     NotCalled(&'a Decision),
     /// The call of a batch has ended. The spans of its messages have the outcomes.
     Batch {
-        /// The fault, if its messages must run alone.
+        /// The fault, if the batch has failed, so that each of its messages needs a separate call.
         fault: Option<FaultKind>,
         /// The digest of the version.
         version: &'a str,
@@ -115,11 +117,12 @@ pub enum Operation<'a> {
     Statement(&'a str),
     /// The commit of the handler's transaction.
     Commit,
-    /// One attempt to publish a handler's message or a rejected copy.
+    /// One attempt to publish a handler's message or a dead letter.
     Send {
         /// The destination.
         sink: &'a dyn Sink,
-        /// The message's context, if the message can't carry that of the new span.
+        /// The trace context in the message's headers, if the message must keep it. The new span
+        /// then links to that context, instead of replacing it.
         link: Option<TraceContext>,
     },
 }

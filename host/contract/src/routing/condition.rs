@@ -44,7 +44,8 @@ impl MessageCondition {
 /// Reads the fields of one message for several conditions.
 pub struct MessageFields<'a> {
     message: &'a Message,
-    /// Conditions usually look at the same field, and each search reads the whole body.
+    /// Caches the fields that were looked up in the body, by their paths. Conditions usually look
+    /// at the same field, and each search reads the whole body.
     found_in_body: BTreeMap<&'a [String], Result<Option<Cow<'a, str>>, NotJson>>,
 }
 
@@ -52,7 +53,7 @@ pub struct MessageFields<'a> {
 struct NotJson;
 
 impl<'a> MessageFields<'a> {
-    /// Reads nothing yet.
+    /// Wraps a message. Its body is parsed only when a condition needs it.
     #[must_use]
     pub fn new(message: &'a Message) -> Self {
         Self { message, found_in_body: BTreeMap::new() }
@@ -76,8 +77,9 @@ impl<'a> MessageFields<'a> {
     }
 }
 
-/// The text of a field of a JSON document. Builds no tree, because a sender could make that a
-/// hundred times as large as the body.
+/// Returns the text of the field at `path` in a JSON body, or `None` if it has no value. Doesn't
+/// parse the body into a tree, because a sender could craft a body whose tree is a hundred times as
+/// large.
 fn find<'a>(body: &'a [u8], path: &[String]) -> Result<Option<Cow<'a, str>>, NotJson> {
     let Some((first, rest)) = path.split_first() else { return Ok(None) };
     // Some writers on Windows begin with a byte order mark.
@@ -90,7 +92,7 @@ fn find<'a>(body: &'a [u8], path: &[String]) -> Result<Option<Cow<'a, str>>, Not
     Ok(value.and_then(to_text))
 }
 
-/// The JSON of an object's member.
+/// Returns the unparsed JSON of an object's member, or `None` if there is no such member.
 fn member<'a>(object: &'a str, name: &str) -> Result<Option<&'a str>, NotJson> {
     let mut parser = serde_json::Deserializer::from_str(object);
     let value = parser.deserialize_map(FindMember(name)).or(Err(NotJson))?;

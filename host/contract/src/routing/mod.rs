@@ -2,7 +2,10 @@
 //!
 //! A binding is one handler of a subscription. Its [`MessageCondition`] says which messages it
 //! gets. If several bindings get a message, each has a [`BindingState`], and [`combine`] turns
-//! their states into one settlement.
+//! their states into one action for the broker: remove the message, or release it for a later
+//! delivery.
+//!
+//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 mod condition;
 
@@ -48,14 +51,15 @@ pub fn is_all_handlers(name: &str) -> bool {
 /// A binding's progress with one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BindingState {
-    /// It has acknowledged the message, or its rejection is complete.
+    /// The binding has acknowledged the message, or has rejected it and any dead letter is
+    /// published.
     Done,
     /// It gets the message after this time. Zero if it is due now.
     DueIn(Duration),
 }
 
 impl From<Action> for BindingState {
-    /// The state of a binding that would settle the message this way if it were the only one.
+    /// Converts the action that one binding wants for the message into that binding's state.
     fn from(action: Action) -> Self {
         match action {
             Action::Remove => Self::Done,
@@ -64,8 +68,8 @@ impl From<Action> for BindingState {
     }
 }
 
-/// Acknowledges a message if all its bindings are done. Otherwise, releases it until the first one
-/// is due.
+/// Returns the action for a message: remove it if all its bindings are done, and otherwise release
+/// it until the first of them is due.
 #[must_use]
 pub fn combine(states: impl IntoIterator<Item = BindingState>) -> Action {
     let delays = states.into_iter().filter_map(|state| match state {
@@ -80,7 +84,8 @@ pub fn combine(states: impl IntoIterator<Item = BindingState>) -> Action {
 pub struct MessageKey {
     /// `tenant/subscription`.
     pub scope: Arc<str>,
-    /// A hash of the message's id and contents. It is part of the store's schema.
+    /// A hash of the message's id and contents. The store saves it, so the way it is computed must
+    /// never change.
     pub hash: [u8; 16],
 }
 
@@ -115,8 +120,8 @@ fn is_from_sender(header: &str) -> bool {
 
 /// Remembers the states of a message's bindings between its deliveries.
 ///
-/// It needs no lease: a binding without a state is due, so a lost or late write can repeat a call,
-/// but never skip one.
+/// Callers need no lock. A binding without a state counts as due, so a lost or late write can
+/// repeat a call, but never skip one.
 pub trait BindingStates: Send + Sync {
     /// The states that were saved for a message, by the handler's full name.
     fn load<'a>(&'a self, key: &'a MessageKey) -> StoreResult<'a, BTreeMap<String, BindingState>>;

@@ -1,4 +1,5 @@
-//! Which messages a canary gets, and how it is judged.
+//! Tests which messages a canary gets, and how it is judged. A *canary* is a new version of a
+//! handler that gets a percentage of the messages, as a trial.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ fn message(id: &str, key: Option<&str>) -> Message {
     Message { id: id.to_owned(), ordering_key: key.map(str::to_owned), ..Message::default() }
 }
 
-/// Hosts of different releases must agree, so these numbers must never change.
+/// `min_percent` is the smallest share at which the canary gets the message. Hosts of different
+/// releases must choose the same messages, so these numbers must never change.
 #[test]
 fn the_ordering_key_or_else_the_id_decides_from_which_share_on_a_message_is_chosen() {
     for (id, key, min_percent) in [

@@ -1,4 +1,6 @@
 //! Rules for all decisions, tested with random results, deliveries and policies.
+//!
+//! Codes such as C-13 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -35,6 +37,7 @@ fn result() -> impl Strategy<Value = Result<Outcome, Fault>> {
     ]
 }
 
+/// Half of the policies get any `max_deliveries` (`wild`), and half get a realistic one (`tame`).
 fn policy() -> impl Strategy<Value = Policy> {
     let backoff = (duration(), duration(), any::<bool>()).prop_map(|(base, max, full)| Backoff {
         base,
@@ -87,7 +90,8 @@ proptest! {
         prop_assert!(matches!(decision, Decision::Reject(actual, _) if actual == reason));
     }
 
-    /// After a failed copy, it's also never longer than ten seconds (C-13).
+    /// The delay after a dead letter couldn't be published is also never longer than ten seconds
+    /// (C-13).
     #[test]
     fn s_2_a_delay_is_never_longer_than_the_brokers_maximum(
         result in result(), delivery in delivery(), policy in policy(), jitter in 0.0f64..1.0,
