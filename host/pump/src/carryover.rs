@@ -1,4 +1,8 @@
-//! The state that outlasts a reload. The old and the new pump share it while they overlap.
+//! The state of a subscription that outlasts a reload of the configuration.
+//!
+//! A reload replaces the subscription's *pump*, the loop that receives and handles its messages.
+//! The old pump is *retired*: it only finishes the messages that it has. Until then, both pumps
+//! share this state.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -18,16 +22,20 @@ use crate::record::removals::Removals;
 
 #[derive(Default)]
 pub(crate) struct Carryover {
+    /// Whether a handler has asked to start no calls for a while.
     pub(crate) hold: Hold,
     pub(crate) removals: Removals,
     pub(crate) oldest_unfinished: OldestUnfinished,
-    /// By ordering key.
+    /// One queue of waiting messages for each ordering key.
     pub(crate) lanes: Lanes,
-    /// The progress of the pumps that reloads have replaced. A long call can outlast several.
+    /// The messages in progress of each retired pump. There can be several such pumps, because a
+    /// long call can outlast several reloads.
     retired: Mutex<Vec<Weak<Progress>>>,
-    /// By handler. Handlers that a reload has removed stay, so that the totals never decrease.
+    /// The counts and errors of each handler. Handlers that a reload has removed stay, so that the
+    /// totals never decrease.
     activities: Mutex<BTreeMap<Arc<str>, Arc<ActivityRecorder>>>,
-    /// By handler: the subscription's `concurrency`, or `max_connections` if that is lower.
+    /// The limit on the concurrent calls of each handler. It is the lowest of the subscription's
+    /// limit, the handler's own, and its database's `max_connections`.
     call_limits: Mutex<BTreeMap<Arc<str>, Arc<SharedLimit>>>,
 }
 
@@ -47,7 +55,7 @@ impl Carryover {
         self.activities.lock().entry(handler.clone()).or_default().clone()
     }
 
-    /// The limit on the calls of this handler, changed to `max`.
+    /// Sets the limit on this handler's concurrent calls to `max`, and returns it.
     pub(crate) fn call_limit_of(&self, handler: &Arc<str>, max: usize) -> Arc<SharedLimit> {
         let mut limits = self.call_limits.lock();
         let limit = limits.entry(handler.clone()).or_insert_with(|| SharedLimit::new(max).into());
@@ -67,7 +75,8 @@ impl Carryover {
         totals
     }
 
-    /// The outcomes that haven't been taken yet, of each handler that has any.
+    /// Returns each handler's outcomes since the last call of this function. Omits handlers that
+    /// have none.
     pub(crate) fn take_counts(&self) -> Vec<(Arc<str>, Counts)> {
         let activities = self.activities.lock();
         let all = activities.iter().map(|(handler, it)| (handler.clone(), it.take_counts()));

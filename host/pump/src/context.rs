@@ -1,4 +1,5 @@
-//! The state that the parts of a pump share.
+//! The state that the parts of a *pump* share. A pump is the loop that receives the messages of one
+//! subscription and passes them to its *bindings*, one for each handler.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -24,8 +25,8 @@ use crate::record::subscription::SubscriptionRecorder;
 use crate::settings::Subscription;
 use crate::signals::Signals;
 
-/// What receiving, processing, redrives and the status share. State that only one of them needs
-/// belongs to that part.
+/// The state that receiving, processing, redrives and the status share. State that only one of them
+/// needs belongs to that part.
 pub(crate) struct Context {
     pub(crate) subscription: Arc<Subscription>,
     pub(crate) bindings: Vec<Binding>,
@@ -36,11 +37,14 @@ pub(crate) struct Context {
     pub(crate) limits: Arc<Limits>,
     pub(crate) receives: Receives,
     pub(crate) progress: Arc<Progress>,
+    /// Decides how long a request to the broker waits for others to join it.
     pub(crate) linger: Arc<Linger>,
     pub(crate) health: Arc<Health>,
+    /// The state that outlasts a reload.
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) signals: Signals,
-    /// Whether a settlement failed during the shutdown.
+    /// Whether the broker failed to confirm the removal or release of a message during the
+    /// shutdown.
     pub(crate) has_left_unsettled: AtomicBool,
     /// Everything that a shutdown waits for.
     pub(crate) tasks: TaskTracker,
@@ -76,7 +80,8 @@ impl Context {
         }
     }
 
-    /// Queues the message behind the others with its ordering key, if the source keeps that order.
+    /// Queues the message behind the others with its ordering key. That queue is the key's *lane*.
+    /// `None` if the message has no key, or the source keeps no order.
     pub(crate) fn enter_lane(&self, message: &Message) -> Option<Place> {
         let key = message.ordering_key.as_ref()?;
         (self.capabilities().ordering == Ordering::Key).then(|| self.carryover.lanes.enter(key))
@@ -110,6 +115,7 @@ fn start_lease_table(subscription: &Subscription, linger: Arc<Linger>) -> Arc<Le
         reserve: settings.lease.needed_to_settle(),
         request_timeout: settings.lease.settle_timeout,
         settle_tries: settings.lease.settle_tries,
+        // After a refused extension, ask again only when the lease is nearly over.
         delay_after_refusal: Duration::MAX,
         max_concurrent_extensions: usize::MAX, // `concurrency` already limits them
     };

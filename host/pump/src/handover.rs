@@ -1,4 +1,5 @@
-//! What a retired pump passes to its replacement.
+//! Passes a subscription's state from one *pump* (its receiving loop) to the next. A reload
+//! *retires* the old pump, which then only finishes its messages, and starts a replacement.
 
 use std::sync::Arc;
 
@@ -10,8 +11,9 @@ use crate::progress::Progress;
 use crate::record::activity::ActivityRecorder;
 use crate::status;
 
-/// What a retired pump passes to its replacement. It doesn't keep the old handlers or their
-/// databases, because the replacement may need their roles and connections before it can start.
+/// The state that a retired pump passes to its replacement. It doesn't keep the old handlers or
+/// their connection pools alive, because the replacement may need those database roles and
+/// connections before it can start.
 pub struct Handover {
     pub(crate) carryover: Arc<Carryover>,
     pub(crate) progress: Arc<Progress>,

@@ -1,4 +1,5 @@
-//! Whether a pump can receive. Logs each problem once when it starts and once when it ends.
+//! Tracks whether a *pump*, the receiving loop of one subscription, can reach its broker and its
+//! other dependencies. Logs each problem once when it starts and once when it ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,15 +13,15 @@ use tracing::{error, info, warn};
 
 use crate::record::log::MAX_TEXT_BYTES;
 
-/// The delay between tries while a database or a destination is away.
+/// The delay between tries while a database or a destination is unavailable.
 pub(crate) const OUTAGE_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Something that a subscription needs to handle its messages.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Dependency {
-    /// The store, for deduplication.
+    /// The host's store, where it records handled messages for deduplication.
     KeyStore,
-    /// The store, for messages that have several bindings.
+    /// The host's store, where it records which of a message's several handlers are done.
     BindingStates,
     /// A handler's database.
     Database { handler: Arc<str> },
@@ -29,7 +30,8 @@ pub(crate) enum Dependency {
 }
 
 impl Dependency {
-    /// The handler that needs it, unless all do.
+    /// The handler that needs this dependency. `None` for the store, which belongs to no single
+    /// handler.
     pub(crate) fn handler(&self) -> Option<&str> {
         match self {
             Self::KeyStore | Self::BindingStates => None,
@@ -43,7 +45,7 @@ struct Readiness {
     condition: Condition,
     /// Why the last receive failed.
     receive_error: Option<ReceiveError>,
-    /// The dependencies that are away, and why. The pump receives nothing meanwhile.
+    /// The dependencies that are unavailable, and why. The pump receives nothing meanwhile.
     outages: BTreeMap<Dependency, String>,
     /// When the last receive or pause ended, or else when the pump started.
     last_receive: Mono,
@@ -81,7 +83,8 @@ impl Health {
         }
     }
 
-    /// Whether the last receive succeeded and nothing has failed since. False at the start.
+    /// Whether the last receive succeeded and nothing has failed since. False at the start, and
+    /// always true during a shutdown.
     pub(crate) fn is_connected(&self) -> bool {
         let state = self.state.lock();
         match state.condition {
@@ -103,7 +106,8 @@ impl Health {
         self.state.lock().last_receive
     }
 
-    /// Keeps the time of a pause from counting as a stall.
+    /// Restarts the time since the last receive, so that the status doesn't report the pause as a
+    /// stall.
     pub(crate) fn pause_ended(&self, now: Mono) {
         self.state.lock().last_receive = now;
     }

@@ -1,4 +1,9 @@
 //! A message on its way to the handlers, with the facts that decisions need: its count and its age.
+//!
+//! Its *count* is the number of its earlier deliveries. A *redriven* message is a dead letter that
+//! is given to its handler again. The *store* is the host's own database.
+//!
+//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -89,12 +94,13 @@ impl<'a> Incoming<'a> {
         !self.is_redriven() && self.broker_count() == Count(0)
     }
 
-    /// Whether this is certainly the first delivery, so that the store knows nothing about it.
+    /// Whether this is certainly the first delivery. The store then has nothing about the message,
+    /// and needn't be asked.
     pub(crate) fn is_first_delivery(&self) -> bool {
         self.may_be_first_delivery() && self.is_counted()
     }
 
-    /// What the retry policy needs to know, as of now.
+    /// The facts that the retry policy needs, as of now.
     pub(crate) fn info(&self) -> DeliveryInfo {
         let Subscription { source, clock, .. } = self.subscription;
         let count_advances = self.is_counted() && !self.is_dead_letter;
@@ -128,7 +134,8 @@ impl<'a> Incoming<'a> {
         short_backoff(&DeliveryInfo { count, ..self.info() }, policy, random_jitter())
     }
 
-    /// The fields of log lines about the message. `trace` is that of its attempt, if there is one.
+    /// The fields of log lines about the message. `trace` is the context of the span in which the
+    /// message is handled, if that span has started.
     pub(crate) fn log_span(&self, trace: Option<TraceContext>) -> Span {
         log::span(&self.subscription.name, self.message, self.broker_count(), trace)
     }
@@ -171,7 +178,7 @@ impl<'a> Incoming<'a> {
             && !self.is_dead_letter
     }
 
-    /// Finds out how much of `retry.window` has passed.
+    /// Asks the store how much of `retry.window` has passed, if the store keeps that.
     pub(crate) async fn load_retry_window(&mut self) {
         if self.has_window_in_store() && !self.is_first_delivery() {
             let window = Box::pin(Window::load_or_start(self.subscription, self.message)).await;

@@ -1,7 +1,9 @@
 //! Lets messages with the same key take turns. A *lane* is the queue of one key.
 //!
-//! A subscription has lanes for ordering keys. A binding with a database has lanes for
-//! deduplication keys.
+//! A subscription has lanes for ordering keys, to keep its messages in order. A handler with a
+//! database also has lanes for deduplication keys, so that duplicates don't run together.
+//!
+//! To *release* a message is to return it to its source, for a later delivery.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -10,9 +12,9 @@ use parking_lot::Mutex;
 use pumphouse_contract::{Delivery, Message, Mono};
 use tokio::sync::oneshot;
 
-/// An earlier message whose turn has ended without a confirmed removal, so the broker may deliver
-/// it again. Each turn hands this value to the next. If the key is an ordering key, later messages
-/// must not overtake that message.
+/// An earlier message of the lane that the broker may deliver again, because its removal wasn't
+/// confirmed. Later messages with its ordering key must not overtake it, so each message passes
+/// this value to the next when its turn ends.
 pub(crate) struct Unfinished {
     message: Arc<Message>,
     /// The later messages that were released to stay behind it, by id, and when.
@@ -26,9 +28,10 @@ impl Unfinished {
 
     /// Whether a delivery must be released, so that it doesn't overtake the unfinished message.
     ///
-    /// That message itself may run. So may one that has returned from such a release: the broker
-    /// keeps the order, so the unfinished message is gone, or it would have come first. Otherwise,
-    /// messages that return before their releases are confirmed would be released forever.
+    /// The unfinished message itself may run. So may a later message that was already released once
+    /// and has come back. The broker keeps the order, so it would have delivered the unfinished
+    /// message first if that still existed. Without this exception, a lane that never becomes empty
+    /// would release the same messages forever.
     pub(crate) fn blocks(&self, delivery: &Delivery) -> bool {
         let id = &delivery.message.id;
         let has_returned = self.released.get(id).is_some_and(|at| *at <= delivery.lease.received);
@@ -43,7 +46,8 @@ impl Unfinished {
 /// Wakes a message that waits for its turn.
 type Next = oneshot::Sender<Option<Unfinished>>;
 
-/// A key is in the map while a message has its turn.
+/// The lanes, by key. A key is in the map while one of its messages has the turn. The queue has the
+/// messages that wait behind that one.
 #[derive(Default, Clone)]
 pub(crate) struct Lanes(Arc<Mutex<HashMap<String, VecDeque<Next>>>>);
 
@@ -53,7 +57,8 @@ pub(crate) struct Place {
     key: String,
     /// `None` once it is this message's turn.
     turn: Option<oneshot::Receiver<Option<Unfinished>>>,
-    /// What the previous turn has passed on, and what the next one will get.
+    /// The unfinished message that the previous turn has passed on. The owner of this place updates
+    /// it, and the next turn gets it.
     pub(crate) unfinished: Option<Unfinished>,
 }
 
@@ -63,7 +68,8 @@ impl Lanes {
         let mut lanes = self.0.lock();
         let turn = if let Some(waiting) = lanes.get_mut(key) {
             let (sender, turn) = oneshot::channel();
-            // A redrive enters and gives up repeatedly, which must not make the lane longer.
+            // A redrive of a dead letter polls: it enters the lane, and leaves again if it must
+            // wait. Remove such an abandoned place, so that the lane doesn't grow.
             waiting.pop_back_if(|last| last.is_closed());
             waiting.push_back(sender);
             Some(turn)
@@ -80,7 +86,7 @@ impl Place {
         self.turn.is_none()
     }
 
-    /// Cancel-safe.
+    /// Waits until the messages ahead have ended their turns. Cancel-safe.
     pub(crate) async fn wait_for_turn(&mut self) {
         if let Some(turn) = &mut self.turn {
             self.unfinished = turn.await.unwrap_or_default();
@@ -93,7 +99,8 @@ impl Drop for Place {
     fn drop(&mut self) {
         let mut lanes = self.lanes.0.lock();
         if let Some(mut turn) = self.turn.take() {
-            // The turn may have come unnoticed. If it hasn't, there is nothing to pass on.
+            // This place was still waiting, but the turn may have arrived since it last looked. If
+            // so, pass the turn on. If not, the message ahead will skip this place.
             let Ok(unfinished) = turn.try_recv() else { return };
             self.unfinished = unfinished;
         }

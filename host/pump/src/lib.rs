@@ -48,7 +48,7 @@
 //! - `pump`, `handover`, `status`: starting, stopping and watching a pump.
 //! - `receive`, `process`, `redrive`: the three activities, which share `router` and `context`.
 //! - `binding`: calls and decisions.
-//! - `record`, `waiter`, `incoming`: how a message is reported, how it waits, and what is known of it.
+//! - `record`, `waiter`, `incoming`: a message's reports, its waits, and its count and age.
 //! - `leases`, `lanes`, `limits`, `effects` and the rest: mechanisms that call none of the above,
 //!   except for the log and the counters in `record`.
 

@@ -1,5 +1,6 @@
-//! Decides how long a receive or a settlement *lingers*: waits for others, to share one request to
-//! the broker. The rule is the same for all brokers. See docs/adr/0095.
+//! Decides how long a request to the broker *lingers*: waits briefly, so that it can cover more
+//! messages. That applies to receives, and to *settlements*, which remove or release messages. The
+//! rule is the same for all brokers. See `docs/adr/0095-batches-and-wake-ups.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -13,17 +14,19 @@ const MAX_LINGER: Duration = Duration::from_millis(20);
 /// If the processors are free, a request lingers for a tenth of the time that a message takes.
 const DURATION_DIVISOR: u32 = 10;
 
-/// The maximum of that tenth. A request that delays no message may always linger this long.
+/// The upper bound for that tenth of a message's time. A request that delays no other message may
+/// always linger this long.
 pub(crate) const SHORT_LINGER: Duration = Duration::from_millis(5);
 
 /// The averages follow roughly this many recent messages.
 const AVERAGED_MESSAGES: u32 = 16;
 
-/// After this many serial messages in a row, the other running messages count as too slow to wait for.
-/// One isn't enough, because the first message of a batch is often serial.
+/// A message is *serial* if no other one finished while it ran. After this many in a row, requests
+/// stop lingering, because the other running messages are too slow to wait for. One isn't enough,
+/// because the first message of a receive to finish is often serial.
 const MAX_SERIAL_MESSAGES: u32 = 2;
 
-/// What one pump knows about its recent and its running messages.
+/// Statistics about the recent and the running messages of one subscription.
 #[derive(Debug, Default)]
 pub(crate) struct Linger {
     /// `None` before the first message has finished.
@@ -37,7 +40,7 @@ pub(crate) struct Linger {
 struct Recent {
     /// The average time from the start of a message's processing to its decision.
     duration: Duration,
-    /// The part of it that its call has waited for a processor or an instance.
+    /// The part of `duration` in which the call waited for a processor or an instance.
     waited: Duration,
     last_finish: Instant,
     /// How many messages in a row were *serial*: no other message finished while they ran.
@@ -45,7 +48,7 @@ struct Recent {
 }
 
 impl Linger {
-    /// How long a request may linger if the next message waits for it.
+    /// How long a request may linger, if lingering delays the start of the next message.
     ///
     /// As long as calls wait for a processor anyway, lingering costs nothing. It is useless if no
     /// other message is likely to finish in that time, or if the source has no backlog.
@@ -74,7 +77,8 @@ impl Linger {
         self.was_last_receive_full.load(Ordering::Relaxed)
     }
 
-    /// Whether recent messages have spent most of their time waiting for a processor or an instance.
+    /// Whether recent messages have spent most of their time waiting for a processor or an
+    /// instance.
     pub(crate) fn are_calls_mostly_waiting(&self) -> bool {
         self.recent.lock().is_some_and(|recent| recent.waited > recent.duration / 2)
     }
@@ -84,7 +88,8 @@ impl Linger {
     }
 
     pub(crate) fn record_message(&self, duration: Duration, waited: Duration) {
-        // A compromised worker can report any wait.
+        // The wait comes from the process that runs the handler. That may be compromised, so cap
+        // the value.
         let waited = waited.min(duration);
         let mut recent = self.recent.lock();
         let now = Instant::now();
@@ -122,7 +127,7 @@ pub(crate) struct ExpectedSettlement {
 }
 
 impl ExpectedSettlement {
-    /// Other requests no longer wait for this message.
+    /// Takes the announcement back, so that requests no longer linger for this message.
     pub(crate) fn withdraw(&self) {
         if !self.is_withdrawn.swap(true, Ordering::Relaxed) {
             self.linger.expected_settlements.fetch_sub(1, Ordering::AcqRel);

@@ -1,4 +1,4 @@
-//! Counts the messages in progress.
+//! Tracks the messages that a subscription has in progress, for its status and its shutdown.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ struct Started {
 
 #[derive(Debug, Default)]
 pub(crate) struct Progress {
-    /// Ids increase, so the first entry is the oldest.
+    /// The messages by a serial number that increases, so the first entry is the oldest.
     started: Mutex<BTreeMap<u64, Started>>,
 }
 

@@ -1,6 +1,13 @@
-//! Receives the messages of one subscription and passes them to its handlers.
+//! A *pump* receives the messages of one subscription and passes them to its handlers.
 //!
 //! Start at [`run`]. What happens to a single message is in `process/mod.rs`.
+//!
+//! To *release* a message is to return it to its source. The broker counts that delivery towards
+//! `max_deliveries`, even if no handler saw it. To *settle* a message is to remove or release it. A
+//! *slot* is the right to process one message within the concurrency limits. A *hold* is a time in
+//! which no call starts, at a handler's request.
+//!
+//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -119,7 +126,7 @@ impl Pump {
         Self::start_with(subscription, Arc::default())
     }
 
-    /// What [`Pump::start_replacement`] needs of this pump.
+    /// Returns the state that [`Pump::start_replacement`] needs from this pump.
     #[must_use]
     pub fn handover(&self) -> Handover {
         Handover::new(&self.context)
@@ -129,8 +136,8 @@ impl Pump {
     ///
     /// The old pump finishes its calls, however long that takes. The new one starts immediately,
     /// with the slots that earlier pumps don't use. Together, they stay within the new
-    /// `concurrency`. If a handler has asked for a *hold*, a timed stop of all calls, it continues.
-    /// So do the counts and problems that the status shows.
+    /// `concurrency`. The new pump also takes over an active hold, and the counts and problems that
+    /// the status shows.
     #[must_use]
     pub fn start_replacement(
         handover: Handover,
@@ -180,6 +187,7 @@ impl Pump {
         let Context { linger, limits, health, .. } = &*self.context;
         !self.receiver.has_free_slot()
             && linger.was_last_receive_full()
+            // At least half of the messages are running, and not waiting for their keys.
             && linger.expected_settlements() * 2 >= limits.concurrency()
             && !linger.are_calls_mostly_waiting()
             && !self.context.hold().is_active()
@@ -214,9 +222,9 @@ impl Pump {
         self.context.hold().end();
     }
 
-    /// Gives handlers a message that doesn't come from the source. The subscription's limits, order
-    /// and deduplication apply, but its retry policy doesn't. If only some handlers acknowledge,
-    /// another redrive calls only the rest. Not cancel-safe.
+    /// *Redrives* a dead letter: gives it to handlers directly, without the source. The
+    /// subscription's limits, order and deduplication apply, but its retry policy doesn't. If only
+    /// some handlers acknowledge, another redrive calls only the rest. Not cancel-safe.
     ///
     /// # Errors
     /// No handler matches, or one doesn't acknowledge the message (D-4).
@@ -224,9 +232,10 @@ impl Pump {
         redrive(&self.context, message, to).await
     }
 
-    /// Whether this message's transaction is already committed, so that a redrive won't repeat it
-    /// (T-7). A mark that another message with the same key has left doesn't count. The lookup
-    /// extends the mark's lifetime. `None` if the database doesn't answer.
+    /// Whether the handler's database has this message's *mark*, the row which shows that its
+    /// transaction is committed. If so, a redrive won't repeat the transaction (T-7). A mark from
+    /// another message with the same key doesn't count. The lookup extends the mark's lifetime.
+    /// `None` if the database doesn't answer.
     pub async fn has_mark(&self, message: &Message, to: Recipients<'_>) -> Option<bool> {
         has_mark(&self.context, message, to).await
     }
@@ -313,7 +322,9 @@ impl Pump {
         }
 
         self.context.leases.stop_settling();
-        // A source may republish deferred messages now. If that is cut short, they exist twice.
+        // While it closes, a source may republish deferred messages and remove their originals. If
+        // that is cut short, the messages exist twice. So give it the time that was reserved for
+        // aborts, if that wasn't needed.
         let unused_time = if has_drained { abort_time } else { Duration::ZERO };
         let _ = timeout(unused_time.max(MIN_CLOSE_TIME), self.subscription().source.close()).await;
         health.set_condition(Condition::Stopped);

@@ -1,6 +1,12 @@
-//! Calls handlers with a redriven message, which doesn't come from the source (D-1).
+//! *Redrives* a dead letter: calls handlers with it directly, without the subscription's source.
 //!
-//! The message is a dead letter. Its job keeps its lease, and removes it if the redrive succeeds.
+//! The caller is a redrive job. The job renews the dead letter's lease, and removes the dead letter
+//! if the redrive succeeds (D-1).
+//!
+//! A *binding* is one handler of the subscription. If a message has several, the host's *store*
+//! remembers which of them are done. A *mark* is the record that a message was handled.
+//!
+//! Codes such as D-1 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +27,8 @@ use crate::record::log;
 use crate::router::{Route, route};
 use crate::waiter::{Recall, Recalled, Waiter};
 
-/// The time limit of one message, unless the handler's lease is longer (D-6).
+/// The time limit for redriving one message to one handler. A handler whose deadline needs a longer
+/// lease gets that lease's length instead (D-6).
 const MIN_TIME_LIMIT: Duration = Duration::from_secs(30);
 /// How often to check whether an ordering key is free.
 const LANE_INTERVAL: Duration = Duration::from_millis(10);
@@ -31,9 +38,9 @@ const LANE_INTERVAL: Duration = Duration::from_millis(10);
 pub enum Recipients<'a> {
     /// The handler with this full name, whatever its condition says.
     Handler(&'a str),
-    /// Those that match, except the ones that were done with the original message.
+    /// The handlers whose conditions match, except those that were done with the original message.
     Unfinished,
-    /// Those that the operator has chosen, if they match and aren't done.
+    /// The handlers that the operator has chosen, if they match and aren't done.
     Named {
         /// Their full names.
         handlers: &'a [String],
@@ -102,7 +109,8 @@ pub(crate) async fn redrive(
     }
 }
 
-/// The original's id finds the states that it had at its source.
+/// The key under which the store lists the handlers that are done with this message. For
+/// `Unfinished`, it uses the original's id, to find the list from the message's time at its source.
 fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKey {
     let id = match (to, message.headers.text(names::REDRIVEN_FROM)) {
         (Recipients::Unfinished, Some(original_id)) => original_id,
@@ -112,8 +120,9 @@ fn key_of(context: &Context, message: &Message, to: Recipients<'_>) -> MessageKe
     MessageKey::new(context.subscription.routing.scope.clone(), id, message)
 }
 
-/// Calls the bindings that the store doesn't list as done, and adds those that acknowledge. Returns
-/// one error. A duplicate is an error only if no binding has handled the message or failed.
+/// Calls each binding that the store doesn't list as done, and adds it to that list if it
+/// acknowledges. If several bindings fail, returns only one of the errors. Returns `Duplicate` only
+/// if every binding that was tried has skipped the message as a duplicate.
 async fn redrive_to_unfinished(
     context: &Context,
     bindings: &[&Binding],
@@ -151,10 +160,11 @@ async fn redrive_to_unfinished(
     let (duplicates, mut others): (Vec<_>, Vec<_>) =
         results.into_iter().partition(|result| matches!(result, Err(RedriveError::Duplicate)));
     if !duplicates.is_empty() && others.is_empty() {
-        // The dead letter stays, so its states must stay too.
+        // The dead letter stays, so keep the store's list of finished handlers too.
         return Err(RedriveError::Duplicate);
     }
-    // A commit comes first, so that the index records it, and no later redrive repeats it (T-7).
+    // Prefer a `Committed` error to all others. The job then notes in the index of dead letters
+    // that a transaction is committed, so that no later redrive repeats it (T-7).
     others.sort_by_key(|result| !matches!(result, Err(RedriveError::Committed(_))));
     others.into_iter().collect::<Result<(), _>>()?;
 
@@ -184,7 +194,9 @@ async fn redrive_to(
     let mut attempt = binding.new_attempt(&incoming, &mut waiter);
     let result = timeout(time_limit, handle(context, binding, &mut attempt)).await;
 
-    // After a commit, the error must say so. Otherwise, the next redrive might repeat it (T-7).
+    // If the transaction is committed, then the redrive was cut short after it, as when a
+    // destination doesn't confirm the handler's outgoing messages. The error must mention the
+    // commit, or the next redrive might repeat the transaction (T-7).
     let has_committed = attempt.record.has_committed;
     match result {
         Err(_) | Ok(Err(RedriveError::Host(_) | RedriveError::Unknown(_))) if has_committed => {
@@ -196,7 +208,11 @@ async fn redrive_to(
     }
 }
 
-/// If the recipient isn't known, any handler with a database may have committed, so each needs a mark.
+/// Whether every recipient that has a database has this message's mark there, so that a redrive
+/// would repeat no transaction. False if no recipient has a database. `None` if a database doesn't
+/// answer.
+///
+/// With `Unfinished`, all handlers count as recipients, because any of them may have committed.
 pub(crate) async fn has_mark(
     context: &Context,
     message: &Message,
@@ -219,9 +235,12 @@ pub(crate) async fn has_mark(
     Some(!found.is_empty() && !found.contains(&false))
 }
 
-/// Waits for a slot, and until no message with this ordering key is in progress. Cancel-safe.
+/// Waits until the limits allow a call, and no other message with this ordering key is in progress.
+/// Returns the message's place in the key's queue (its *lane*), if it needs one, and its permits
+/// for the limits (its *slot*). Cancel-safe.
 ///
-/// It doesn't wait inside the lane, because the source's messages would then queue behind it.
+/// It polls until the lane is empty, instead of queueing in it. Otherwise, the source's messages
+/// would have to wait behind the redrive.
 async fn wait_for_turn(
     context: &Context,
     binding: &Binding,
@@ -235,7 +254,8 @@ async fn wait_for_turn(
         context.hold().wait_until_over().await;
         binding.limits().acquire(&mut slot).await;
         match context.enter_lane(message) {
-            Some(place) if !place.has_turn() => slot.free_shared(), // the message ahead may need it
+            // Free the permits, because the message ahead in the lane may need them to finish.
+            Some(place) if !place.has_turn() => slot.free_shared(),
             place => return (place, slot),
         }
         sleep(LANE_INTERVAL).await;

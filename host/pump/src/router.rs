@@ -1,4 +1,7 @@
-//! Chooses the bindings that get a message (C-20).
+//! Chooses the *bindings* (the handlers of a subscription) that get a message, by their `when`
+//! conditions (C-20).
+//!
+//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::routing::MessageFields;
 
@@ -6,13 +9,14 @@ use crate::binding::Binding;
 use crate::context::Context;
 use crate::incoming::Incoming;
 
-/// Who gets a message.
+/// The bindings that get a message.
 pub(crate) enum Route<'a> {
     /// No binding gets it.
     Unmatched { has_unreadable_body: bool },
-    /// The outcome of this binding settles the message. It needs no store.
+    /// Only this binding gets it, so its outcome alone decides what happens to the message.
     One(&'a Binding),
-    /// The store remembers which of these bindings are done.
+    /// These bindings get it. Between deliveries, the host's store remembers which of them are
+    /// done.
     Several(Vec<&'a Binding>),
 }
 
@@ -41,7 +45,9 @@ pub(crate) fn route<'a>(context: &'a Context, incoming: &Incoming<'_>) -> Route<
     let mut fields = MessageFields::new(incoming.message);
     let mut matching =
         context.bindings.iter().filter(|it| it.settings().condition.matches(&mut fields));
-    // If a reload has removed its other bindings, only the store knows whether this one is done.
+    // A redelivered message with one binding may have had several before a reload. Only the store
+    // knows whether the remaining binding is already done, so such a message is routed as
+    // `Several`, which asks the store.
     let may_be_done =
         !incoming.is_first_delivery() && context.subscription.routing.may_have_lost_binding;
 

@@ -1,4 +1,11 @@
-//! The settings and parts of a pump.
+//! The settings and parts from which a *pump* is started: the loop that receives the messages of
+//! one subscription and calls its handlers.
+//!
+//! A *binding* is one handler of the subscription. A *sink* publishes to a destination. A *mark*
+//! records that a message was handled, so that its duplicates are skipped. The *store* is the
+//! host's own database.
+//!
+//! Codes such as C-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,8 +37,8 @@ pub struct Settings {
     /// Whether the source holds dead letters, which keep the delivery counts of their originals
     /// (C-7).
     pub reads_dead_letters: bool,
-    /// The lease, and the time limits for settling and publishing. Its deadline covers all calls
-    /// of one delivery.
+    /// The length of the lease, and the time limits for telling the broker the result. Its
+    /// `deadline` covers all calls of one delivery.
     pub lease: LeaseBudget,
     /// The maximum wait of a receive. A shutdown may take this long.
     pub receive_wait: Duration,
@@ -102,8 +109,8 @@ pub struct CrashGuard {
     pub store: Arc<dyn KeyStore>,
     /// `tenant/subscription/handler`.
     pub scope: Arc<str>,
-    /// Messages that were in progress when the host died are handled one at a time, so that no
-    /// innocent one is blamed again. All subscriptions must share this lock.
+    /// Lets the messages that were in progress when the host died run one at a time, so that the
+    /// next crash is blamed only on its cause. All subscriptions must share this lock.
     pub suspect_lock: Arc<Mutex<()>>,
 }
 
@@ -116,7 +123,8 @@ pub struct BindingSettings {
     pub condition: MessageCondition,
     /// Its `limits.deadline`.
     pub deadline: Duration,
-    /// What it may change when it acknowledges a message.
+    /// The destinations and the database that the handler may change when it acknowledges a
+    /// message.
     pub grants: EffectGrants,
     /// How duplicates are recognized, if they are.
     pub deduplicate: Option<Deduplicate>,
@@ -171,8 +179,9 @@ pub struct Routing {
     pub states: Option<Arc<dyn BindingStates>>,
     /// `tenant/subscription`.
     pub scope: Arc<str>,
-    /// Whether half-done messages may have lost a binding, because the configuration has changed.
-    /// Their one remaining binding may be done already, so each redelivery asks the store.
+    /// Whether a change of the configuration may have removed a binding from messages that are
+    /// still being retried. Such a message's one remaining binding may be done already, so each
+    /// redelivery asks the store.
     pub may_have_lost_binding: bool,
 }
 
@@ -195,7 +204,8 @@ pub struct Subscription {
     pub limits: Vec<Arc<SharedLimit>>,
     /// Limits on the rate of calls: first the subscription's, then the tenant's.
     pub rate_limiters: Vec<Arc<RateLimiter>>,
-    /// Called when a handler asks for a hold, to tell other hosts. Must not block.
+    /// Called when a handler asks for a *hold*, a time without calls, to tell the other hosts. Must
+    /// not block.
     pub on_hold: Option<Arc<dyn Fn(Duration) + Send + Sync>>,
     /// Records the events of receiving and settling, and of messages that no handler gets.
     pub observer: Arc<dyn Observer>,
@@ -203,7 +213,7 @@ pub struct Subscription {
     pub tracer: Option<Arc<dyn Tracer>>,
     /// Limits the size of the messages that all pumps have received.
     pub message_memory: MessageMemory,
-    /// Records deliveries while someone watches.
+    /// Records deliveries while someone runs `pumphouse tail`.
     pub tail: Arc<Tail>,
     /// The clock.
     pub clock: Arc<dyn Clock>,

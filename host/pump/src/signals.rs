@@ -1,4 +1,5 @@
-//! The signals that tell the tasks of a pump to pause or to stop.
+//! The signals that tell the tasks of a *pump* (the loop that runs one subscription) to pause or to
+//! stop. To *release* a message is to return it to its source.
 
 use std::time::Duration;
 
@@ -6,11 +7,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// How long a received message may still wait for its call after a pause began. Releasing it costs
-/// a delivery.
+/// How long a received message may still wait for its call after a pause began. Releasing it
+/// immediately would use up one of its `max_deliveries`.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// A pause can end. The three tokens are the stages of stopping, in their order.
+/// The pause, which can end again, and the three stages of stopping, which can't. The stages are in
+/// the order in which they happen.
 #[derive(Clone)]
 pub(crate) struct Signals {
     pub(crate) pause: Pause,

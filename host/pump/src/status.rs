@@ -1,7 +1,10 @@
-//! Says whether a pump works, and why not.
+//! Computes the status of a subscription: whether its *pump* (its receiving loop) works, and if
+//! not, why. A *binding* is one of its handlers. A *hold* is a time without calls that a handler
+//! has asked for.
 //!
 //! This is the only definition of health: `pumphouse status`, the web UI, the metric and its alert
-//! show the condition and the problem from here. `record/results.rs` judges each binding's messages.
+//! show the condition and the problem from here. `record/results.rs` judges each binding's
+//! messages.
 
 use std::time::Duration;
 
@@ -10,7 +13,7 @@ use pumphouse_contract::ports::{Activity, BindingStatus, Condition, Subscription
 use crate::binding::Binding;
 use crate::context::Context;
 
-/// A pump is stalled if nothing moves for the handlers' deadlines plus this.
+/// A pump is stalled if it makes no progress for this much longer than its handlers' deadlines.
 const MAX_EXTRA_WAIT: Duration = Duration::from_mins(2);
 
 pub(crate) fn current(context: &Context) -> SubscriptionStatus {
@@ -52,7 +55,9 @@ pub(crate) fn current(context: &Context) -> SubscriptionStatus {
     }
 }
 
-/// After a reload, the first receive waits if a hold continues, or if earlier pumps use all slots.
+/// Whether a new pump has a normal reason not to have received yet, so that it shouldn't show as
+/// starting. After a reload, the first receive waits if a hold continues, or if the calls of
+/// earlier pumps use up all of `concurrency`.
 fn is_first_receive_delayed(context: &Context) -> bool {
     context.hold().is_active()
         || context.carryover.retired_in_flight() >= context.limits.concurrency()
@@ -99,7 +104,7 @@ fn condition_while_running(context: &Context) -> (Condition, Option<String>) {
         None => (Condition::Running, stuck),
     };
 
-    // Each may be the cause of another, so the operator needs all.
+    // Report all of these problems together, because any of them may be the cause of another.
     let problems = first_problem(missing_grant).into_iter().chain(problem);
     let problems = problems.chain(first_problem(Binding::batch_problem));
     let problems = problems.chain(context.subscription.source.problem());
@@ -114,7 +119,8 @@ fn failing_messages(context: &Context, binding: &Binding) -> Option<(Condition, 
     Some((condition, context.subscription.about(binding.name(), &problem)))
 }
 
-/// A denial is a problem even if all calls acknowledge, because many handlers only log errors.
+/// Describes the latest request that was denied because the handler lacks a grant. That is a
+/// problem even if all calls acknowledge, because many handlers only log their errors.
 fn missing_grant(binding: &Binding) -> Option<String> {
     let requests = binding.settings().handler.version().failed_requests();
     let mut denials = requests.into_iter().filter(|request| request.is_denied);
@@ -130,7 +136,8 @@ fn missing_count(context: &Context) -> Option<String> {
     context.recorder.is_count_missing().then(|| problem.to_owned())
 }
 
-/// Why the pump settles or receives nothing at all, if it is blocked.
+/// Why the pump is blocked, if it has removed no message for a long time: either a message doesn't
+/// finish, or nothing is received.
 fn blocked_reason(context: &Context) -> Option<String> {
     let settings = &context.subscription.settings;
     let deadline = settings.lease.deadline;

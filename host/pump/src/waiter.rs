@@ -3,6 +3,11 @@
 //! - Does the message need its whole [`Slot`] meanwhile? If not, it frees the shared part.
 //! - What ends the wait early? A lost lease always does, and [`Until`] says whether a pause or a
 //!   shutdown does too. The message is then *recalled*: the wait fails, and the pump releases it.
+//!
+//! A *slot* is the message's permits for the concurrency limits. Its shared part belongs to limits
+//! that other subscriptions use too. A shutdown first *drains* (running calls may finish), and
+//! later *aborts* them. The *pump* is the loop that runs the subscription, and it *releases* a
+//! message by returning it to the source.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -23,7 +28,7 @@ const FREE_SHARED_AFTER: Duration = Duration::from_millis(50);
 /// After a recall, work such as a commit gets this long to finish, so that it needn't be repeated.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);
 
-/// The pump wants the message back, to release it.
+/// The error of a wait that was cancelled, because the pump must release the message.
 #[derive(Debug)]
 pub(crate) struct Recalled;
 
@@ -43,7 +48,8 @@ pub(crate) enum Until {
 pub(crate) struct Recall<'a> {
     subscription: &'a str,
     pub(crate) signals: &'a Signals,
-    /// Empty for a redriven message, whose lease belongs to its dead-letter job.
+    /// The leases to watch. Empty for a redriven dead letter, whose lease is kept by the redrive
+    /// job.
     pub(crate) leases: &'a [Arc<LeasedDelivery>],
     /// The time limit of the message's call. If the lease can't be extended, no call starts unless
     /// this much of the lease is left.
@@ -59,7 +65,7 @@ impl<'a> Recall<'a> {
         Self { subscription, signals, leases, call_deadline: Duration::ZERO }
     }
 
-    /// The same for the call of a handler with this deadline.
+    /// Returns a copy for the call of a handler with this deadline.
     pub(crate) fn with_deadline(self, call_deadline: Duration) -> Self {
         Self { call_deadline, ..self }
     }
@@ -127,7 +133,8 @@ impl<'a> Recall<'a> {
         Ok(())
     }
 
-    /// Fails when the signal comes. Succeeds when the leases must be checked again.
+    /// Fails when the pause, drain or abort that `until` names occurs. Succeeds when a lease is
+    /// near its end or lost, so that the leases must be checked again.
     async fn watch(&self, until: Until, work_ahead: Duration) -> Result<(), Recalled> {
         let Signals { pause, drain, abort, .. } = self.signals;
         let stop = if until == Until::Abort { abort } else { drain };

@@ -1,5 +1,8 @@
-//! Remembers when a message's retry window started, if its broker doesn't report that (S-3). The
-//! count can't tell, because handlers choose their own delays.
+//! Remembers in the host's store when a message's `retry.window` started, if its broker doesn't
+//! report the time of the first delivery (S-3). That time can't be derived from the delivery count,
+//! because handlers choose their own delays.
+//!
+//! Codes such as S-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -12,28 +15,33 @@ use crate::settings::Subscription;
 
 /// How long a message waits for the store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The start is saved like a binding with this name that is due after [`STATE_TTL`]. The time that
-/// is left shows how much has passed, by the store's clock.
+/// The name of a pseudo-handler whose state serves as a timer. The store can already save that a
+/// handler is due after some delay, so the window's start is saved as "due after [`STATE_TTL`]".
+/// The delay that is left later shows how much time has passed, by the store's clock.
 const TIMER: &str = "window";
 
 /// The retry window of one message.
 pub(crate) struct Window {
     key: MessageKey,
-    /// How much of it had passed at `loaded_at`.
+    /// How much of the window had passed at `loaded_at`.
     elapsed: Duration,
     loaded_at: Mono,
 }
 
 impl Window {
-    /// If the store fails, no time has passed as far as this delivery knows. That can only delay a
-    /// rejection.
+    /// Reads the message's window from the store, or starts it now. `None` if the subscription has
+    /// no store for it.
+    ///
+    /// If the store fails, this delivery assumes that the window has just started. That can only
+    /// delay a rejection.
     pub(crate) async fn load_or_start(
         subscription: &Subscription,
         message: &Message,
     ) -> Option<Self> {
         let routing = &subscription.routing;
         let states = routing.states.as_deref()?;
-        // In a separate scope, so that it never looks like the state of a removed handler.
+        // Use a separate scope. In the subscription's own scope, the timer would be mistaken for
+        // the state of a handler that a reload has removed.
         let scope = format!("{}/{TIMER}", routing.scope);
         let key = MessageKey::new(scope.into(), &message.id, message);
 
@@ -49,7 +57,7 @@ impl Window {
         self.elapsed.saturating_add(now.since(self.loaded_at))
     }
 
-    /// Called when the source no longer has the message.
+    /// Removes the timer from the store. Call it when the source no longer has the message.
     pub(crate) fn forget(&self, subscription: &Subscription) {
         if let Some(states) = &subscription.routing.states {
             states.forget(self.key.clone());

@@ -1,6 +1,12 @@
-//! An *attempt* is the work of one binding on one delivery. It usually makes one call. It makes none
-//! for a duplicate, and several after a hold, an abort, a failed batch, a failed canary or an
-//! interrupted transaction.
+//! The state of an *attempt*: the work of one binding (a handler of a subscription) on one
+//! delivery.
+//!
+//! An attempt usually makes one call. It makes none for a duplicate. It repeats its call after a
+//! hold (a timed stop that the handler asks for), an abort, a failed batch, a failed canary or an
+//! interrupted transaction. A *mark* records that a message was handled. It is kept in the
+//! handler's database if there is one, and otherwise in the host's store.
+//!
+//! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 
@@ -14,24 +20,28 @@ use crate::lanes::Place;
 use crate::record::attempt::AttemptRecord;
 use crate::waiter::Waiter;
 
-/// What the steps of an attempt share. Dropping it frees the locks that it still has.
+/// The state that the steps of an attempt share. Dropping it frees the locks that it still has.
 pub(crate) struct Attempt<'a> {
     pub(super) incoming: &'a Incoming<'a>,
     pub(crate) waiter: Waiter<'a>,
     pub(crate) record: AttemptRecord<'a>,
 
-    /// Makes duplicates wait on all hosts, if the marks are in the store.
+    /// The lock on the message's deduplication key, if the marks are in the store. It makes
+    /// duplicates wait on all hosts.
     pub(super) key_lock: Option<HeldKey>,
-    /// Makes duplicates wait on this host, if the marks are in the handler's database.
+    /// The message's place in the queue of its deduplication key, if the marks are in the handler's
+    /// database. It makes duplicates wait on this host.
     pub(super) place_among_duplicates: Option<Place>,
-    /// Locks the crash guard's counter during the call, until the counter is reset.
+    /// The lock on the message's counter of unfinished calls (see `crash_guard.rs`). It lasts from
+    /// before the call until the counter is reset.
     pub(super) counter_lock: Option<KeyLock>,
     /// Makes other messages that may have crashed a host wait during the call of this one.
     pub(super) suspect_lock: Option<OwnedMutexGuard<()>>,
 
-    /// Whether its next call may be that of a batch (B-3).
+    /// Whether the message may share its next call with others (B-3).
     pub(super) may_join_batch: bool,
-    /// The batch whose failure has made it run alone, until that call has ended.
+    /// The failed batch that the message was in. It is set until the message's separate call has
+    /// ended.
     pub(super) failed_batch: Option<Arc<FailedBatch>>,
 
     /// How many of its transactions have ended in a conflict.
@@ -66,8 +76,8 @@ impl<'a> Attempt<'a> {
         }
     }
 
-    /// Lets the next duplicate begin its transaction. This attempt has none now, so the status no
-    /// longer shows a problem with it.
+    /// Lets the next duplicate begin its transaction. Call it when this attempt's transaction has
+    /// ended. It also removes that transaction's problem from the status.
     pub(super) fn unblock_duplicates(&mut self) {
         (self.place_among_duplicates, self.transaction_problem) = (None, None);
     }

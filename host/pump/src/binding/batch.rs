@@ -1,9 +1,16 @@
 //! Lets messages share a call (B-1 to B-7).
 //!
-//! A message that is ready for its call joins the open batch, instead of preparing a call itself.
-//! Each batch has a task, which waits for more messages, makes the call and commits. It also watches
-//! the leases of its messages meanwhile. Then each message goes on separately: it publishes, and its
-//! binding decides. If the call has failed, each message tries again alone.
+//! A message that is ready for its call joins the open batch as a *member*, instead of preparing a
+//! call itself. Each batch has a task, which waits for more members, makes the call and commits.
+//! Meanwhile, the task watches the members' leases. Afterwards, each message continues in its own
+//! task, which publishes the handler's messages and decides. If the call has failed, each message
+//! tries again *alone*, in a separate call.
+//!
+//! A *mark* records that a message was handled. A *canary* is a new version on trial. A *hold* is a
+//! timed stop of all calls. A message is *recalled* if its work is cancelled by a pause, a shutdown
+//! or a lost lease.
+//!
+//! Codes such as B-1 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -46,7 +53,7 @@ pub(super) struct Batcher {
     caller: Arc<Caller>,
     /// The batch that the active version's next message joins.
     open: Mutex<Option<OpenBatch>>,
-    /// The same for a canary (B-7).
+    /// The batch that the canary's next message joins. The two versions never share a batch (B-7).
     open_for_canary: Mutex<Option<OpenBatch>>,
     pub(super) health: Arc<BatchHealth>,
 }
@@ -58,7 +65,7 @@ struct OpenBatch {
     bytes: usize,
 }
 
-/// What the task of a batch needs from one message.
+/// One message of a batch, with everything that the batch's task needs from it.
 struct Member {
     invocation: Invocation,
     outbox: Option<Arc<CallOutbox>>,
@@ -67,7 +74,8 @@ struct Member {
     key_lock: Option<HeldKey>,
     leases: Vec<Arc<LeasedDelivery>>,
     span: Option<Arc<dyn ProcessSpan>>,
-    /// Dropping it tells the message that the batch was cancelled.
+    /// Tells the message that its call starts, or why it doesn't. Dropping the sender means that
+    /// the batch was cancelled.
     start: oneshot::Sender<Result<Start, NoCall>>,
 }
 
@@ -89,7 +97,8 @@ impl Batcher {
         Self { settings, binding: binding.clone(), caller, open, open_for_canary, health }
     }
 
-    /// Like [`Caller::prepare`]: adds the message to a batch, and waits until its call starts.
+    /// Adds the message to a batch, and waits until the batch's call starts. It replaces
+    /// [`Caller::prepare`] for messages that share a call.
     pub(super) async fn join(
         &self,
         attempt: &mut Attempt<'_>,
@@ -187,7 +196,8 @@ impl BatchTask {
         slot: &mut Slot,
     ) -> Result<(), Recalled> {
         let size = self.settings.size;
-        // After a pause or a stop, no more messages come. Releasing these would cost each a delivery.
+        // A pause or a stop ends the wait, because no more messages will come. The call still takes
+        // place, because releasing the members would use up one delivery of each.
         tokio::select! {
             () = async { while others.recv_many(members, size).await > 0 {} } => {}
             () = sleep(self.settings.wait) => {}
@@ -195,7 +205,8 @@ impl BatchTask {
             () = self.signals.pause.wait_until_paused() => {}
         }
 
-        // The batch stays open meanwhile. Otherwise, small batches would queue behind a slow call.
+        // The batch accepts more members while it waits for the limits. Otherwise, many small
+        // batches would queue behind a slow call.
         let leases = leases_of(members);
         let acquired = self.before_call(&leases, self.caller.limits.acquire(slot)).await;
         others.close();
@@ -230,7 +241,8 @@ impl BatchTask {
         Ok((ReadyCall { instance: instance.map_err(Box::new), transaction }, role, version))
     }
 
-    /// Begins the transaction with the members' marks. Members whose keys have marks leave (B-2).
+    /// Begins the transaction, and inserts the members' marks. A member whose key already has a
+    /// mark leaves the batch (B-2). `None` if the handler has no database.
     async fn begin(
         &self,
         members: &mut Vec<Member>,
@@ -245,7 +257,9 @@ impl BatchTask {
         Ok(Some(Box::new(transaction)))
     }
 
-    /// A canary may have begun or ended since the members joined.
+    /// Decides which version gets the batch. A canary may have begun or ended since the members
+    /// joined. If it has begun, a batch that was collected for the active version still goes to
+    /// that version.
     fn choose_role(&self, first: &Message) -> Role {
         match self.caller.role_of_first_try(first) {
             Role::Canary(canary) if !self.is_canary => Role::Baseline(canary),
@@ -285,7 +299,7 @@ impl BatchTask {
         let ReadyCall { instance, transaction } = ready;
         let effects = CallEffects { transaction, outboxes };
         let call = self.caller.execute(instance, batch, effects, &role, span, self.recall(&leases));
-        // After a recall, dropping `answers` tells the members.
+        // If the batch is recalled, returning drops `answers`, which wakes the members.
         let Ok(executed) = call.await else { return };
 
         let fault = if size > 1 { find_batch_fault(&executed) } else { None };
@@ -315,7 +329,8 @@ impl BatchTask {
         }
     }
 
-    /// Logs the fault. Returns a tracker for the separate calls of the messages.
+    /// Logs the batch's fault. Returns a tracker that notices if all its messages then succeed
+    /// alone.
     fn report_failure(
         &self,
         fault: &Fault,
@@ -342,7 +357,7 @@ impl BatchTask {
         }))
     }
 
-    /// Starts the span of a call with several messages, and links it with theirs.
+    /// Starts the span of a call with several messages, and links it with each message's span.
     fn start_span(&self, members: &[Member]) -> DeliverySpan {
         let mut span = DeliverySpan::default();
         if members.len() > 1 {
@@ -357,8 +372,9 @@ impl BatchTask {
         span
     }
 
-    /// Waits for something that the call needs. During a drain, waits up to [`GRACE`] longer,
-    /// because the drain has only just ended the batch's wait.
+    /// Waits for something that the call needs, such as an instance. A drain (the start of a
+    /// shutdown) makes a batch stop collecting members and start its call. So the drain must not
+    /// cancel this wait immediately, and allows it [`GRACE`] more.
     async fn before_call<F: Future>(
         &self,
         leases: &[Arc<LeasedDelivery>],
@@ -381,7 +397,8 @@ impl BatchTask {
 
 impl Member {
     fn leave(self, why: NoCall) {
-        // The message may lock its key again immediately.
+        // Drop our clone of the key's lock first, because the message will try to lock that key
+        // again as soon as it wakes.
         drop(self.key_lock);
         _ = self.start.send(Err(why));
     }

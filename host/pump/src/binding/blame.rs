@@ -1,7 +1,9 @@
 //! Finds messages that make their own transactions fail.
 //!
-//! One message can cause what looks like an outage, for example if it needs longer than the role's
-//! `transaction_timeout`. So a failure counts if it repeats while the database otherwise works.
+//! An interrupted transaction is normally blamed on an outage of the database, and repeated. But
+//! one message can cause what looks like an outage, for example if it needs longer than the
+//! database role's `transaction_timeout`. It would be repeated forever. So a message is blamed if
+//! it keeps failing while the database otherwise works.
 
 use std::collections::VecDeque;
 
@@ -9,14 +11,15 @@ use pumphouse_contract::store::IdHash;
 
 /// How many times one delivery is tried again after an outage interrupted its transaction.
 pub(super) const MAX_OUTAGES: u8 = 6;
-/// How many failures of one message don't count, although the database works right afterwards. A
-/// failover can cause two: the old server turns read-only, and then closes its connections.
+/// How often a message may fail without blame, even if the database works right afterwards. A
+/// failover can cause two such failures: the old server turns read-only, and then closes its
+/// connections.
 const MAX_EXCUSED: u8 = 2;
 /// How many messages a [`FailureHistory`] remembers.
 const MAX_REMEMBERED: usize = 4_096;
 
-/// The last messages whose transactions were interrupted. It outlasts their deliveries, because a
-/// lease that can't be extended may have room for only one call.
+/// The last messages whose transactions were interrupted. Their failures are added up across
+/// deliveries, because a lease that can't be extended may have time for only one call.
 #[derive(Default)]
 pub(super) struct FailureHistory {
     commits: u64,
@@ -28,9 +31,10 @@ struct Failures {
     id: IdHash,
     /// How many of them were followed by a successful health check of the database.
     while_healthy: u8,
-    /// How many of them came after another message had committed.
+    /// How many of them came after another message had committed since this message's previous
+    /// failure.
     while_others_commit: u8,
-    /// The binding's number of commits at the last of them.
+    /// The value of `FailureHistory::commits` at this message's last failure.
     commits: u64,
 }
 
@@ -39,8 +43,8 @@ impl FailureHistory {
         self.commits += 1;
     }
 
-    /// Returns whether the message is to blame. `has_passed_check` says whether the database
-    /// worked right after this failure.
+    /// Counts an interrupted transaction, and returns whether its message is to blame.
+    /// `has_passed_check` says whether the database worked right after this failure.
     pub(super) fn record_failure(&mut self, id: IdHash, has_passed_check: bool) -> bool {
         let position = self.messages.iter().position(|it| it.id == id);
         let none = Failures { id, while_healthy: 0, while_others_commit: 0, commits: self.commits };

@@ -1,8 +1,15 @@
 //! Calls a handler, in two steps: [`Caller::prepare`] waits for everything that the call needs, and
-//! [`Caller::call`] runs it. Between them, the crash guard counts the call in the store.
+//! [`Caller::call`] runs it. The steps are separate so that `crash_guard.rs` can record in between
+//! that a call is about to start.
 //!
-//! A message that shares its call gets its [`PreparedCall`] from `batch.rs` instead. Every call ends
-//! up in [`Caller::execute`], where a message that runs alone is a batch of one.
+//! A message that shares its call gets its [`PreparedCall`] from `batch.rs` instead. Every call
+//! ends up in [`Caller::execute`], where a message that runs alone is a batch of one.
+//!
+//! A *canary* is a new version on trial, next to the *active* version. A *hold* is a time in which
+//! no call may start, at the handler's request. A *slot* is a message's permits for the concurrency
+//! limits. A wait fails with `Recalled` if a pause, a shutdown or a lost lease cancels it.
+//!
+//! Codes such as B-7 refer to `docs/how-it-works/rules.md`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -35,12 +42,13 @@ use crate::record::log::{self, FirstTime};
 use crate::settings::Subscription;
 use crate::waiter::{Recall, Recalled, Until, Waiter};
 
-/// How often one delivery waits for instances to start again. An outage is one wait, however long it
-/// lasts. But a bad message could loop forever if each of its calls made the next start fail, for
-/// example because a server limits the rate of logins.
+/// How often one delivery is repeated because the handler's instances fail to start. One outage
+/// uses only one of these repeats, however long it lasts. The limit is for a bad message whose own
+/// call makes the next start fail, for example by exceeding a server's limit on logins. That
+/// message would otherwise loop forever.
 const MAX_FAILED_STARTS: u8 = 3;
 
-/// A message's call, which starts immediately.
+/// A message's call that has everything it needs, and can start immediately.
 pub(super) struct PreparedCall {
     role: Role,
     kind: CallKind,
@@ -51,7 +59,7 @@ enum CallKind {
     Shared(SharedCall),
 }
 
-/// What a call has waited for.
+/// The resources that were acquired for a call.
 pub(super) struct ReadyCall {
     /// A free instance, or why the handler can't be called.
     pub(super) instance: Result<Box<dyn Call>, Box<Fault>>,
@@ -64,7 +72,8 @@ pub(super) struct SharedCall {
     /// The number of messages in the batch.
     pub(super) size: usize,
     pub(super) outbox: Option<Arc<CallOutbox>>,
-    /// Closes if the call is aborted, because of a stop or the lease of any of its messages.
+    /// Receives this message's part of the result. It closes without a value if the call is
+    /// aborted, because of a shutdown or because any message of the batch has lost its lease.
     pub(super) answer: oneshot::Receiver<Answer>,
 }
 
@@ -75,11 +84,12 @@ pub(super) struct Executed {
     pub(super) ending: Ending,
 }
 
-/// What a call means for one of its messages.
+/// The result of a call for one of its messages.
 pub(super) enum Answer {
-    /// The call decides about the message.
+    /// The call's result counts for this message.
     Valid(TimedReport, Ending),
-    /// It must run alone. If it then succeeds, it tells the [`FailedBatch`].
+    /// The batch has failed, so the message needs a separate call. If that succeeds, the message
+    /// reports it to the [`FailedBatch`].
     BatchFailed(TimedReport, Option<Arc<FailedBatch>>),
 }
 
@@ -89,6 +99,7 @@ impl PreparedCall {
     }
 }
 
+/// Makes the calls of one handler of a subscription.
 pub(super) struct Caller {
     pub(super) handler: Arc<dyn Handler>,
     pub(super) subscription: Arc<Subscription>,
@@ -101,7 +112,8 @@ pub(super) struct Caller {
 }
 
 impl Caller {
-    /// Waits for the limits, a transaction and an instance.
+    /// Waits for the limits, a transaction and an instance. The inner error says why there is no
+    /// call, for example because the message was already handled.
     pub(super) async fn prepare(
         &self,
         attempt: &mut Attempt<'_>,
@@ -126,8 +138,8 @@ impl Caller {
 
     /// Waits until holds, concurrency limits and rate limits allow a call. Cancel-safe.
     async fn wait_for_limits(&self, slot: &mut Slot, is_redriven: bool) -> Vec<CallPermit<'_>> {
-        // A redrive has just waited for the hold. Waiting again would use up the time limit of its
-        // call.
+        // A redriven dead letter has already waited for the hold, in `redrive.rs`. Waiting again
+        // here would use up the time limit of its call.
         let is_held = || !is_redriven && self.carryover.hold.is_active();
 
         self.limits.expect_call(slot);
@@ -145,8 +157,8 @@ impl Caller {
         }
     }
 
-    /// Waits until holds and rate limits allow a message to join a batch (B-7). The batch itself waits
-    /// for the concurrency limits.
+    /// Waits until holds and rate limits allow a message to join a batch (B-7). The batch itself
+    /// waits for the concurrency limits.
     pub(super) async fn wait_for_rate(&self, attempt: &mut Attempt<'_>) -> Result<(), Recalled> {
         let Waiter { recall, slot } = &mut attempt.waiter;
         slot.free_shared();
@@ -186,7 +198,8 @@ impl Caller {
     }
 
     pub(super) fn choose_role(&self, record: &AttemptRecord<'_>) -> Role {
-        // A canary gets one try. Later ones would only repeat its failure and its effects.
+        // A canary gets only a message's first try. A retry would only repeat the canary's failure
+        // and its side effects.
         let is_first_try = record.version.is_none() && record.incoming.may_be_first_delivery();
         if is_first_try { self.role_of_first_try(record.incoming.message) } else { Role::Ordinary }
     }
@@ -194,7 +207,9 @@ impl Caller {
     pub(super) fn role_of_first_try(&self, message: &Message) -> Role {
         let Some(canary) = self.handler.canary() else { return Role::Ordinary };
 
-        // After a reload has changed the grant, it takes a moment to roll the canary back (T-8).
+        // With manual transactions, a failed canary's commits would stay, so it must get no
+        // messages. Such a canary exists only briefly, after a reload has changed the grant and
+        // before the canary is rolled back (T-8).
         if self.committer.has_manual_transactions() {
             return Role::Ordinary;
         }
@@ -233,7 +248,9 @@ impl Caller {
         attempt.record.unfinished_call_since = None;
 
         let CallEnd::Finished(call) = &end else { return Ok(end) };
-        // After a failed batch, the active version counts as failing until another batch succeeds.
+        // Record whether the active version works, for comparison with the canary. Skip the
+        // separate calls after a failed batch: the active version must count as failing until one
+        // of its batches succeeds.
         if let Role::Baseline(canary) = role
             && !follows_failed_batch
         {
@@ -248,7 +265,8 @@ impl Caller {
         }
     }
 
-    /// Runs one call of one version, with its commit and the message's publishing.
+    /// Runs one call of one version. If the handler acknowledges, commits its transaction and
+    /// publishes its messages.
     async fn run(
         &self,
         PreparedCall { role, kind }: PreparedCall,
@@ -328,7 +346,7 @@ impl Caller {
         let mut report = report.map_result(|result| check_length(result?, size));
         let took = clock.mono().since(started);
 
-        // A canary's hold would stop the whole subscription.
+        // Ignore a canary's hold, because it would stop the active version too.
         if is_canary {
             report.hold = None;
         }
@@ -355,14 +373,15 @@ impl Caller {
         }
     }
 
-    /// Finds out whether a failed call has failed because of its message. A redriven message stays a
-    /// dead letter in any case.
+    /// Checks whether a call has failed only because the handler's instances don't start at all. If
+    /// so, returns `NotStarted`, and the message is tried again later. A redriven message skips the
+    /// check, because it stays a dead letter in any case.
     async fn examine_fault(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> CallEnd {
         if let Some(version) = attempt.record.version.clone()
             && !attempt.incoming.is_redriven()
             && !attempt.record.has_committed
             && attempt.failed_starts < MAX_FAILED_STARTS
-            // After a recall, the fault counts as usual.
+            // If the check is cancelled, the fault counts as usual.
             && attempt.waiter.work(version.fails_to_start()).await.unwrap_or(false)
         {
             attempt.failed_starts += 1;
@@ -371,7 +390,8 @@ impl Caller {
         CallEnd::Finished(call)
     }
 
-    /// Starts the message's span. Returns the message as a call gets it, and a new outbox for it.
+    /// Prepares a message for a call, and starts its span. Returns the message as the handler gets
+    /// it, and a new outbox if the handler may publish.
     pub(super) fn describe(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -405,8 +425,9 @@ impl Caller {
             count: record.incoming.count,
             event_source: source.event_source(),
             lambda_metadata: record.incoming.lambda_metadata(),
-            // A lease that can't be extended could end during the call. Calls with a rate limit
-            // would pile up while they wait, and then start in a burst.
+            // Starting late means waiting a moment for an idle instance. That is unsafe if the
+            // lease can't be extended, because it could then end during the call. With a rate
+            // limit, the waiting calls would pile up, and then start in a burst.
             may_start_late: source.capabilities().extends_lease
                 && self.subscription.rate_limiters.is_empty(),
             effects: Effects::default(),
@@ -432,8 +453,9 @@ impl Caller {
                 score.record_failure(describe_unpublished(&why, message));
                 return Ok(CallEnd::Unpublished(why));
             }
-            // That says nothing about the canary. The next try goes to the active version, unless
-            // it follows a batch.
+            // The canary isn't responsible for these endings, so they aren't scored. The next try
+            // goes to the active version, except after a failed batch, when the canary gets the
+            // message again.
             end @ (CallEnd::Interrupted(..)
             | CallEnd::Aborted(_)
             | CallEnd::NotStarted(_)
@@ -444,7 +466,8 @@ impl Caller {
         };
 
         let Some(failure) = describe_failure(&call.report.result, message) else {
-            // Otherwise, the messages of one failed batch could be enough to promote the canary.
+            // A success after a failed batch doesn't count. Otherwise, the messages of one failed
+            // batch could be enough to promote the canary.
             if !follows_failed_batch {
                 score.record_success();
             }
@@ -472,13 +495,16 @@ impl Caller {
         second
     }
 
-    /// The active version's call continues the canary's. It keeps the slot, and no pause, hold or
-    /// drain stops it. But it counts towards the rate limits, which protect the services that both
+    /// Calls the active version with a message that the canary didn't acknowledge. This call counts
+    /// as a continuation of the canary's, so it keeps the slot, and only an abort or a lost lease
+    /// stops it. But it counts towards the rate limits, which protect the services that both
     /// versions call.
     async fn run_after_canary(&self, attempt: &mut Attempt<'_>) -> Result<CallEnd, Recalled> {
         let Attempt { record, waiter: Waiter { recall, slot }, .. } = attempt;
         let prepared = async {
-            self.limits.acquire(slot).await; // after a batch, which had the permits itself
+            // If the canary's call was a batch, the batch had the permits, so the message needs its
+            // own now.
+            self.limits.acquire(slot).await;
             let permits = self.limits.wait_to_call(slot).await;
             self.acquire_instance(permits, slot, record).await
         };
@@ -500,6 +526,8 @@ async fn wait_for_answer(
         return Ok((answer, outbox));
     }
 
+    // The batch was aborted. If the cause doesn't affect this message, another member has lost its
+    // lease, and this message can still run alone.
     attempt.waiter.recall.check_for_abort().await?;
     let detail = "its batch was aborted, because the lease of another message ended";
     let report = CallReport::fault(Fault::new(FaultKind::Host, detail));

@@ -1,4 +1,9 @@
-//! The ways in which a call can end. The binding's decision and a canary's score both follow from it.
+//! The ways in which a handler's call can end. They determine what happens to the message, and how
+//! a canary (a new version on trial) is scored.
+//!
+//! A *mark* is the record that a message was handled. The *store* is the host's own database.
+//!
+//! Codes such as B-3 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::ports::{Interruption, StoredMark};
 use pumphouse_contract::{Reason, RejectionCause, TextError};
@@ -15,16 +20,19 @@ pub(super) enum CallEnd {
     /// The host has aborted the call or its publishing, because the tenant lacked memory or
     /// connections.
     Aborted(TimedReport),
-    /// The call has failed, but so does an instance that gets no message.
+    /// The call has failed, but the message isn't to blame, because the handler's instances fail to
+    /// start even without a message.
     NotStarted(TimedReport),
-    /// The call had several messages, and decides about none of them (B-3, B-4).
+    /// The call had several messages and failed as a whole. Each message now needs a separate call
+    /// (B-3, B-4).
     BatchFailed(TimedReport),
     /// The transaction is committed, but its messages can't be published, for this reason.
     Unpublished(TextError),
     NoCall(NoCall),
 }
 
-/// How a call has ended for all its messages, up to its commit.
+/// How a call and its commit have ended, before anything is published. It is the same for all
+/// messages of a batch.
 #[derive(Clone)]
 pub(super) enum Ending {
     /// The handler has answered or failed.
@@ -42,7 +50,8 @@ pub(super) enum NoCall {
     Marked(StoredMark),
     /// No transaction could begin.
     DatabaseUnavailable,
-    /// The store didn't confirm that the message still has its lock.
+    /// The store didn't confirm that the message still has a lock that it needs, such as the one on
+    /// its deduplication key.
     LockUnconfirmed,
     /// The message's batch was given up, because of a hold, a pause, a stop or a lost lease.
     BatchCancelled,
@@ -53,7 +62,9 @@ pub(super) enum NoCall {
 }
 
 impl CallEnd {
-    /// Whether a further call in this delivery may be that of a batch. After a hold, it may.
+    /// Whether the message may join a batch if this delivery needs another call. For example, it
+    /// may after a hold (a timed stop that the handler has asked for), but not after a failed
+    /// batch.
     pub(super) fn allows_another_batch(&self) -> bool {
         !matches!(
             self,

@@ -1,5 +1,8 @@
-//! What a binding needs while its handler has a canary: a new version that gets a share of the
-//! messages. `run_canary` in `call.rs` calls and scores it.
+//! Helpers for a handler that has a *canary*: a new version that gets a share of the messages,
+//! while the *active* version gets the rest. `run_canary` in `call.rs` calls and scores it.
+//!
+//! A *mark* is the row in the handler's database which records that a message was handled. It also
+//! stores the messages that the call publishes, in case they must be sent again.
 
 use std::sync::Arc;
 
@@ -11,35 +14,39 @@ use pumphouse_contract::{Fault, Message, Outcome, TextError};
 
 use crate::record::log::short_id;
 
-// Hosts tell each other about a failure in each heartbeat, so it must be small.
+// Each heartbeat of a host carries the canary's first failure, so its description must be small.
 const MAX_ERROR_BYTES: usize = 700;
 const MAX_BACKTRACE_LINES: usize = 6;
 
 /// How many times a canary's message is sent again to a destination that has never worked.
 pub(super) const MAX_NEW_DESTINATION_RETRIES: u32 = 5;
 
-/// Precedes a canary's messages in a mark. A destination that only a canary uses must never stop
-/// the subscription, not even if a later delivery or a redrive publishes them. Other stored messages
-/// start with the number of their format, which is never this byte.
+/// Precedes the messages in a mark if a canary has stored them. A later delivery or a redrive may
+/// publish them, and must know their origin: the outage of a destination that only a canary uses
+/// must never stop the subscription.
+///
+/// The prefix is unambiguous. Stored messages start with the number of their format, which is never
+/// this byte.
 const CANARY_PREFIX: &[u8] = &[0xff];
 
 /// The part that a call plays in the trial of a canary.
 #[derive(Clone)]
 pub(super) enum Role {
-    /// None: there is no canary, or the message has been tried before.
+    /// The call plays no part: there is no canary, or the message has been tried before.
     Ordinary,
     /// The canary gets the message.
     Canary(Arc<RunningCanary>),
-    /// The active version gets it. If such calls fail too, the canary isn't to blame.
+    /// The active version gets the message, and serves as a comparison. If such calls fail too, the
+    /// canary isn't blamed for its failures.
     Baseline(Arc<RunningCanary>),
 }
 
-/// A mark without messages stays empty.
+/// Labels the encoded messages of a mark as a canary's. A mark without messages stays empty.
 pub(super) fn add_canary_prefix(stored: Bytes) -> Bytes {
     if stored.is_empty() { stored } else { [CANARY_PREFIX, &stored].concat().into() }
 }
 
-/// Returns whether a canary has stored these messages.
+/// Removes the canary's prefix from the messages of a mark, and returns whether it was there.
 pub(super) fn strip_canary_prefix(stored: &mut Bytes) -> bool {
     let is_canary = stored.starts_with(CANARY_PREFIX);
     if is_canary {

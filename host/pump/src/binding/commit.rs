@@ -1,6 +1,14 @@
-//! Commits a call's transaction, and then publishes its messages. If the transaction writes a mark,
-//! that mark contains the messages, so that the next delivery can publish them after a crash.
-//! `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
+//! Commits a call's transaction, and then publishes the messages that the handler has put into its
+//! *outbox*. `docs/how-it-works/delivery.md` says what a crash leaves behind at each step.
+//!
+//! With `deduplicate`, a *mark* records that the incoming message was handled. If the handler has a
+//! database, the transaction writes the mark there, together with the outgoing messages, so that
+//! the next delivery can publish them after a crash. Otherwise, the mark is in the host's *store*.
+//!
+//! A *canary* is a new version on trial. A wait fails with `Recalled` if a shutdown or a lost lease
+//! cancels it.
+//!
+//! Codes such as T-8 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +48,7 @@ const PUBLISH_BACKOFF: Backoff = Backoff {
     jitter: Jitter::Equal,
 };
 
-/// Carries out the effects of one binding's calls.
+/// Commits and publishes for the calls of one handler of a subscription.
 pub(super) struct Committer {
     pub(super) database: Option<HandlerDatabase>,
     pub(super) publisher: Publisher,
@@ -104,7 +112,8 @@ impl Committer {
             return Ok(Ending::Finished { has_committed: false });
         };
 
-        // The abort has come too late to stop the call, but in time to stop its commit.
+        // The host needs the memory of the outgoing messages for other work. The call has already
+        // ended, so abort it now, while its transaction can still be rolled back.
         if report.has_ack()
             && let Some(outbox) = outboxes.iter().find(|outbox| outbox.bytes() > 0)
             && let Some(reason) = outbox.wait_until_memory_is_needed().now_or_never()
@@ -113,8 +122,9 @@ impl Committer {
             return Ok(Ending::Aborted);
         }
 
-        // After the commit, the host may have to keep the messages until their destination takes them,
-        // and can't free their memory for another tenant. So a batch gets the limit of one message.
+        // After the commit, the host may have to keep the outgoing messages until their destination
+        // takes them, and can't free their memory for another tenant. So a whole batch may publish
+        // only as much as the call of a single message.
         let published_bytes: usize = outboxes.iter().map(|outbox| outbox.bytes()).sum();
         if report.outcomes().len() > 1 && published_bytes > outbox::MAX_BYTES {
             let detail = format!(
@@ -144,8 +154,7 @@ impl Committer {
         Ok(Ending::Finished { has_committed: false })
     }
 
-    /// Publishes what the handler has added to the outbox of a message that it has acknowledged
-    /// (P-1).
+    /// Publishes the outbox of a message that the handler has acknowledged (P-1).
     pub(super) async fn publish_outbox(
         &self,
         outbox: Option<Arc<CallOutbox>>,
@@ -158,7 +167,9 @@ impl Committer {
             None => Vec::new(),
         };
 
-        // Without a mark, the next delivery would apply the transaction again.
+        // Publishing may be aborted to free memory, because a later try publishes again. The
+        // exception is a commit without a mark, since a later try would apply the transaction
+        // again.
         let must_finish = attempt.record.has_committed && !self.settings.has_marks_in_database();
         let abortable = if must_finish { None } else { outbox.as_deref() };
         match unless_aborted(abortable, self.publish(messages, is_canary, attempt)).await {
@@ -203,7 +214,8 @@ impl Committer {
         Ok(messages)
     }
 
-    /// What to store in the mark of each message.
+    /// Encodes each outbox for the mark of its incoming message. Empty if no marks will be
+    /// committed.
     fn encode_for_marks(
         &self,
         outboxes: &[Arc<CallOutbox>],
@@ -252,7 +264,8 @@ impl Committer {
         attempt: &mut Attempt<'_>,
     ) -> Result<Result<(), TextError>, Recalled> {
         if self.database.is_some() {
-            // The transaction has ended, so the next message can have its key and its connection.
+            // The transaction has ended, so a duplicate may begin, and another call may use the
+            // database connection.
             attempt.unblock_duplicates();
             attempt.waiter.slot.end_call();
         }
@@ -284,25 +297,29 @@ impl Committer {
                 }
             }
 
-            // Free the crash guard's lock. Otherwise, the suspect messages of all subscriptions
-            // would wait for this destination.
+            // Free the lock that lets only one message run at a time if it may have crashed a host
+            // (see `crash_guard.rs`). Otherwise, such messages of all subscriptions would wait for
+            // this destination.
             attempt.suspect_lock = None;
 
-            // A drain ends this wait, because a reload may have replaced the destination.
+            // A drain (the stop of this pump) ends the wait, because a reload may have replaced the
+            // destination.
             let delay = PUBLISH_BACKOFF.after(failures, random_jitter());
             attempt.waiter.idle(Until::Drain, sleep(delay)).await?;
             failures = Count(failures.0.saturating_add(1));
         }
     }
 
-    /// `original_id` belongs to the message that began the work: this one, or an earlier duplicate.
+    /// Creates the outbox for a message. `original_id` is the id of the message that first did the
+    /// work: this message, or an earlier duplicate.
     fn new_outbox(&self, incoming: &Incoming<'_>, original_id: IdHash) -> CallOutbox {
         // Each outgoing message gets an `idempotency-key` header that is derived from `identity`.
         // That includes `original_id`, because a sender may reuse a deduplication key after its
         // mark has expired. Consumers must not drop the new messages as repeats (P-3).
         let key = deduplicate::identity(&self.settings, incoming);
         let identity = if self.settings.deduplicate.is_none() {
-            // On some brokers, senders choose the ids, and may give different messages the same one.
+            // The id alone isn't enough, so add a hash of the body. On some brokers, senders choose
+            // the ids, and may give different messages the same one.
             format!("{key} {}", BASE64.encode(Sha256::digest(&incoming.message.body))).into()
         } else if IdHash::of(&key) == original_id {
             key

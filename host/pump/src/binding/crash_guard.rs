@@ -3,7 +3,12 @@
 //! A message is *suspect* if it is delivered more often than `max_deliveries`. Its last allowed
 //! call should have ended in an ack or a rejection, so the host may have died during that call.
 //! Before each call of a suspect, the guard increases a counter in the store, and afterwards resets
-//! it. So the counter says how many calls never ended.
+//! it. So the counter says how many calls never ended. After three such calls, the message is
+//! rejected.
+//!
+//! The *store* is the host's own database. A *mark* is the record that a message was handled.
+//!
+//! Codes such as C-17 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::store::{Change, CommitResult, Key, KeyKind};
 use pumphouse_contract::{Admission, admit};
@@ -22,8 +27,9 @@ pub(super) fn is_suspect(subscription: &Subscription, incoming: &Incoming<'_>) -
 
 /// Calls the handler with a suspect message, unless it has killed the host too often.
 ///
-/// After [`CallEnd::Finished`], the binding must call [`reset_counter`]. It decides and records the
-/// call first, because the reset blocks while the store is down.
+/// After [`CallEnd::Finished`], the caller must call [`reset_counter`]. This function leaves that
+/// to the caller, because the reset blocks while the store is down, and the call's result should be
+/// recorded first.
 pub(super) async fn call_suspect(
     guard: &CrashGuard,
     client: &StoreClient,
@@ -43,7 +49,8 @@ pub(super) async fn call_suspect(
     let set_counter = |calls| store.commit(&lock, Change::UnfinishedCalls(calls));
 
     if let Admission::Reject(reason, cause) = admit(incoming.decode_error(), unfinished) {
-        // The last of these calls may have committed. Beginning a transaction finds its mark.
+        // The last unfinished call may have committed before the host died, and the message must
+        // not be rejected then. Beginning a transaction finds its mark, if there is one.
         if let Some(database) = &caller.committer.database
             && database.has_marks()
             && let Err(why) = attempt.waiter.idle(Until::Drain, database.begin(incoming)).await?
@@ -87,7 +94,8 @@ pub(super) async fn call_suspect(
     end
 }
 
-/// If this fails, the call counts as unfinished. That alone doesn't reject the message.
+/// Records that the suspect's call has ended, by resetting its counter. If that fails, the call
+/// counts as unfinished, but it takes three such calls to reject a message.
 pub(super) async fn reset_counter(
     guard: &CrashGuard,
     client: &StoreClient,

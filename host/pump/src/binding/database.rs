@@ -1,5 +1,10 @@
-//! Begins the transactions of a binding. While its database is unavailable, the
-//! subscription receives nothing (T-4).
+//! Begins the transactions in a handler's database, and tracks that database's outages. While it is
+//! unavailable, the subscription receives nothing (T-4).
+//!
+//! A *binding* is one handler of a subscription. With `deduplicate`, each transaction inserts a
+//! *mark*: a row under the message's deduplication key, which records that the message was handled.
+//!
+//! Codes such as T-4 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -22,7 +27,8 @@ use crate::lanes::Lanes;
 use crate::record::log::MAX_TEXT_BYTES;
 use crate::settings::{BindingSettings, Subscription};
 
-/// A restart or a failover usually ends sooner.
+/// After an outage of this length, waiting messages are left to other hosts if that costs them no
+/// delivery. A restart or a failover usually ends sooner.
 const LONG_OUTAGE: Duration = Duration::from_secs(10);
 
 /// The handler's database, as one binding uses it.
@@ -34,8 +40,9 @@ pub(super) struct HandlerDatabase {
     health: Arc<Health>,
     /// Whether a check has ever passed. Locked during a check, so only one runs at a time.
     has_passed_check: Mutex<bool>,
-    /// Makes duplicates wait in the host. In the database, each of them would occupy a connection,
-    /// and leave none for other messages.
+    /// One queue for each deduplication key, so that duplicates wait in the host. If they waited
+    /// for the mark's lock in the database, each would occupy a connection, and leave none for
+    /// other messages.
     pub(super) lanes: Lanes,
     /// Why transactions fail although they can begin, for example on a full disk. Each waiting
     /// message has an `Arc` of the text, so the status clears when the last one ends.
@@ -44,7 +51,7 @@ pub(super) struct HandlerDatabase {
     unavailable_since: parking_lot::Mutex<Option<Instant>>,
 }
 
-/// Which message has written the mark of a key.
+/// Whether a key has a mark, and whether this message or a duplicate has written it.
 #[derive(PartialEq, Eq)]
 pub(super) enum FoundMark {
     Missing,
@@ -90,7 +97,8 @@ impl HandlerDatabase {
         }
     }
 
-    /// The same for a batch. Also returns whether each of the marks is new.
+    /// Like `begin`, for a batch. Also returns for each mark whether it was inserted, which is
+    /// false if its key already had one.
     pub(super) async fn begin_batch(
         &self,
         marks: Vec<Mark>,
@@ -121,7 +129,8 @@ impl HandlerDatabase {
         let id = deduplicate::id_hash(incoming);
         let keeps_failing = self.failures.lock().record_failure(id, has_passed_check);
 
-        // A commit whose answer was lost may have succeeded.
+        // A commit whose answer was lost may have succeeded. So blame the message only if it has no
+        // mark.
         keeps_failing && self.find_mark(incoming).await == Some(FoundMark::Missing)
     }
 
@@ -147,7 +156,8 @@ impl HandlerDatabase {
         let mut has_passed_check = self.has_passed_check.lock().await;
 
         while !*has_passed_check || self.health.is_unavailable(&self.dependency) {
-            // Sleeps first, because the check may pass although transactions fail.
+            // Sleep before the check. It may pass although transactions fail, and the pump would
+            // then retry without any delay.
             if self.health.is_unavailable(&self.dependency) {
                 sleep(OUTAGE_RETRY_DELAY).await;
             }
@@ -158,7 +168,7 @@ impl HandlerDatabase {
         }
     }
 
-    /// Returns the outage, if the database is unavailable now. Cancel-safe.
+    /// Checks the database now. Returns the outage if it is unavailable. Cancel-safe.
     pub(super) async fn find_outage(&self) -> Option<Interruption> {
         let error = self.database.check(false).await.err()?;
         self.report(Some(&error));
@@ -171,7 +181,8 @@ impl HandlerDatabase {
         let mut shown = self.transaction_problem.lock();
         shown.upgrade().unwrap_or_else(|| {
             let why = shorten(why, MAX_TEXT_BYTES);
-            // A handler can cause this, so its tenant's log rate applies.
+            // A handler can cause interruptions at will, so this line counts towards its tenant's
+            // limit on logging.
             if self.binding.handler.version().may_log_fault(FaultKind::Host, why.len()) {
                 let subscription = &*self.subscription;
                 tracing::warn!(
@@ -203,6 +214,7 @@ impl HandlerDatabase {
         self.unavailable_since.lock().is_some_and(|since| since.elapsed() >= LONG_OUTAGE)
     }
 
+    /// Starts or continues an outage if there is an error, and ends it if not.
     fn report(&self, error: Option<&DatabaseUnavailable>) {
         match error {
             Some(error) => {

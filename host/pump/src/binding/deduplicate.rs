@@ -1,4 +1,10 @@
 //! The keys by which duplicates are recognized (S-5): the message's id, or a header.
+//!
+//! A *mark* records that a message with such a key was handled. It is in the handler's database if
+//! there is one, and otherwise in the host's *store*. A *redrive* gives a dead letter to its
+//! handler again, under a new id.
+//!
+//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 use std::borrow::Cow;
 
@@ -13,14 +19,14 @@ use pumphouse_contract::store::{IdHash, Key, KeyKind};
 use crate::incoming::Incoming;
 use crate::settings::{BindingSettings, Deduplicate, DeduplicationKey};
 
-/// The name of the header that should have the message's key, if the message lacks it.
+/// Returns the name of the header that `deduplicate.key` names, if the message lacks that header.
 pub(super) fn missing_header<'a>(
     binding: &'a BindingSettings,
     message: &Message,
 ) -> Option<&'a str> {
     let settings = binding.deduplicate.as_ref()?;
     let DeduplicationKey::Header(name) = &settings.key else { return None };
-    // Only redriven messages are meant to have `firstMessageId`.
+    // Only redriven messages have `firstMessageId`, so its absence is normal and needs no warning.
     (name != names::FIRST_MESSAGE_ID && key_in_header(settings, message).is_none()).then_some(name)
 }
 
@@ -39,27 +45,31 @@ pub(super) fn mark(binding: &BindingSettings, incoming: &Incoming<'_>) -> Option
     Some(Mark { scope: scope.clone(), key, id: id_hash(incoming), ttl: *ttl })
 }
 
-/// What a message shares with its duplicates, its redeliveries and its redrives.
+/// The message's deduplication key: the value of the configured header, or else its id at the
+/// source. Its duplicates, redeliveries and redrives have the same key.
 pub(super) fn identity<'a>(binding: &BindingSettings, incoming: &Incoming<'a>) -> Cow<'a, str> {
     let key = binding.deduplicate.as_ref().and_then(|it| key_in_header(it, incoming.message));
     key.unwrap_or_else(|| id_at_source(incoming).into())
 }
 
-/// What a message shares with its redeliveries and its redrives, but not with its duplicates.
+/// The hash of the message's id at its source. Its redeliveries and redrives have the same hash,
+/// but other messages with the same key don't.
 pub(super) fn id_hash(incoming: &Incoming<'_>) -> IdHash {
     IdHash::of(id_at_source(incoming))
 }
 
+/// The message's id, or for a redriven message the id that its original had.
 fn id_at_source<'a>(incoming: &Incoming<'a>) -> &'a str {
-    // A redrive sets this header to the id that the source delivered. On other messages, a sender
-    // could have forged it. `firstMessageId` is never trusted: a sender can set it, and a redrive
-    // keeps it.
+    // A redrive sets `redrivenFrom` to the id that the source delivered. On other messages, a
+    // sender could have forged that header, so it is ignored. `firstMessageId` is never trusted: a
+    // sender can set it, and a redrive keeps it.
     let message = incoming.message;
     let old_id = incoming.is_redriven().then(|| message.headers.text(names::REDRIVEN_FROM));
     old_id.flatten().unwrap_or(&message.id)
 }
 
-/// Encodes a binary value as base64, which is what the handler sees.
+/// The value of the header that `deduplicate.key` names. `None` if the key isn't a header, or if
+/// the header is missing or empty. A binary value is encoded as base64, as the handler sees it.
 pub(super) fn key_in_header<'a>(
     settings: &Deduplicate,
     message: &'a Message,

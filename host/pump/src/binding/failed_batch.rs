@@ -1,8 +1,9 @@
 //! Detects batches that fail although each of their messages succeeds alone.
 //!
-//! If every message succeeds alone afterwards, none of them was to blame. Nothing is lost then, but a
-//! handler whose batches always fail is called twice for each message. So that counts against a
-//! canary, and shows in the status.
+//! After a batch fails, each of its messages runs *alone*, in a separate call. If they all succeed,
+//! the fault is in how the handler treats batches. Nothing is lost, but such a handler is called
+//! twice for each message. So the failure counts against a canary (a new version on trial). For the
+//! active version, the status shows it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,16 +17,17 @@ use super::canary::Role;
 
 /// The status shows a problem after this many batches in a row. A single one may be a short outage.
 const MIN_FAILED_BATCHES: u32 = 3;
-/// It shows the problem for this long after the last of them, unless a batch succeeds.
+/// The status shows the problem for this long after the last failed batch, unless a batch succeeds.
 const PROBLEM_LIFETIME: Duration = Duration::from_mins(15);
 
 /// A batch whose messages now run alone.
 pub(super) struct FailedBatch {
-    /// How many of them haven't succeeded yet.
+    /// How many of the batch's messages haven't succeeded alone yet.
     pub(super) remaining: AtomicUsize,
     pub(super) failure: CanaryFailure,
     pub(super) role: Role,
-    /// Whether the failure says nothing about a canary.
+    /// Whether a canary isn't to blame, because the host caused the failure or the active version
+    /// fails too.
     pub(super) is_excused: bool,
     /// The digest of the version that failed.
     pub(super) digest: String,
@@ -33,7 +35,8 @@ pub(super) struct FailedBatch {
 }
 
 impl FailedBatch {
-    /// Records that the same version has acknowledged one of the messages.
+    /// Records that the version that failed the batch has acknowledged one of its messages. After
+    /// the last message, counts the batch's failure against that version.
     pub(super) fn record_message_ack(&self) {
         if self.remaining.fetch_sub(1, Ordering::Relaxed) > 1 {
             return;
@@ -48,7 +51,8 @@ impl FailedBatch {
     }
 }
 
-/// Counts the consecutive batches of a binding's active version that have failed in this way.
+/// Counts the active version's consecutive batches that have failed although all their messages
+/// succeeded alone.
 #[derive(Default)]
 pub(super) struct BatchHealth(Mutex<Option<Failures>>);
 

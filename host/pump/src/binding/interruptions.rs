@@ -1,4 +1,9 @@
 //! Decides whether an interrupted transaction is repeated, or counts as a failed call (T-3, T-4).
+//!
+//! A transaction is *interrupted* by a conflict with another one (a deadlock or a serialization
+//! failure), or by an outage of the database.
+//!
+//! Codes such as T-3 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -17,8 +22,8 @@ const MAX_CONFLICTS: u8 = 10;
 
 const CONFLICT_BACKOFF: Backoff =
     Backoff { base: Duration::from_millis(10), max: Duration::from_secs(1), jitter: Jitter::Full };
-/// A message counts towards `concurrency` during this backoff. That limits receives while every
-/// transaction fails.
+/// The delay before a call is repeated after an outage. The waiting message still counts towards
+/// `concurrency`, so the pump soon stops receiving if every transaction fails.
 const OUTAGE_BACKOFF: Backoff =
     Backoff { base: OUTAGE_RETRY_DELAY, max: Duration::from_secs(15), jitter: Jitter::None };
 

@@ -1,5 +1,5 @@
 //! A *binding* connects one handler to a subscription. It decides what happens to a message, and
-//! leaves the lease and the settlement to the pump. Start at [`Binding::handle`].
+//! leaves it to the pump to extend the lease and to tell the broker. Start at [`Binding::handle`].
 //!
 //! With `deduplicate`, a handled message leaves a *mark* under its key, and messages that find a
 //! mark get no call. If the handler has a database, the mark is written there, as a part of the
@@ -10,7 +10,13 @@
 //! sandbox instance. It ends its transaction before it waits again for a resource earlier in that
 //! list.
 //!
+//! A *hold* is a time in which no call may start, at the handler's request. A *canary* is a new
+//! version on trial. The pump *recalls* a message to cancel its work, after a pause, a shutdown or
+//! a lost lease. The *store* is the host's own database.
+//!
 //! Rare paths are boxed so they don't enlarge every message's future.
+//!
+//! Codes such as S-5 refer to `docs/how-it-works/rules.md`.
 
 mod attempt;
 mod batch;
@@ -57,7 +63,8 @@ use crate::record::log::{self, FirstTime};
 use crate::settings::{BindingSettings, Subscription};
 use crate::waiter::{Recalled, Until, Waiter};
 
-/// How many aborted calls of one delivery are repeated. Another host may have more room.
+/// How often one delivery repeats a call that the host has aborted for lack of memory or
+/// connections. After that, the message is released, because another host may have more room.
 const MAX_ABORTS: u8 = 3;
 
 #[derive(PartialEq, Eq)]
@@ -150,7 +157,9 @@ impl Binding {
             CallEnd::NotStarted(call) => Box::pin(self.wait_for_start(call, attempt)).await?,
             CallEnd::BatchFailed(call) => {
                 self.recorder.retry_after_batch(&mut attempt.record, call);
-                attempt.record.version = None; // a canary gets the message again
+                // Forget the version, so that the separate call counts as a first try and a canary
+                // can get it.
+                attempt.record.version = None;
                 TryResult::TryAgain
             }
             CallEnd::Unpublished(why) => TryResult::Decided(self.decide_unpublished(&why, attempt)),
@@ -187,8 +196,9 @@ impl Binding {
             attempt.key_lock = lock.map(Into::into);
 
             if attempt.key_lock.is_none() {
-                // If the key isn't the message id, other messages can have the same key. That includes
-                // the id before a redrive, because senders choose it on some brokers.
+                // If the key isn't this message's id, a different message may have written the
+                // mark. That is true even if the key is the id from before a redrive, because on
+                // some brokers senders choose the ids.
                 attempt.record.mark_may_be_of_other_message = key.name != incoming.message.id;
                 return Ok(KeyStatus::AlreadyHandled);
             }
@@ -200,8 +210,9 @@ impl Binding {
         Ok(KeyStatus::Acquired)
     }
 
-    /// Decides after a handler has answered or failed. If it has deferred the message and asked for
-    /// a hold, the message isn't to blame. It stays in the host, and is tried again after the hold.
+    /// Decides after a handler has answered or failed. If the handler has deferred the message and
+    /// asked for a hold, the message isn't to blame. The message then stays in the host, and is
+    /// tried again after the hold.
     fn decide_after_call(
         &self,
         call: TimedReport,
@@ -218,7 +229,8 @@ impl Binding {
         let deferral = Decision::Release { delay: hold, is_shortened: false };
         self.recorder.call_ended(&mut attempt.record, call, &deferral);
         if incoming.is_redriven() {
-            return Ok(TryResult::Decided(deferral)); // it stays a dead letter instead
+            // A redrive doesn't wait for the hold. It fails, and the message stays a dead letter.
+            return Ok(TryResult::Decided(deferral));
         }
 
         self.recorder.retry_after_hold(&mut attempt.record, &deferral);
@@ -261,8 +273,9 @@ impl Binding {
         }
     }
 
-    /// Repeats a call that the host has aborted, so that a shortage costs its message no delivery. The
-    /// next call waits until there is room for it. A call that may have committed isn't repeated.
+    /// Repeats a call that the host has aborted for lack of memory or connections, so that the
+    /// shortage doesn't use up one of the message's deliveries. The next call waits until there is
+    /// room for it. A call that may have committed isn't repeated.
     fn decide_aborted(&self, call: TimedReport, attempt: &mut Attempt<'_>) -> TryResult {
         self.recorder.observer.record(Event::CallAborted);
         let may_have_committed =
@@ -277,7 +290,7 @@ impl Binding {
     }
 
     /// Keeps a message in the host until its handler's instances start again, or the handler is
-    /// replaced. So a handler that can't start costs no deliveries.
+    /// replaced. So a handler that can't start doesn't use up the message's `max_deliveries`.
     async fn wait_for_start(
         &self,
         call: TimedReport,
@@ -305,7 +318,9 @@ impl Binding {
                     Err(why) => Ok(TryResult::Decided(self.decide_unpublished(&why, attempt))),
                 }
             }
-            // Another host may reach the database. This one receives nothing until it does too.
+            // After a long outage, release the message if the broker won't count that, because
+            // another host may reach the database. This host receives nothing more until the
+            // database works for it again.
             NoCall::DatabaseUnavailable
                 if self.subscription.source.can_undo_count()
                     && !attempt.incoming.is_redriven()
@@ -325,8 +340,8 @@ impl Binding {
         }
     }
 
-    /// Decides about a message whose transaction is committed, but whose handler's messages can't
-    /// be published (T-6).
+    /// Decides what happens to a message if its transaction is committed, but the outgoing messages
+    /// can't be published (T-6).
     fn decide_unpublished(&self, why: &TextError, attempt: &mut Attempt<'_>) -> Decision {
         let (kind, reason) = (FaultKind::Host, Reason::DeliveryError);
         let (detail, cause) = if attempt.record.mark_may_be_of_other_message {
@@ -421,8 +436,8 @@ impl Binding {
         Attempt::new(incoming, waiter.with_deadline(self.settings.deadline))
     }
 
-    /// Whether the handler's database has this very message's mark. `None` if the database is
-    /// unavailable.
+    /// Whether the handler's database has a mark that this message has written. A duplicate's mark
+    /// doesn't count. `None` if the database is unavailable.
     pub(crate) async fn has_mark(&self, incoming: &Incoming<'_>) -> Option<bool> {
         let Some(database) = self.database() else { return Some(false) };
         Some(database.find_mark(incoming).await? == FoundMark::Own)

@@ -1,5 +1,10 @@
-//! Publishes the messages of a binding's handler. While a destination is unavailable, the
-//! subscription receives nothing (P-7), unless it is a new one that only a canary needs.
+//! Publishes a handler's outgoing messages, and tracks the outages of their destinations.
+//!
+//! While a destination is unavailable, the subscription receives nothing (P-7). The exception is a
+//! *new* destination: one that has never worked, and that only a canary (a new version on trial)
+//! uses. A mistake in a canary must not stop the active version.
+//!
+//! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +25,7 @@ pub(super) enum PublishFailure {
     Outage,
     /// Like `Outage`, but for a canary's message to a destination that has never worked.
     NeverWorked(TextError),
-    /// A destination refuses a message, although the message has passed its check.
+    /// A destination refuses a message, although the message passed `Sink::check` during the call.
     Refused(TextError),
 }
 
@@ -29,7 +34,8 @@ pub(super) struct Publisher {
     handler: Arc<str>,
     observer: Arc<dyn Observer>,
     destinations: Arc<NamedSinks>,
-    /// Keeps the identities of different subscriptions and handlers apart.
+    /// `subscription/handler`. It goes into each `idempotency-key`, so that different subscriptions
+    /// and handlers never produce the same key.
     scope: String,
     health: Arc<Health>,
     /// For each unavailable destination, the message that failed last.
@@ -64,7 +70,8 @@ impl Publisher {
         CallOutbox::new(incoming, &self.scope, identity, self.destinations.clone())
     }
 
-    /// Records that the active version needs the destinations of these messages.
+    /// Records that the active version uses the destinations of these messages. They no longer
+    /// count as new, so their outages stop the subscription.
     pub(super) fn require_destinations(&self, pending: &PendingMessages) {
         self.new_destinations.lock().retain(|name| !pending.has_destination(name));
     }
@@ -92,7 +99,7 @@ impl Publisher {
     ///
     /// Only a publish shows that a destination works again. So if no task retries a failed outgoing
     /// message any more, this function resends it. That is safe, because the handler has
-    /// acknowledged, and a repeat has the same identity.
+    /// acknowledged, and a repeat has the same `idempotency-key`.
     pub(super) async fn wait_until_working(&self) {
         while !self.failed.lock().is_empty() {
             sleep(OUTAGE_RETRY_DELAY).await;
@@ -104,7 +111,8 @@ impl Publisher {
         }
     }
 
-    /// The failed messages that no delivery has any more, so nothing else retries them.
+    /// The failed messages that nothing else retries. If `failed` has the only reference to a
+    /// message, the delivery that published it has ended.
     fn abandoned_messages(&self) -> Vec<Arc<AddressedMessage>> {
         self.failed.lock().values().filter(|it| Arc::strong_count(it) == 1).cloned().collect()
     }
@@ -147,7 +155,8 @@ impl Publisher {
         Dependency::Destination { handler: self.handler.clone(), name: destination.clone() }
     }
 
-    // These two keep `failed` locked, so that it always agrees with the status.
+    // `record_outage` and `end_outage` keep `failed` locked while they update `health`, so that the
+    // two always agree.
 
     fn record_outage(&self, addressed: &Arc<AddressedMessage>, problem: &str) {
         let mut failed = self.failed.lock();

@@ -1,6 +1,10 @@
-//! Retries a binding's requests to the store. While the store fails, a subscription that keeps its
-//! marks there receives nothing. Other subscriptions continue, and only the suspect messages of
-//! `crash_guard.rs` wait.
+//! Makes the requests of one handler of a subscription to the *store*, the host's own database, and
+//! retries them.
+//!
+//! The store has the *marks*, which record that a message was handled, and the locks that make
+//! duplicates wait. While it fails, a subscription that keeps its marks there receives nothing.
+//! Other subscriptions continue. Only their *suspect* messages wait: those that may have crashed a
+//! host (see `crash_guard.rs`).
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -24,16 +28,18 @@ const MIN_BUSY_DELAY: Duration = Duration::from_millis(5);
 /// How long a duplicate waits after an outage, so that the lock's holder can mark the key first.
 /// The holder may have to wait for a request to time out, and then reconnect.
 const HOLDER_HEAD_START: Duration = Duration::from_secs(10);
-/// How long a suspect message keeps its subscription's slot while it waits for the store.
+/// How long a suspect message counts towards its subscription's `concurrency` while it waits for
+/// the store. After that, it is *set aside*, so that another message can be received.
 const SET_ASIDE_AFTER: Duration = Duration::from_secs(1);
-/// How many suspect messages can wait without a slot. Further ones keep theirs.
+/// How many suspect messages can be set aside. Further ones keep counting towards `concurrency`.
 const MAX_SET_ASIDE: usize = 256;
 /// If a message waits longer than this for its call, it checks that it still has its key's lock.
 /// The lock expires if this host can't reach the store, and another host may then handle a
 /// duplicate.
 const MAX_UNCONFIRMED_WAIT: Duration = Duration::from_secs(5);
 
-/// The lock of a message's deduplication key. Its batch has a clone until the call starts.
+/// The lock of a message's deduplication key. If the message joins a batch, the batch gets a clone,
+/// to confirm the lock just before the call.
 #[derive(Clone)]
 pub(super) struct HeldKey {
     lock: Arc<KeyLock>,
@@ -93,8 +99,9 @@ impl StoreClient {
         }
     }
 
-    /// Retries a busy key. After an outage, lets the previous holder go first: its lock may have
-    /// expired, although its call has succeeded.
+    /// Tries again to lock a key that was busy. After an outage, first gives the previous holder
+    /// time to write its mark. The holder's lock may have expired during the outage, although its
+    /// call has succeeded.
     async fn lock_busy_key(&self, store: &dyn KeyStore, key: &Key) -> LockResult {
         if let Ok(result) = store.lock(key).await {
             return result;
@@ -106,7 +113,8 @@ impl StoreClient {
     }
 
     /// Marks a message as handled. If the lock is lost, waits for a new one, so that an outage
-    /// doesn't cause another call. Stores nothing if another host has handled the message meanwhile.
+    /// doesn't cause another call. Stores nothing if another host has handled the message
+    /// meanwhile.
     pub(super) async fn mark(&self, store: &dyn KeyStore, key: &mut HeldKey, ttl: Duration) {
         loop {
             let current = &*key.lock;
@@ -152,7 +160,8 @@ impl StoreClient {
         }
     }
 
-    /// Waits for requests before the handler's call.
+    /// Waits for requests to the store before the handler's call. If they are slow, frees the
+    /// message's permits for other messages.
     pub(super) async fn before_call<T>(
         &self,
         waiter: &mut Waiter<'_>,
@@ -167,8 +176,8 @@ impl StoreClient {
         waiter.idle(Until::Drain, requests).await
     }
 
-    /// Waits for requests after the handler's call. They get [`GRACE`] even if the message is
-    /// already recalled.
+    /// Waits for requests to the store after the handler's call. They get [`GRACE`] to finish even
+    /// after a shutdown or a lost lease, because giving up could repeat the call.
     pub(super) async fn after_call<T>(
         &self,
         waiter: &mut Waiter<'_>,
@@ -199,7 +208,7 @@ impl StoreClient {
     }
 
     /// Waits until the store passes its check. Sleeps first, because the check may pass although
-    /// other requests fail.
+    /// other requests fail, and callers would then retry without any delay.
     pub(super) async fn wait_and_check(&self, store: &dyn KeyStore) {
         sleep(RETRY_DELAY).await;
         self.retry(|| store.check()).await;
@@ -210,8 +219,9 @@ impl StoreClient {
         self.suspect_problem.lock().upgrade().map(|problem| problem.to_string())
     }
 
-    /// Lets the subscription receive another message instead of this one, unless that would have to
-    /// wait for the store too.
+    /// Stops counting this message towards `concurrency`, so that the subscription can receive
+    /// another one. Does nothing if every message needs the store, because the next one would only
+    /// wait too.
     fn set_aside(&self, waiter: &mut Waiter<'_>) {
         if self.required.is_none()
             && let Ok(permit) = self.set_aside.clone().try_acquire_owned()

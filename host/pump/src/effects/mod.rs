@@ -1,8 +1,11 @@
 //! The *effects* of a call: its transaction in the handler's database, and the messages that it
 //! publishes. They take place only if the handler acknowledges (P-1, T-1).
 //!
-//! This module tries each step once. A binding adds marks and retries. `pumphouse test` and
-//! `pumphouse invoke` use it directly, so that they treat a handler as a host does.
+//! This module tries each step once. The module `binding` adds deduplication and retries.
+//! `pumphouse test` and `pumphouse invoke` use this module directly, so that they treat a handler
+//! as a host does.
+//!
+//! Codes such as P-1 refer to `docs/how-it-works/rules.md`.
 
 pub(crate) mod pending;
 pub(crate) mod transaction;
@@ -19,7 +22,8 @@ use crate::outbox::CallOutbox;
 pub struct CallEffects {
     /// `None` if the handler has no database.
     pub transaction: Option<Box<OpenTransaction>>,
-    /// Collect the handler's messages: one for each incoming message. Empty if it may not publish.
+    /// The outboxes that collect the handler's outgoing messages, one for each incoming message.
+    /// Empty if the handler may not publish.
     pub outboxes: Vec<Arc<CallOutbox>>,
 }
 

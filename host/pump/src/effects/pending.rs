@@ -1,4 +1,6 @@
 //! Publishes the messages of one call, and remembers which of them are confirmed.
+//!
+//! Codes such as P-4 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +16,8 @@ use tokio::time::timeout;
 
 use crate::outbox::{AddressedMessage, NamedSinks};
 
-/// How many messages of one call are published at the same time. Sinks combine them into batches.
+/// How many messages of one call are published at the same time. The brokers' clients combine them
+/// into batches.
 const MAX_CONCURRENT: usize = 100;
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -27,7 +30,7 @@ struct Entry {
 }
 
 impl PendingMessages {
-    /// None of the messages is confirmed yet.
+    /// Creates the list, with all messages unconfirmed.
     #[must_use]
     pub fn new(messages: Vec<AddressedMessage>) -> Self {
         let entry = |it| Entry { addressed: Arc::new(it), is_confirmed: AtomicBool::new(false) };
@@ -86,7 +89,9 @@ impl PendingMessages {
         entries.filter(|(_, entry)| !entry.is_confirmed.load(Ordering::Relaxed)).map(|(i, _)| i)
     }
 
-    /// The unconfirmed messages. Those with the same destination and key form a sequence (P-4).
+    /// Groups the unconfirmed messages into sequences, each of which must be sent in order.
+    /// Messages with the same destination and ordering key form one sequence (P-4). A message
+    /// without a key is a sequence of its own.
     fn sequences(&self) -> Vec<Vec<&Entry>> {
         let mut sequences = Vec::new();
         let mut by_key = BTreeMap::<_, Vec<_>>::new();
@@ -126,8 +131,9 @@ pub(crate) async fn send(
     answer.map(drop)
 }
 
-/// Starts the span of a publish, and makes it the parent of the next stage. A message keeps a
-/// context that its handler has chosen, or that an earlier delivery has stored.
+/// Starts the span of a publish, and writes it into the message's `traceparent`, so that the
+/// message's consumer becomes its child. If the handler has chosen the message's context, or an
+/// earlier delivery has stored it, that context stays, and the span only links to it.
 fn start_send(
     parent: &dyn ProcessSpan,
     sink: &dyn Sink,
@@ -139,7 +145,8 @@ fn start_send(
     }
 
     let span = parent.start_child(Operation::Send { sink, link: None })?;
-    // The size stays the same, so the destination's check still holds.
+    // The new header is as long as the old one, so the message still fits its destination's size
+    // limit.
     message.headers.set(TRACEPARENT, span.context().to_string());
     Some(span)
 }

@@ -1,4 +1,6 @@
 //! Commits or rolls back the transaction of a call.
+//!
+//! Codes such as B-4 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +14,8 @@ use pumphouse_contract::ports::{
 use pumphouse_contract::{BatchReport, Fault, FaultKind};
 use tokio::time::timeout;
 
-/// A call that answers just before its deadline must still be able to commit.
+/// The minimum timeout of a commit, so that a call that answers just before its deadline can still
+/// commit.
 const MIN_COMMIT_TIME: Duration = Duration::from_secs(2);
 const MAX_COMMIT_TIME: Duration = Duration::from_mins(1);
 
@@ -44,7 +47,7 @@ pub struct OpenTransaction {
     transaction: Arc<dyn Transaction>,
     deadline: Duration,
     observer: Option<Arc<dyn Observer>>,
-    /// What the observer is told if the transaction is dropped now.
+    /// The result to report to the observer if the transaction is dropped now.
     label: &'static str,
 }
 
@@ -63,11 +66,12 @@ impl OpenTransaction {
         self.transaction.clone()
     }
 
-    /// Commits if the handler has acknowledged every message, and rolls back if not. The outcomes in
-    /// `report` become a fault if the database refuses the commit, or if it rolls back a batch (B-4).
+    /// Commits if the handler has acknowledged every message, and rolls back if not. The outcomes
+    /// in `report` become a fault if the database refuses the commit, or if it rolls back a batch
+    /// (B-4).
     ///
-    /// `took` is the duration of the call. `stored` has what to save in each of the transaction's
-    /// marks.
+    /// `took` is the duration of the call. `stored` has the encoded outgoing messages for each of
+    /// the transaction's *marks*, the rows that record which messages were handled.
     pub async fn end(
         mut self,
         report: &mut BatchReport,
@@ -114,9 +118,9 @@ impl OpenTransaction {
         end
     }
 
-    /// The commit gets only what the call has left of its deadline (T-1), because a handler can
-    /// move work into it, with a deferred trigger or a cursor `WITH HOLD`. A late commit may still
-    /// succeed, so it counts as an outage.
+    /// Commits, within the time that the call has left of its deadline (T-1). Without that limit, a
+    /// handler could evade its deadline by moving work into the commit, with a deferred trigger or
+    /// a cursor `WITH HOLD`. A commit that times out may still succeed, so it counts as an outage.
     async fn commit(&self, stored: Vec<Bytes>, took: Duration) -> Result<(), CommitError> {
         let limit = self.deadline.saturating_sub(took).clamp(MIN_COMMIT_TIME, MAX_COMMIT_TIME);
         timeout(limit, self.transaction.commit(stored)).await.unwrap_or_else(|_| {

@@ -1,8 +1,10 @@
-//! Extends each lease whenever half of it is over. That leaves time for further tries if the broker
-//! is briefly unavailable.
+//! Extends *leases*: the times for which a broker hides delivered messages from other readers. Each
+//! lease is extended when half of it is over. That leaves time for further tries if the broker is
+//! briefly unavailable.
 //!
-//! Nearly all messages are settled long before that, and must not pay for a timer or a task. So new
-//! leases wait in one queue, and get their own task only when their first extension is due.
+//! Nearly all messages are *settled* (removed, or released for a later delivery) long before their
+//! first extension, and must not pay for a timer or a task. So new leases wait in one queue, and
+//! get their own task only when their first extension is due.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +40,7 @@ pub struct LeaseSettings {
     pub max_concurrent_extensions: usize,
 }
 
-/// What a delivery's handle shares with the task that extends its lease.
+/// The state that a `LeasedDelivery` shares with the task that extends its lease.
 pub(super) struct Entry {
     pub(super) delivery: Delivery,
     /// Keeps an extension from overlapping a settlement. SQS and Pub/Sub extend and release with
@@ -220,7 +222,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// Extends when half a lease is left, at most once a second, but always before the reserve.
+    /// The time until the next extension. That is due when half of a lease's length is left. It
+    /// waits at least a second, unless the lease's reserve begins sooner.
     fn time_until_extension(&self, time_left: Duration) -> Duration {
         let until_half = time_left.saturating_sub(self.settings.length / 2);
         let until_reserve = time_left.saturating_sub(self.settings.reserve);
@@ -240,6 +243,7 @@ impl Keeper {
         self.time_left(entry).saturating_sub(self.settings.reserve)
     }
 
+    /// The longest delay that the broker still accepts in a release of this delivery.
     pub(super) fn max_delay(&self, entry: &Entry) -> Duration {
         let capabilities = self.source.capabilities();
         if !capabilities.delay_counts_from_receive {

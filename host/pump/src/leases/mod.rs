@@ -1,11 +1,15 @@
 //! The table that keeps the lease of every message that the host has received.
 //!
-//! A broker hides a delivered message from other readers until its lease ends. Pumps and
-//! dead-letter jobs insert each delivery here, and get a [`LeasedDelivery`]. Whatever the message
-//! waits for, the table extends its lease for as long as the broker allows. The handle *settles*
-//! the delivery: it tells the broker to remove the message, or to deliver it again.
+//! A broker hides a delivered message from other readers until its lease ends. Pumps (the receiving
+//! loops of subscriptions) and the jobs that read dead letters insert each delivery here, and get a
+//! [`LeasedDelivery`]. Whatever the message waits for, the table extends its lease for as long as
+//! the broker allows. The `LeasedDelivery` is the handle that *settles* the delivery: it tells the
+//! broker to remove the message, or to *release* it for a later delivery. The last part of each
+//! lease, its *reserve*, is kept for that.
 //!
 //! `keeper.rs` extends the leases, and `settler.rs` sends settlements in batches.
+//!
+//! Codes such as S-6 refer to `docs/how-it-works/rules.md`.
 
 mod keeper;
 mod settler;
@@ -48,8 +52,8 @@ impl LeaseTable {
         Self::start_with_linger(source, clock, settings, Arc::default())
     }
 
-    /// Starts a table whose settlements wait briefly for those that `linger` expects, so that
-    /// they can share a request.
+    /// Starts a table whose settlements wait briefly for each other, so that they can share a
+    /// request. `linger` knows whether more settlements are likely to come soon.
     pub(crate) fn start_with_linger(
         source: Arc<dyn Source>,
         clock: Arc<dyn Clock>,
@@ -231,8 +235,9 @@ impl LeasedDelivery {
     /// ends earlier than ours by the latency of the receive. Without this margin, another host
     /// could handle the message, and the next one with its key, while our call still runs (S-6).
     ///
-    /// It is the reserve, but at most a quarter of the lease. A short lease enters its reserve
-    /// about when its extension is due, and that needs time to succeed.
+    /// The margin is the reserve, but at most a quarter of the lease. In a short lease, the reserve
+    /// begins at about the time when the extension is sent, so a full margin would stop the work
+    /// before the broker could answer.
     fn safety_margin(&self) -> Duration {
         let lease = self.delivery().lease;
         self.table.keeper.reserve().min(lease.left(lease.received) / 4)

@@ -1,4 +1,7 @@
 //! Sends settlements to the broker in batches, and retries those that fail.
+//!
+//! A *settlement* tells the broker to remove a message, or to deliver it again later. A batch
+//! *lingers*: it waits briefly for more settlements (see `linger.rs`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,13 +18,14 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use super::keeper::LeaseSettings;
 use crate::linger::{Linger, SHORT_LINGER};
 
-/// Maximum number of queued settlements. If the queue is full, messages keep their slots, so the
-/// pump receives less.
+/// Maximum number of queued settlements. If the queue is full, finished messages keep counting
+/// towards `concurrency`, so the subscription receives less.
 const MAX_QUEUED: usize = 1024;
 /// Maximum number of concurrent requests to the broker.
 const MAX_REQUESTS: usize = 8;
 
-/// The same for a source without batches. Otherwise the network's delay would limit its rate.
+/// Maximum number of concurrent requests if each can settle only one message. It is higher, because
+/// the network's delay would otherwise limit the rate.
 const MAX_SINGLE_REQUESTS: usize = 256;
 /// Delay before the first retry. Three tries then take more than a second: long enough to
 /// reconnect on a busy machine.
@@ -149,8 +153,9 @@ impl Settler {
         let mut batch = Vec::with_capacity(max.min(64));
         batch.push(first);
 
-        // Yield, so that finished calls are collected together. A batch that lingers needs no
-        // yield, which would cut the throughput on SQS by a tenth.
+        // Yield, so that other calls that have just finished can queue their settlements too. A
+        // batch that lingers gets those anyway, and the extra yield would cut the throughput on SQS
+        // by a tenth.
         if linger.is_zero() {
             yield_now().await;
         }
@@ -172,7 +177,9 @@ impl Settler {
 
     fn max_linger(&self) -> Duration {
         match self.source.capabilities().ordering {
-            // The source delivers the next message of a key only after this settlement.
+            // The source delivers the next message of a key only after this settlement, so
+            // lingering delays that message. Without an order, it delays none, and a short linger
+            // is always allowed.
             Ordering::Key => self.linger.max_linger(),
             Ordering::None => self.linger.max_linger().max(SHORT_LINGER),
         }

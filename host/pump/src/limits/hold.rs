@@ -1,4 +1,6 @@
-//! A handler can hold its subscription: no call starts for a limited time.
+//! *Holds*: a handler can ask its subscription to start no calls for a limited time, for example
+//! because a service is overloaded. This file keeps the current hold, and notices if holds keep
+//! following each other while no message is handled.
 
 use std::time::Duration;
 
@@ -16,9 +18,10 @@ pub(crate) struct Hold(watch::Sender<Option<Latest>>);
 #[derive(Clone, Copy)]
 struct Latest {
     until: Instant,
-    /// The holds since the last handled message.
+    /// The unbroken series of holds since the last handled message.
     streak: Streak,
-    /// The number of handled messages during that streak.
+    /// The subscription's total of handled messages when this hold was requested. If the total has
+    /// changed since, the streak is over.
     handled: u64,
 }
 
@@ -46,7 +49,7 @@ impl Hold {
         self.active_until().is_some()
     }
 
-    /// Cancel-safe.
+    /// Waits until no hold is active. Cancel-safe.
     pub(crate) async fn wait_until_over(&self) {
         let mut latest = self.0.subscribe();
         while let Some(until) = self.active_until() {
@@ -54,7 +57,7 @@ impl Hold {
         }
     }
 
-    /// Describes holds that keep the subscription from making progress.
+    /// A text for the status, if holds have lasted a minute or more while no message was handled.
     pub(crate) fn problem(&self, handled: u64, now: Mono) -> Option<String> {
         let streak = (*self.0.borrow())?.streak_at(handled)?;
 

@@ -1,4 +1,5 @@
-//! Keeps the messages of a pump within its part of the host's memory. All sizes are bytes.
+//! Keeps the received messages of a *pump* (the receiving loop of one subscription) within its part
+//! of the host's memory. All sizes are bytes.
 //!
 //! A broker doesn't say beforehand how large its messages are. So a receive asks for as many as fit
 //! if they are as large as the recent ones. If they are larger, the source ends the batch early.
@@ -18,9 +19,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 pub(crate) struct ReceivedMessages {
     holder: Arc<MessageHolder>,
-    /// The size of the largest recent message. Each receive of smaller ones halves it.
+    /// The size of the largest recent message. Each receive that returns only smaller messages
+    /// lowers it, by half at most.
     recent_size: AtomicUsize,
-    /// What the open receives may return.
+    /// The estimated size of the messages that unanswered receives may still return.
     expected: AtomicUsize,
     is_full: AtomicBool,
 }
@@ -32,8 +34,8 @@ impl ReceivedMessages {
         Arc::new(Self { holder: memory.add_holder().into(), recent_size, expected, is_full })
     }
 
-    /// Waits until another message fits, and returns how many do. A pump without messages may always
-    /// receive one. Cancel-safe.
+    /// Waits until another message fits, and returns how many do. A pump without messages may
+    /// always receive one. Cancel-safe.
     pub(crate) async fn wait_for_room(&self) -> usize {
         loop {
             let held = self.holder.held();
@@ -48,7 +50,8 @@ impl ReceivedMessages {
         }
     }
 
-    /// Keeps other receives from counting on the same room, until the guard is dropped.
+    /// Reserves room for this many messages until the guard is dropped, so that other receives
+    /// don't count on the same room.
     pub(crate) fn expect(self: &Arc<Self>, messages: usize) -> ExpectedMessages {
         let bytes = messages * self.recent_size.load(Relaxed);
         self.expected.fetch_add(bytes, Relaxed);

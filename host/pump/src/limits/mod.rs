@@ -1,12 +1,16 @@
 //! The limits on the calls of a subscription: how many run concurrently, and how often one starts.
 //!
 //! A receive reserves a [`Slot`] for each message that it asks for, so that the message can start
-//! as soon as it arrives. Some of a slot's permits belong to limits that other subscriptions share.
-//! A message that has to wait frees those permits, and acquires them again before its call. It
-//! still counts towards its own subscription's `concurrency`.
+//! as soon as it arrives. A slot has one permit for each concurrency limit. Some of these limits
+//! are *shared* with other subscriptions: the tenant's and the handler's. A message that has to
+//! wait frees those permits, and acquires them again before its call. It still counts towards its
+//! own subscription's `concurrency`.
 //!
-//! The shared limits count calls. So with `batch`, a receive doesn't reserve them: each batch has
-//! a slot for its call.
+//! The shared limits count calls, not messages. So with `batch`, a receive doesn't reserve them.
+//! Instead, each batch gets a slot for its call.
+//!
+//! A *binding* is one handler of a subscription. A *redriven* message is a dead letter that is
+//! given to its handler again, without a receive.
 
 pub(crate) mod hold;
 pub(crate) mod memory;
@@ -27,7 +31,8 @@ use self::shared::SharedLimit;
 use crate::carryover::Carryover;
 use crate::settings::{BindingSettings, Subscription};
 
-/// After this many messages in a row without a call, receives ignore how many calls could start.
+/// After this many messages in a row have needed no call, receives are no longer limited by the
+/// number of calls that the sandbox has room for.
 const MIN_MESSAGES_WITHOUT_CALL: usize = 100;
 
 /// The right to process one message. Dropping it lets the next message start.
@@ -52,7 +57,7 @@ impl Slot {
     }
 
     /// Lets other subscriptions use the shared permits until [`BindingLimits::acquire`]. A message
-    /// that waits for another one must call this, because the other one may need them.
+    /// must call this before it waits for another message, which may need these permits to finish.
     pub(crate) fn free_shared(&mut self) {
         self.end_call();
         self.shared.clear();
@@ -83,7 +88,8 @@ impl Slot {
 
 /// The limits that apply to every message of a subscription. A receive reserves them.
 pub(crate) struct Limits {
-    /// The subscription's `concurrency`, or the messages of a handler's calls if those are fewer.
+    /// The subscription's `concurrency`, lowered to the number of messages that a handler's own
+    /// limit on calls allows.
     concurrency: usize,
     /// The subscription's `concurrency`, as it is configured.
     max_concurrency: usize,
@@ -100,9 +106,10 @@ pub(crate) struct Limits {
 /// The limits of one binding. A message acquires them just before its call.
 pub(crate) struct BindingLimits {
     subscription: Arc<Limits>,
-    /// Applies `concurrency` and `max_connections` to the calls of received and redriven messages
-    /// together. A redrive can't use the pump's slots, because receives that wait for messages hold
-    /// them all.
+    /// Applies `concurrency` and the database's `max_connections` to the calls of received and
+    /// redriven messages together. It is separate from the permits in `Slot::own`, because a
+    /// redrive might never get one of those: idle receives keep them all while they wait for
+    /// messages.
     calls: Arc<SharedLimit>,
     /// The handler's limit, if the subscription has several handlers. A receive can't reserve it,
     /// because it doesn't know which handlers its messages will need.
@@ -137,7 +144,9 @@ impl BindingLimits {
         if let (Some(limit), None) = (&self.handler, &slot.handler) {
             slot.handler = limit.try_acquire();
             if slot.handler.is_none() {
-                slot.shared.clear(); // the handler's limit comes before the tenant's
+                // To avoid a deadlock, never wait for the handler's limit while holding the
+                // tenant's.
+                slot.shared.clear();
                 slot.handler = Some(Box::pin(limit.acquire()).await);
             }
         }
@@ -169,8 +178,9 @@ impl BindingLimits {
 
 impl Limits {
     pub(crate) fn new(subscription: &Subscription) -> Self {
-        // The only handler, or one without a filter, caps the whole subscription at its limit. If
-        // leases can't be extended, every handler does, because messages can't wait for a busy one.
+        // A handler's own limit also limits the whole subscription if it is the only handler, or
+        // has no filter and so gets every message. If leases can't be extended, every handler's
+        // limit does, because a received message can't wait for a busy handler.
         let can_wait = subscription.source.capabilities().extends_lease;
         let all_apply = subscription.bindings.len() == 1 || !can_wait;
         let limiting =
@@ -260,7 +270,8 @@ impl Limits {
         self.rate_limiters.iter().for_each(|limiter| limiter.add_received(messages));
     }
 
-    /// Takes back one of those calls, because its message has no handler.
+    /// Takes back one call that `expect_calls` has announced, because its message matches no
+    /// handler.
     pub(crate) fn cancel_expected_call(&self) {
         self.rate_limiters.iter().for_each(|limiter| limiter.remove_received());
     }
@@ -283,12 +294,12 @@ impl Limits {
         !self.reserved().is_empty()
     }
 
-    /// Whether someone waits for such a limit.
+    /// Whether a task is waiting for one of the shared limits that receives reserve.
     pub(crate) fn are_wanted(&self) -> bool {
         self.reserved().iter().any(|limit| limit.is_wanted())
     }
 
-    /// Waits until someone waits for such a limit. There must be one.
+    /// Waits until `are_wanted` is true. Call it only if `are_shared` is true, or it panics.
     pub(crate) async fn wait_until_wanted(&self) {
         select_all(self.reserved().iter().map(|limit| Box::pin(limit.wanted()))).await;
     }

@@ -9,23 +9,25 @@ use pumphouse_contract::settings::Rate;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// Timers are coarse, so calls that start up to this much too late catch up. The interval is a
-/// little longer in return.
+/// Timers are coarse, so calls often start a little late. A call that is up to this much late
+/// doesn't delay the following ones. To stay within the rate nevertheless, each second or minute is
+/// taken to be this much longer.
 const CATCH_UP: Duration = Duration::from_millis(20);
 /// Messages are received this long before their calls may start, so that the broker's latency
 /// doesn't lower the rate.
 const LOOKAHEAD: Duration = Duration::from_millis(250);
-/// `max_wait` allows for this many receives that return at the same time.
+/// `max_wait` assumes that up to this many receives return their messages at the same time.
 const MAX_COMPETING_RECEIVES: u32 = 16;
 
 /// Spaces calls evenly, for one subscription or for all of a tenant. Idle time earns no credit.
 ///
-/// The limit applies when a call starts. Receives are paced too, so that other messages wait at the
-/// broker. That alone can't be exact, because an open receive may return messages at any time.
+/// The limit is enforced when a call starts. Receives are paced too, so that excess messages wait
+/// at the broker and not in the host. Pacing the receives wouldn't be enough, because a long poll
+/// may return its messages at any time.
 #[derive(Debug)]
 pub struct RateLimiter {
     rate: Rate,
-    /// The time between two calls of a single host.
+    /// The time between two calls, if only one host uses the rate.
     base_interval: Duration,
     /// The number of hosts that share the rate.
     hosts: Arc<AtomicU32>,
@@ -37,14 +39,14 @@ pub struct RateLimiter {
     next_call: tokio::sync::Mutex<Instant>,
 }
 
-/// The right to start the next call. Dropping it costs nothing.
+/// The right to start the next call. Dropping it without `start_call` uses up nothing of the rate.
 pub struct CallPermit<'a> {
     interval: Duration,
     next_call: tokio::sync::MutexGuard<'a, Instant>,
 }
 
 impl RateLimiter {
-    /// A rate of 0 counts as 1.
+    /// Creates a limiter for a single host. A rate of 0 counts as 1.
     #[must_use]
     pub fn new(rate: Rate) -> Self {
         Self::divided_by(rate, Arc::new(AtomicU32::new(1)))

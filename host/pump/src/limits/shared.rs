@@ -45,6 +45,7 @@ impl SharedLimit {
         self.permits.add_permits(max.saturating_sub(before));
 
         let surplus = u32::try_from(before.saturating_sub(max)).unwrap_or(u32::MAX);
+        // To lower the limit, take permits out of circulation as running calls return them.
         if surplus > 0 {
             let permits = self.permits.clone();
             tokio::spawn(async move {

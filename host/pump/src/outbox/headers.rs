@@ -1,4 +1,6 @@
 //! The headers that the host removes from a handler's messages, and those that it adds.
+//!
+//! Codes such as P-6 refer to `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::copy::names;
 use pumphouse_contract::trace::{AWS_TRACE_HEADER, TRACEPARENT, TRACESTATE};
@@ -9,11 +11,12 @@ const CONTENT_TYPE: &str = "content-type";
 /// The media type that the SDKs set for a JSON body.
 const JSON: &str = "application/json";
 
-/// The specification asks programs to forward at least this many characters.
+/// The W3C's specification of trace contexts asks programs to forward at least this many
+/// characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// The host's names that are in none of the lists of [`names`]. Sinks pack metadata into
-/// `pumphouse`.
+/// The host's header names that are in none of the lists of [`names`]. The header `pumphouse` has
+/// the packed metadata on brokers that allow only a few headers.
 const OTHER_NAMES: [&str; 5] = [
     names::REDRIVEN_FROM,
     names::FIRST_MESSAGE_ID,
@@ -21,10 +24,12 @@ const OTHER_NAMES: [&str; 5] = [
     names::IDEMPOTENCY_KEY,
     "pumphouse",
 ];
-/// The attributes that sinks add, and those with which Pub/Sub marks its dead letters.
+/// The prefixes of the headers that the host adds when it publishes, and of those that Pub/Sub adds
+/// to its own dead letters.
 const PREFIXES: [&str; 2] = ["pumphouse-", names::MOVED_PREFIX];
 
-/// Makes a copy, because removed headers would still occupy memory that no limit counts.
+/// Returns the headers without those that imitate the host's metadata. Builds a new list, because
+/// removing entries would keep the old list's capacity, which no memory limit counts.
 pub(super) fn without_host_metadata(headers: &Headers) -> Headers {
     let kept = headers.iter().filter(|(name, _)| !is_host_metadata(name));
     kept.map(|(name, value)| (name, value.clone())).collect()
@@ -42,13 +47,16 @@ pub fn is_host_metadata(name: &str) -> bool {
         || PREFIXES.into_iter().any(has_prefix)
 }
 
-/// Leaves one media type, if the handler has set both the header and the message's own.
+/// Resolves the conflict if the handler has set both `message.content_type` and a header such as
+/// `content-type`.
 ///
-/// A forwarded header describes the incoming body, so the message's own type wins. But a header can
-/// be more exact than the SDKs' default, as `application/cloudevents+json` is.
+/// Such a header was usually forwarded from the incoming message and describes the old body, so
+/// `message.content_type` is used. The exception is the SDKs' default, `application/json`: a header
+/// with a more exact JSON type, such as `application/cloudevents+json`, replaces it.
 ///
-/// Sinks write the media type as `content-type`, so that header is removed. A header with another
-/// spelling stays, because its readers may need that spelling, but it gets the same value.
+/// Publishing writes the media type as `content-type` anyway, so that header is removed. A header
+/// with another spelling stays, because its readers may need that spelling, but it gets the same
+/// value.
 pub(super) fn merge_content_type(message: &mut Outgoing) {
     let Some(own) = &mut message.content_type else { return };
     let headers = message.headers.iter().filter(|(name, _)| is_content_type(name));
@@ -72,15 +80,18 @@ fn is_json(media_type: &str) -> bool {
     without_parameters == JSON || without_parameters.ends_with("+json")
 }
 
-/// Continues the trace, unless the handler has set a valid context (P-4). The parent is the
-/// delivery's `span`. Without one, it stays the same, because a new id would refer to nothing.
+/// Gives an outgoing message the trace headers that continue the incoming message's trace, unless
+/// the handler has set a valid context itself (P-4). The new parent is the delivery's `span`. If
+/// traces are off, the incoming parent is kept, because a new id would refer to a span that nobody
+/// has recorded.
 pub(super) fn continue_trace(
     headers: &mut Headers,
     incoming: &Headers,
     span: Option<&TraceContext>,
 ) {
     let received = TraceContext::of(incoming);
-    // A handler that passes on all headers hasn't chosen a context.
+    // A context that equals the incoming one doesn't count as the handler's choice, because the
+    // handler may just have passed on all headers.
     if TraceContext::of(headers).is_some_and(|own| span.is_none() || Some(own) != received) {
         return;
     }

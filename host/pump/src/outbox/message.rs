@@ -1,11 +1,11 @@
-//! A message in an outbox.
+//! A message in an *outbox*, which collects what a handler publishes during its call.
 
 use std::sync::Arc;
 
 use pumphouse_contract::Outgoing;
 use pumphouse_contract::activity::PublishedMessage;
 
-/// The maximum size of all messages of one call.
+/// The maximum size of all messages in one outbox.
 pub(crate) const MAX_BYTES: usize = 10 << 20;
 
 /// A handler's message, exactly as it will be published.
@@ -13,7 +13,7 @@ pub(crate) const MAX_BYTES: usize = 10 << 20;
 pub struct AddressedMessage {
     /// The destination's name in `grants.publish`.
     pub destination: Arc<str>,
-    /// The message, with its identity.
+    /// The message, with its `idempotency-key` header.
     pub message: Outgoing,
 }
 

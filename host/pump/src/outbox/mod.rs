@@ -1,4 +1,11 @@
 //! Collects the messages that a handler publishes during one call.
+//!
+//! The host sends them only if the handler acknowledges. Each gets an *identity*, its
+//! `idempotency-key` header, which stays the same if the call is repeated. With `deduplicate` and a
+//! database, the messages are also saved in the *mark*, the row which records that the incoming
+//! message was handled.
+//!
+//! Codes such as T-5 refer to `docs/how-it-works/rules.md`.
 
 mod headers;
 mod message;
@@ -28,17 +35,20 @@ const MAX_NAME_BYTES: usize = 100;
 /// The destinations of `grants.publish`, by name.
 pub type NamedSinks = BTreeMap<Arc<str>, Arc<dyn Sink>>;
 
-/// The outbox of one message in one call. It checks and completes each message, but publishes nothing.
+/// The outbox of one message in one call. It checks and completes each message, but publishes
+/// nothing.
 pub struct CallOutbox {
     incoming: Arc<Message>,
-    /// The hash state after the input that all identities of this call share.
+    /// A hash that has been fed the input which all identities of this outbox share. Each identity
+    /// continues from a clone of it.
     origin: Sha256,
-    /// `None` accepts any name.
+    /// The granted destinations. `None` accepts any name.
     destinations: Option<Arc<NamedSinks>>,
     /// The context of the delivery's span, if traces are on.
     trace: OnceLock<TraceContext>,
     contents: Mutex<Contents>,
-    /// Counts the messages as their tenant's. So keep the outbox until they are published.
+    /// Charges the tenant for the memory of the messages, until the outbox is dropped. So keep the
+    /// outbox until they are published, even after `take`.
     memory: OnceLock<Arc<dyn CallMemory>>,
 }
 
@@ -52,14 +62,16 @@ struct Contents {
 
 impl Outbox for CallOutbox {
     fn add(&self, destination: &str, mut message: Outgoing) -> Result<(), OutboxError> {
-        // With an empty key, the handler asks for no key at all.
+        // A message inherits the incoming message's ordering key. The handler sets an empty key to
+        // ask for none at all.
         let key = message.ordering_key.or_else(|| self.incoming.ordering_key.clone());
         message.ordering_key = key.filter(|key| !key.is_empty());
 
         let mut traced = message.clone();
         headers::continue_trace(&mut traced.headers, &self.incoming.headers, self.trace.get());
 
-        // A sender's trace must not make the handler's message fail.
+        // If the trace headers make the message too large, add it without them. They come from the
+        // sender, who must not be able to make the handler's message fail.
         self.insert(destination, traced).or_else(|_| self.insert(destination, message))
     }
 
@@ -103,12 +115,14 @@ impl CallOutbox {
         }
     }
 
-    /// Makes the messages continue this context instead of the incoming one.
+    /// Sets the trace context that the outgoing messages get as their parent, instead of the
+    /// incoming message's context.
     pub fn set_trace(&self, context: TraceContext) {
         self.trace.get_or_init(|| context);
     }
 
-    /// Waits until other work needs the memory of the messages, and returns the reason. Cancel-safe.
+    /// Waits until other work needs the memory of the messages, and returns the reason.
+    /// Cancel-safe.
     pub(crate) async fn wait_until_memory_is_needed(&self) -> String {
         match self.memory.get() {
             Some(memory) => memory.wait_until_needed().await,

@@ -1,4 +1,6 @@
-//! The format in which a mark stores the messages of its call.
+//! The format in which a *mark* stores the outgoing messages of its call. A mark is the row in the
+//! handler's database which records that a message was handled. After a crash, the next delivery
+//! publishes the messages from there.
 //!
 //! An empty list is stored as zero bytes. Otherwise, the first byte is the version, and the
 //! messages follow:
@@ -24,7 +26,7 @@ const TEXT: u8 = 0;
 const NUMBER: u8 = 1;
 const BINARY: u8 = 2;
 
-/// More than a full outbox needs.
+/// A mark that is larger than this counts as damaged. A full outbox needs less.
 const MAX_STORED_BYTES: usize = MAX_BYTES + (1 << 20);
 
 fn damaged() -> TextError {
@@ -44,7 +46,7 @@ pub(crate) fn encode(messages: &[AddressedMessage]) -> Bytes {
     stored.into()
 }
 
-/// Passes each message to `add`, with the name of its destination.
+/// Decodes the messages of a mark, and passes each to `add`, with the name of its destination.
 pub(super) fn decode(
     mut stored: Bytes,
     mut add: impl FnMut(&str, Outgoing) -> Result<(), TextError>,
@@ -114,7 +116,8 @@ fn put_bytes(stored: &mut Vec<u8>, bytes: &[u8]) {
     stored.put_slice(bytes);
 }
 
-/// Makes a copy, because a slice would keep the whole mark in memory as long as its message.
+/// Reads a length-prefixed byte array. Copies it, because a slice would keep the whole mark in
+/// memory for as long as this one message exists.
 fn take_bytes(stored: &mut Bytes) -> Option<Bytes> {
     let length = usize::try_from(stored.try_get_u64().ok()?).ok()?;
     (length <= stored.len()).then(|| Bytes::copy_from_slice(&stored.split_to(length)))

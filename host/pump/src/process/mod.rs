@@ -1,9 +1,16 @@
-//! Takes each received message to its settlement. Start at [`dispatch`], and read downwards.
+//! Takes each received message to its *settlement*: the broker removes it, or *releases* it for a
+//! later delivery. Start at [`dispatch`], and read downwards.
+//!
+//! A *binding* is one handler of the subscription, and an *attempt* is its work on one delivery. A
+//! *slot* is a message's permits for the concurrency limits. A message is *recalled* if a pause, a
+//! shutdown or a lost lease cancels its work. To *drain* is to shut down without aborting calls.
 //!
 //! The host may die at any point here. The message belongs to the broker until the broker confirms
 //! the settlement, and is delivered again when its lease ends.
 //!
 //! Rare paths are boxed so they don't enlarge every message's future.
+//!
+//! Codes such as C-6 refer to `docs/how-it-works/rules.md`.
 
 mod reject;
 pub(crate) mod schedule;
@@ -110,8 +117,9 @@ impl Processor<'_> {
             if self.leased.is_extendable() {
                 waiter.slot.free_shared();
             }
-            // Even a pause, a shutdown or a lost lease doesn't end this wait, because messages must
-            // also be released in their order.
+            // Requests to the broker shouldn't wait for this message while it is queued. Even a
+            // pause, a shutdown or a lost lease doesn't end the wait for its turn, because messages
+            // must also be released in their order.
             self.expected_settlement.withdraw();
             place.wait_for_turn().await;
             self.expected_settlement = self.context.linger.expect_settlement();
@@ -200,7 +208,8 @@ impl Processor<'_> {
 
         let signals = &self.context.signals;
         match attempt.record.unfinished_call_since {
-            // Only an abort or a lost lease ends a call.
+            // The call was cut short. Only an abort or a lost lease does that, and there was no
+            // abort.
             Some(started) if !signals.abort.is_cancelled() => {
                 let decision = self.decide_recalled();
                 binding.recorder().call_lost_lease(&mut attempt.record, started, &decision);
@@ -213,7 +222,10 @@ impl Processor<'_> {
             None => {}
         }
 
-        // A first delivery doesn't load the finished bindings, so this one must count.
+        // Ask the source not to count a delivery whose call didn't start. The exception is the
+        // first delivery of a message with several bindings. If the next delivery looked like the
+        // first again, it wouldn't ask the store which bindings are done, and would repeat their
+        // calls.
         let needs_count = self.context.bindings.len() > 1 && self.incoming.is_first_delivery();
         if attempt.record.unfinished_call_since.is_none() && !needs_count {
             self.undo_count();
@@ -260,8 +272,9 @@ impl Processor<'_> {
         action
     }
 
-    /// Sends the action to the broker. Returns whether the broker has removed the message. A failed
-    /// removal counts against the binding that it was `decided_by`. `trace` is for its log line.
+    /// Sends the action to the broker. Returns whether the broker has removed the message. If a
+    /// removal fails, that counts against the health of the binding in `decided_by`, and the log
+    /// line gets the ids from `trace`.
     async fn settle(
         &self,
         action: Action,
@@ -335,7 +348,8 @@ impl Processor<'_> {
         }
     }
 
-    /// Releases the message without calling a handler. Most brokers still count the delivery (C-18).
+    /// Releases the message without calling a handler. Most brokers still count the delivery
+    /// (C-18).
     async fn release_without_call(&self, delay: Duration, waiter: &mut Waiter<'_>) {
         self.count_release_without_outcome();
         self.undo_count();
@@ -343,15 +357,16 @@ impl Processor<'_> {
         self.settle(Action::Release(delay), None, None, waiter).await;
     }
 
-    /// Counts the delivery once, although a recall reaches each of its bindings.
+    /// Reports in the metrics that the delivery was released without an outcome. Reports it only
+    /// once, even if several of its bindings are recalled.
     fn count_release_without_outcome(&self) {
         if self.release_without_outcome.is_first() {
             self.context.recorder.released_without_outcome();
         }
     }
 
-    /// True during a pause or a drain. In that case, it first waits until the broker has answered
-    /// all receives.
+    /// Whether the message must be released, because the pump is paused or drains. If so, it first
+    /// waits until the broker has answered all receives.
     async fn must_release(&self, waiter: &mut Waiter<'_>) -> bool {
         if self.context.signals.is_releasing() {
             Box::pin(self.wait_for_pending_receives(waiter)).await;
@@ -390,7 +405,8 @@ impl Processor<'_> {
         is_removed
     }
 
-    /// A message that can't be read is always rejected, because a handler might have wanted it.
+    /// Decides what happens to a message that no handler gets. A message that can't be read is
+    /// rejected even with `unmatched = "ack"`, because a handler might have wanted it.
     fn decide_unmatched(&self, has_unreadable_body: bool) -> Decision {
         let configured = self.context.subscription.routing.unmatched;
         let cause = match (self.incoming.decode_error(), configured) {
@@ -482,8 +498,11 @@ impl Processor<'_> {
         None
     }
 
-    /// Saves one binding's result. A rejection that the broker must route is saved first, because
-    /// a binding that is done never repeats it (C-12).
+    /// Saves one binding's result in the store.
+    ///
+    /// If the binding has rejected the message and there is no destination, the broker may route
+    /// the rejection itself when the message is finally removed (C-12). That fact is saved first:
+    /// once the binding is saved as done, no later delivery would learn of its rejection.
     async fn save_result<'a>(
         &self,
         binding: &'a Binding,

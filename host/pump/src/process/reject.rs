@@ -1,5 +1,8 @@
 //! Publishes a copy of a rejected message, its dead letter. The original is removed only after the
-//! copy is confirmed (C-9 to C-13). If the host dies in between, there may be a second copy.
+//! copy is confirmed (C-9 to C-13). A *sink* is the client that publishes to a destination. If the
+//! host dies in between, there may be a second copy.
+//!
+//! Codes such as C-9 refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -20,7 +23,7 @@ use crate::record::attempt::AttemptRecord;
 use crate::record::log::{MAX_TEXT_BYTES, short_id};
 use crate::waiter::Waiter;
 
-/// The limits of a publish's timeout.
+/// The lower and upper bound of a publish's timeout.
 const MIN_PUBLISH_TIME: Duration = Duration::from_millis(500);
 const MAX_PUBLISH_TIME: Duration = Duration::from_secs(10);
 
@@ -32,15 +35,17 @@ pub(super) struct Rejected<'a> {
     pub(super) context: &'a Context,
     pub(super) leased: &'a LeasedDelivery,
     pub(super) incoming: &'a Incoming<'a>,
-    /// The rejecting binding's recorder, or the one for unmatched messages.
+    /// The recorder of the handler that has rejected the message, or the recorder for messages that
+    /// match no handler.
     pub(super) recorder: &'a Recorder,
     pub(super) reason: Reason,
     pub(super) cause: &'a RejectionCause,
 }
 
 impl Rejected<'_> {
-    /// Returns what to do with the original. It is removed if the copy is confirmed, or if no
-    /// destination is configured.
+    /// Publishes the dead letter, and returns what to do with the original. The original is removed
+    /// if the copy is confirmed, or if no destination is configured. Otherwise, it is released for
+    /// a later delivery.
     pub(super) async fn publish(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -66,14 +71,15 @@ impl Rejected<'_> {
         let now = self.context.subscription.clock.wall();
         let elapsed = now.since(rejected_at).max(rejected_at.since(now));
 
-        // A subscription that reads dead letters expects fresh ones.
+        // A subscription that reads dead letters isn't slowed down, because it is normal that they
+        // were rejected a moment ago.
         let delay = MIN_REJECTION_INTERVAL.saturating_sub(elapsed);
         if delay.is_zero() || self.incoming.is_dead_letter {
             return;
         }
 
         self.context.recorder.rejected_again(self.incoming.message);
-        // A recall only shortens the delay. The message is still rejected.
+        // An abort or a lost lease only shortens the delay. The message is still rejected.
         let _ = waiter.work(sleep(delay)).await;
     }
 
@@ -126,7 +132,8 @@ impl Rejected<'_> {
         }
     }
 
-    /// Leaves enough of the lease to settle the original (C-9).
+    /// The timeout for publishing the copy. It leaves enough of the lease to remove the original
+    /// afterwards (C-9).
     fn publish_timeout(&self) -> Duration {
         let left = self.leased.time_left();
         let settle_timeout = self.context.subscription.settings.lease.settle_timeout;

@@ -1,5 +1,10 @@
-//! The schedule of a message with several bindings: which of them are done, and when the others are
-//! due. The store remembers it between deliveries (C-20).
+//! The schedule of a message that goes to several *bindings* (handlers of one subscription): which
+//! of them are done, and when the others are due. The *store*, the host's own database, remembers
+//! it between deliveries (C-20).
+//!
+//! A wait fails with `Recalled` if a shutdown or a lost lease cancels it.
+//!
+//! Codes such as C-20 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -16,8 +21,9 @@ use crate::health::{Dependency, OUTAGE_RETRY_DELAY};
 use crate::incoming::Incoming;
 use crate::waiter::{GRACE, Recalled, Waiter};
 
-/// The store has a state with this name if the message must be rejected at its source (C-12). No
-/// handler has that name, because theirs contain a slash.
+/// The name of a pseudo-handler. The store has a state under this name if the message must be
+/// rejected at its broker, instead of acknowledged, when all bindings are done (C-12). It can't
+/// clash with a real handler, because those names contain a slash.
 const REJECTION_MARK: &str = "rejected";
 
 /// The states of one message's bindings during one delivery.
@@ -95,7 +101,8 @@ impl<'a> Schedule<'a> {
         };
     }
 
-    /// Makes a binding wait for the backoff. The first one's delay applies to all, with its jitter.
+    /// Makes a binding wait for the shared backoff. The first binding that backs off in this
+    /// delivery sets the delay for all, and later values of `delay` are ignored.
     pub(crate) fn back_off(&mut self, binding: &'a Binding, delay: Duration) {
         let now = Instant::now();
         let due = now + delay;
@@ -105,7 +112,8 @@ impl<'a> Schedule<'a> {
         self.due.insert(binding.name(), backoff.due);
     }
 
-    /// How to settle the message now.
+    /// The action for the broker: remove the message if all bindings are done, and otherwise
+    /// release it until the first one is due.
     pub(crate) fn action(&self) -> Action {
         combine(self.due.iter().map(|(name, due)| {
             let redeliver_at = match &self.backoff {
@@ -193,7 +201,8 @@ async fn retry<'a, T>(context: &Context, request: impl Fn() -> StoreResult<'a, T
     }
 }
 
-/// The request gets [`GRACE`] after a recall, because giving up would repeat a call.
+/// Waits for a request to the store. After a recall, the request still gets [`GRACE`] to finish,
+/// because an unsaved result would repeat a call.
 async fn wait_for_store<T>(
     waiter: &mut Waiter<'_>,
     request: impl Future<Output = T>,

@@ -1,5 +1,12 @@
 //! Reserves capacity before each receive, so that a subscription receives only what its handler can
 //! start now (C-18).
+//!
+//! The capacity for one message is a *slot*. It has a permit of the subscription's own
+//! `concurrency`, and *shared* permits of the limits that other subscriptions use too, such as the
+//! tenant's. A receive *lingers*: it waits briefly for more free slots, so that one request fetches
+//! more messages.
+//!
+//! Codes such as C-18 refer to `docs/how-it-works/rules.md`.
 
 use std::num::NonZeroUsize;
 use std::pin::pin;
@@ -24,10 +31,11 @@ const SHORT_POLL: Duration = Duration::from_secs(1);
 /// The pause after an empty receive that has kept its shared permits, so that other subscriptions
 /// get a turn.
 const EMPTY_PAUSE: Duration = Duration::from_millis(200);
-/// Lets the calls of the previous receive start, so that the handler's `wait_for_room` counts them.
+/// A short delay that lets the calls of the previous receive start, so that the handler's
+/// `wait_for_room` includes them.
 const DISPATCH_DELAY: Duration = Duration::from_millis(5);
-/// A receive lingers for this many slots even if `batch.size` is smaller, because SQS charges the same
-/// for one message as for ten.
+/// With `batch`, a receive lingers until it has at least this many slots, even if `batch.size` is
+/// smaller. SQS charges the same for a request with one message as for one with ten.
 const MIN_SLOTS_WITH_BATCHES: usize = 10;
 
 /// The slots for one receive.
@@ -59,8 +67,9 @@ impl Capacity {
         Self {
             own: Arc::new(Semaphore::new(context.limits.concurrency())),
             context,
-            // Receive one message at a time if a batch can repeat a key. Otherwise, deferring the
-            // first would release the others too, and cost each of them a delivery (C-18).
+            // Receive one message at a time if a receive can return several with the same ordering
+            // key. Otherwise, deferring the first would release the others too, and use up one
+            // delivery of each (C-18).
             max_batch: if capabilities.batch_may_share_key {
                 1
             } else {
@@ -109,15 +118,17 @@ impl Capacity {
         Reservation { slots, _room_lock: room_lock, _memory: memory }
     }
 
-    /// Whether the next receive is the first one, or the first after a failure. It doesn't wait for
-    /// the calls of other subscriptions, because the host isn't ready until it succeeds.
+    /// Whether the next receive is the first one, or the first after a failure. Such a receive
+    /// doesn't wait for shared permits or room that other subscriptions use, because the host
+    /// doesn't count as ready until it succeeds.
     fn is_connecting(&self) -> bool {
         !self.context.health.is_connected()
     }
 
     /// Waits for *room*: the number of further messages whose calls the sandbox can run for this
-    /// tenant without making them queue. Unlike a slot, room can't be reserved. So if it is limited, this
-    /// function also returns a lock that keeps other receives from counting on the same room.
+    /// tenant without making them queue. Unlike a slot, room can't be reserved. So if it is
+    /// limited, this function also returns a lock that keeps other receives from counting on the
+    /// same room.
     async fn wait_for_room(&self) -> (usize, Option<OwnedMutexGuard<()>>) {
         if self.handler_room().await.is_none() || !self.limits().messages_need_calls() {
             return (usize::MAX, None);
@@ -147,7 +158,7 @@ impl Capacity {
     async fn fill(&self, slots: &mut Vec<Slot>, max: usize) {
         self.add_free(slots, max);
         if slots.len() < max {
-            // Yield, so that finished calls are collected together.
+            // Yield, so that calls that have just finished can free their slots first.
             yield_now().await;
             self.add_free(slots, max);
         }
@@ -158,8 +169,8 @@ impl Capacity {
             return;
         }
 
-        // Collect no more slots than there are running messages. Those keep the processors busy until
-        // the broker answers.
+        // Stop lingering when there are as many free slots as running messages. The running
+        // messages must keep the processors busy until the broker answers this receive.
         let until = Instant::now() + max_linger;
         let enough = self.max_slots_to_collect().min(max);
         while slots.len() < enough && slots.len() < linger.expected_settlements() {
@@ -217,7 +228,9 @@ impl Capacity {
         self.limits().wait_until_wanted().await;
     }
 
-    /// The maximum wait of a receive that must keep its shared permits. `None` for other receives.
+    /// The maximum wait of a receive that must keep its shared permits, because its source can't
+    /// extend leases. It is short, so that other subscriptions aren't blocked for a whole long
+    /// poll. `None` for other receives.
     pub(crate) fn max_wait(&self) -> Option<Duration> {
         let keeps_slots = self.limits().are_shared() && !self.extends_lease;
         keeps_slots.then(|| if self.limits().are_wanted() { Duration::ZERO } else { SHORT_POLL })

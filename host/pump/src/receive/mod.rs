@@ -1,4 +1,6 @@
-//! Decides when a pump receives and how much, and receives.
+//! Decides when a *pump* (the loop of one subscription) asks its broker for messages and for how
+//! many, and makes those requests. Each request first reserves a *slot* for each message: its
+//! permits for the concurrency limits.
 //!
 //! If the broker keeps failing to remove messages, handling more of them would only cause repeats.
 //! The pump then slows down to *probes*: single messages that show whether removals work again.
@@ -21,15 +23,18 @@ use crate::limits::Slot;
 use crate::process::schedule;
 use crate::settings::Subscription;
 
-/// The usual maximum of concurrent receives. It is enough to hide the broker's latency.
+/// The usual maximum of concurrent receives, each of which has its own loop. It is enough to hide
+/// the broker's latency.
 const USUAL_LOOPS: usize = 8;
-/// With many slots or small batches, a pump runs more loops: one for every ten batches that fit
-/// into its slots. That is enough if a call takes at least ten times as long as a receive.
+/// A pump with many slots needs more loops than usual. It gets one for every ten full receives that
+/// fit into its slots. That is enough if a call takes at least ten times as long as a receive.
 const BATCHES_PER_LOOP: usize = 10;
 const MAX_LOOPS: usize = 64;
-/// A rate limit allows one concurrent receive for each call that may start within this time.
+/// With a rate limit, a pump has at most as many concurrent receives as calls may start within this
+/// time.
 const RATE_WINDOW: Duration = Duration::from_millis(100);
-/// Lets the removal of one probe fail before the next probe is received.
+/// The minimum time between two probes, so that the removal of one can fail before the next is
+/// received.
 const MIN_PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// The delays between failed receives.
 const RECEIVE_BACKOFF: Backoff = Backoff {
@@ -76,8 +81,8 @@ impl Receiver {
         self.loops_for(self.context.limits.concurrency())
     }
 
-    /// Uses fewer concurrent receives under a low rate limit. A receive doesn't reserve its share
-    /// of the rate, so many concurrent ones would fetch too much.
+    /// The number of concurrent receives for this many slots. A low rate limit reduces it: a
+    /// receive doesn't reserve its share of the rate, so many concurrent ones would fetch too much.
     fn loops_for(&self, slots: usize) -> usize {
         let batches = slots.div_ceil(self.capacity.max_batch());
         let max = (batches / BATCHES_PER_LOOP).clamp(USUAL_LOOPS, MAX_LOOPS);
@@ -117,8 +122,8 @@ impl Receiver {
                 reservation.slots.truncate(1);
             }
 
-            // A pause, a hold or an outage may have begun meanwhile, or the pump may have slowed
-            // down.
+            // While we waited, a pause, a hold (a timed stop that a handler asks for) or an outage
+            // may have begun, or the pump may have slowed down. If so, start again.
             let may_receive = !pause.is_paused() && !hold.is_active() && !health.has_outage();
             if may_receive && (probe.is_some() || !self.is_slowed_down()) {
                 return ReceivePermit { reservation, probe };
@@ -126,7 +131,7 @@ impl Receiver {
         }
     }
 
-    /// Waits until the stores, databases and destinations of all bindings work. Any message may
+    /// Waits until the stores, databases and destinations of all handlers work. Any message may
     /// need them. Cancel-safe.
     async fn wait_for_dependencies(&self) {
         schedule::wait_until_store_works(&self.context).await;
@@ -223,8 +228,8 @@ impl Receiver {
         self.is_slowed_down().then_some(probe)
     }
 
-    /// The lease to request. One that can't be extended must also cover the wait for the rate
-    /// limits, before each call.
+    /// The lease to request. If it can't be extended, it must also cover the wait for the rate
+    /// limits before each handler's call.
     fn lease_length(&self) -> Duration {
         let capabilities = self.context.capabilities();
         let length = self.context.subscription.settings.lease.length_at(capabilities);

@@ -1,4 +1,4 @@
-//! Counts a pump's open receives.
+//! Counts the open receives of one subscription.
 //!
 //! An open receive is a request for messages that the source hasn't answered yet, such as a long
 //! poll.
@@ -24,14 +24,14 @@ impl Receives {
         *self.open.borrow()
     }
 
-    /// Cancel-safe.
+    /// Waits until no receive is open. Cancel-safe.
     pub(crate) async fn wait_until_all_end(&self) {
         let _ = self.open.subscribe().wait_for(|open| *open == 0).await;
     }
 
-    /// Waits until another receive finds messages. Returns immediately if no other one is open. An
-    /// idle source then has only one open receive, which saves requests and makes a pause quick.
-    /// Cancel-safe.
+    /// Waits after an empty receive, until another receive finds messages. Returns immediately if
+    /// no other receive is open. As a result, an idle source has only one open receive, which saves
+    /// requests and makes a pause quick. Cancel-safe.
     pub(crate) async fn wait_until_needed(&self) {
         // Created before the check, so that a notification between the check and the wait isn't
         // lost.

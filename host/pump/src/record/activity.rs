@@ -1,4 +1,4 @@
-//! Counts a binding's outcomes and its handler's errors.
+//! Counts the outcomes and errors of one handler of a subscription, for the status.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -40,7 +40,8 @@ pub(crate) struct ActivityRecorder {
 }
 
 impl ActivityRecorder {
-    /// Returns how often this version has failed this way.
+    /// Counts a fault of the version with this digest. Returns how often that version has now
+    /// failed in the same way.
     pub(crate) fn record_fault(&self, fault: &Fault, digest: &str, at: Timestamp) -> u64 {
         self.failed.increment();
 
@@ -73,7 +74,7 @@ impl ActivityRecorder {
         }
     }
 
-    /// The outcomes since the last call.
+    /// The outcomes since this function was last called.
     pub(crate) fn take_counts(&self) -> Counts {
         let mut taken = self.taken.lock();
         let now = self.counts();
@@ -94,7 +95,8 @@ impl ActivityRecorder {
 }
 
 fn is_same(error: &RecentError, fault: &Fault) -> bool {
-    // These texts contain measurements, which differ in each call.
+    // The text of an exceeded limit or a starved call has measurements, which differ in each call.
+    // So only the kinds are compared for those faults.
     let text_varies = fault.kind.limit().is_some() || fault.kind == FaultKind::Starved;
     error.kind == fault.kind && (text_varies || error.detail == fault.detail)
 }

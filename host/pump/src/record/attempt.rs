@@ -1,4 +1,7 @@
-//! The record of one attempt, which is the work of one binding on one delivery.
+//! The record of one *attempt*: the work of one handler of a subscription on one delivery. The
+//! logs, metrics and traces about the attempt are made from it.
+//!
+//! Codes such as T-6 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,28 +30,31 @@ impl TimedReport {
     }
 }
 
-/// What has happened in an attempt so far.
+/// The facts about an attempt so far.
 pub(crate) struct AttemptRecord<'a> {
     pub(crate) incoming: &'a Incoming<'a>,
     pub(crate) span: DeliverySpan,
     /// The version that was chosen for the latest call.
     pub(crate) version: Option<Arc<dyn Version>>,
-    /// The start of a call, until it has committed and published. If it is still set at the end of
-    /// the attempt, the call was aborted.
+    /// When the current call started. It is cleared once the call has committed and published. If
+    /// it is still set at the end of the attempt, the call was aborted.
     pub(crate) unfinished_call_since: Option<Mono>,
     /// The call that has led to the decision.
     pub(crate) call: Option<TimedReport>,
     /// The number of messages in the latest call.
     pub(crate) batch_size: usize,
     pub(crate) has_committed: bool,
-    /// The size in bytes at which the host has aborted the last call, if it has.
+    /// If the host has aborted a call of this attempt, the memory that the call had reserved, in
+    /// bytes. Its repeat waits until that much is free.
     pub(crate) aborted_at_size: Option<u64>,
-    /// This attempt or an earlier one has committed, and its messages can't be published (T-6).
+    /// Whether this attempt or an earlier one has committed, but the handler's messages can't be
+    /// published (T-6).
     pub(crate) has_unpublished_commit: bool,
     /// The handler's messages that their destinations have confirmed.
     pub(crate) published: Vec<PublishedMessage>,
-    /// Whether the mark that the attempt found may come from a different message with the same key,
-    /// and not from an earlier delivery of this one.
+    /// Whether the attempt was skipped because of a *mark* (the record of a handled message) that
+    /// may come from a different message with the same key, and not from an earlier delivery of
+    /// this one.
     pub(crate) mark_may_be_of_other_message: bool,
 }
 

@@ -15,12 +15,13 @@ use tracing::Span;
 // Container runtimes split lines at 16 KB. These limits keep a line shorter, even if escaping
 // doubles its texts.
 const MAX_ID_BYTES: usize = 256;
-/// For an error or the description of a rejection.
+/// The maximum length of an error, or of the description of a rejection.
 pub(crate) const MAX_TEXT_BYTES: usize = 1024;
-/// For a backtrace or a handler's last lines.
+/// The maximum length of a backtrace, or of a handler's last log lines.
 const MAX_LIST_BYTES: usize = 2048;
 
-/// After this many identical faults, the cause is probably permanent.
+/// After this many identical faults, the cause is probably permanent, and one extra warning says
+/// so.
 const REPEATED_FAULTS: u64 = 5;
 
 /// Lets something be logged or counted only once.
@@ -48,7 +49,7 @@ pub(crate) fn span(
     trace: Option<TraceContext>,
 ) -> Span {
     let trace = trace.or_else(|| TraceContext::of(&message.headers));
-    // An error span, so that the fields appear at every log level.
+    // The span has the level `error`, so that its fields appear at every log level.
     tracing::error_span!(
         "process",
         subscription,
@@ -94,7 +95,8 @@ pub(crate) fn fault(fault: &Fault, times: u64, version: &dyn Version, span: impl
     }
 }
 
-/// Logs why a canary's answer doesn't count, if the tenant's log rate allows it.
+/// Logs that a canary (a new version on trial) has failed a message, if the tenant's log rate
+/// allows it.
 pub(crate) fn canary_failed(
     failure: &CanaryFailure,
     fault: Option<FaultKind>,
@@ -117,7 +119,8 @@ pub(crate) fn canary_failed(
     }
 }
 
-/// Logs why the messages of a batch run alone, if the tenant's log rate allows it.
+/// Logs that a batch has failed, so that each of its messages gets a separate call. Logs nothing
+/// beyond the tenant's log rate.
 pub(crate) fn batch_failed(subscription: &str, size: usize, fault: &Fault, version: &dyn Version) {
     let error = shorten(&fault.detail, MAX_TEXT_BYTES);
     if version.may_log_fault(fault.kind, error.len()) {
@@ -254,7 +257,7 @@ pub(crate) fn removed_after_retry(subscription: &str, message: &Message) {
     tracing::info!(subscription, message_id = short_id(message), "message removed after a retry");
 }
 
-/// Names every message that the pump still has.
+/// Logs that a shutdown has timed out, with one line for each message that is still in progress.
 pub(crate) fn shutdown_timed_out(subscription: &str, messages: &[Arc<Message>], timeout: Duration) {
     for message in messages {
         tracing::error!(

@@ -1,15 +1,17 @@
 //! Tells operators what has happened to messages.
 //!
-//! Each attempt has one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the
-//! metrics, the log, the trace, `tail`, the binding's health, and the counts of `status` and of
-//! tenants. It does that at three moments, because an outage can put hours between them:
+//! An *attempt* is the work of one *binding* (a handler of a subscription) on one delivery, and has
+//! one [`AttemptRecord`]. The [`Recorder`] reports it, with the decision, to the metrics, the log,
+//! the trace, `pumphouse tail`, the binding's health, and the counts of `status` and of tenants. It
+//! does that at three moments, because an outage can put hours between them:
 //!
 //! 1. [`Recorder::call_ended`]: the handler has answered or failed.
 //! 2. [`Recorder::attempt_ended`]: the binding has decided, and any dead letter has been sent.
 //! 3. [`Recorder::confirmed`]: the broker or the store has made the decision final.
 //!
-//! `subscription.rs` records what concerns no single handler, such as settlements. Single requests,
-//! such as a commit or the publishing of a dead letter, are reported where they are made.
+//! `subscription.rs` records what concerns no single handler, such as telling the broker to remove
+//! a message or to *release* it for a later delivery. Single requests, such as a commit or the
+//! publishing of a dead letter, are reported where they are made.
 
 pub(crate) mod activity;
 pub(crate) mod attempt;
@@ -73,7 +75,7 @@ impl Recorder {
         }
     }
 
-    /// Adds the call that has led to this decision to the record.
+    /// Counts and logs the call that has led to this decision, and adds it to the record.
     pub(crate) fn call_ended(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -102,7 +104,8 @@ impl Recorder {
         record.call = Some(call);
     }
 
-    /// Adds a call that was aborted for its lease to the record, as a fault of the host.
+    /// Records a call that was aborted because its message's lease was lost. It counts as a fault
+    /// of the host.
     pub(crate) fn call_lost_lease(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -115,8 +118,9 @@ impl Recorder {
         self.call_ended(record, TimedReport { report, took }, decision);
     }
 
-    /// Records the end of an attempt. `action` is what the decision means at the source: a rejection
-    /// is an ack if its dead letter is published, and a release if not. A redrive has no action.
+    /// Records the end of an attempt. `action` is what the decision means at the source: a
+    /// rejection becomes a removal if its dead letter is published, and a release if not. It is
+    /// `None` for a redrive, where a dead letter goes to its handler without the source.
     pub(crate) fn attempt_ended(
         &self,
         record: &mut AttemptRecord<'_>,
@@ -132,7 +136,8 @@ impl Recorder {
             self.observer.record(Event::DelayShortened);
             self.parent.delay_shortened(record, delay);
         }
-        // A dead letter that fails again says nothing about the source's messages.
+        // A failed redrive doesn't count against the binding's health, because it says nothing
+        // about the source's messages.
         if let Some(action) = action {
             self.record_failed_attempt(record, decision, action);
         }
@@ -141,7 +146,8 @@ impl Recorder {
         self.show_in_tail(record, || match (decision, action) {
             (_, Some(Action::Release(delay))) => Outcome::Defer(Some(delay)),
             (Decision::Release { .. }, _) => Outcome::Defer(None),
-            // The dead letter of a redriven duplicate stays in its destination.
+            // A redriven message that is skipped as a duplicate stays a dead letter, so don't show
+            // it as acknowledged.
             (Decision::Ack, None) if record.mark_may_be_of_other_message => Outcome::Defer(None),
             (Decision::Ack, _) => Outcome::Ack,
             (Decision::Reject(reason, cause), _) => {
@@ -151,7 +157,8 @@ impl Recorder {
         });
     }
 
-    /// Counts a message as handled or rejected. Before the confirmation, it may still come back.
+    /// Counts a message as handled or rejected. Call it only after the broker or the store has
+    /// confirmed the decision, because until then the message may come back.
     pub(crate) fn confirmed(&self, message: &Message, decision: &Decision) {
         self.activity.record_done(decision);
         if *decision == Decision::Ack && !self.is_for_unmatched() {
@@ -165,8 +172,9 @@ impl Recorder {
         self.record_failure(self.new_failure(message, &cause, Some(retry_in)), None);
     }
 
-    /// Sends the recorded call to `tail` and the trace, and then clears it for the retry. A hold
-    /// can be long, so the next call gets a new span.
+    /// Reports a call that will be repeated after a *hold*, a timed stop that the handler has asked
+    /// for. Sends the call to `tail` and the trace, and then clears it from the record. A hold can
+    /// be long, so the next call gets a new span.
     pub(crate) fn retry_after_hold(&self, record: &mut AttemptRecord<'_>, decision: &Decision) {
         self.end_span(record, decision);
         self.show_in_tail(record, || Outcome::Defer(None));
@@ -193,7 +201,8 @@ impl Recorder {
         self.retry(record, call, cause, delay);
     }
 
-    /// The same for a call that the host has aborted.
+    /// Reports a call that will be repeated, because the host has aborted it for lack of memory or
+    /// connections.
     pub(crate) fn retry_after_abort(&self, record: &mut AttemptRecord<'_>, call: TimedReport) {
         if let Some(fault) = call.fault()
             && let Some(version) = self.version(record)
@@ -233,7 +242,8 @@ impl Recorder {
         record.call = None;
     }
 
-    /// Reports a canary's call that the current version will repeat.
+    /// Reports that a canary (a new version on trial) has failed a message, which now goes to the
+    /// active version.
     pub(crate) fn retry_after_canary(
         &self,
         record: &AttemptRecord<'_>,
@@ -269,7 +279,8 @@ impl Recorder {
             Decision::Reject(reason, _) => {
                 self.observer.record(Event::RejectedWithoutCall { reason })
             }
-            Decision::Release { .. } => {} // a recall, which the subscription's recorder counts
+            // `SubscriptionRecorder` counts the releases without a call.
+            Decision::Release { .. } => {}
         }
     }
 

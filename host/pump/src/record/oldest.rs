@@ -1,5 +1,6 @@
-//! Remembers the oldest message that is being retried. It can block its ordering key for hours
-//! while other messages are handled, so the subscription doesn't count as stalled.
+//! Remembers the oldest message that is being retried, for the status. Such a message can block its
+//! ordering key for hours. Nothing else would show that, because the subscription still handles
+//! other keys, and so doesn't count as stalled.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -13,23 +14,25 @@ use pumphouse_contract::{Message, Mono};
 
 use super::streak::FORGET_AFTER;
 
-/// Senders choose ids and keys, and each heartbeat has these two.
+/// The maximum length of the message's id and of its ordering key. Senders can make them very long,
+/// and each heartbeat of the host carries both.
 const MAX_NAME_BYTES: usize = 100;
 
-/// Further messages are ignored. They are younger, unless another host has had them.
+/// The maximum number of tracked messages. Further ones are ignored. They are usually younger than
+/// the tracked ones, unless another host has already retried them.
 const MAX_MESSAGES: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct OldestUnfinished {
-    /// By the hash of their id.
+    /// The messages that have gone back to their source for a retry, by the hash of their id.
     messages: Mutex<HashMap<u64, Released>>,
     hasher: RandomState,
-    /// If false, a removal needs no lock.
+    /// Whether `messages` may have entries. If not, `record_removal` can skip the lock.
     has_messages: AtomicBool,
 }
 
 struct Released {
-    /// With its age at `first_at`.
+    /// The message, with the age that it had at `first_at`.
     message: UnfinishedMessage,
     first_at: Mono,
     expires_at: Mono,
@@ -42,7 +45,8 @@ impl Released {
 }
 
 impl OldestUnfinished {
-    /// Only the first release of a message uses `age`.
+    /// Records that a message has gone back to its source, and is due again after `delay`. `age` is
+    /// ignored if the message is already tracked.
     pub(crate) fn record_release(
         &self,
         message: &Message,
@@ -75,7 +79,8 @@ impl OldestUnfinished {
         }
     }
 
-    /// Also forgets the messages that haven't come back in time.
+    /// Returns the oldest message that is being retried. Also forgets the messages that haven't
+    /// come back in time, because another host has probably taken them.
     pub(crate) fn get(&self, now: Mono) -> Option<UnfinishedMessage> {
         let mut messages = self.messages.lock();
         messages.retain(|_, released| now <= released.expires_at);

@@ -1,4 +1,5 @@
-//! Notices that messages can't be removed from their source.
+//! Notices that messages can't be removed from their source. The status then shows the cause, and
+//! the *pump* (the subscription's receiving loop) slows down.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -25,7 +26,7 @@ struct Stuck {
 #[derive(Debug, Default)]
 struct Failures {
     stuck: Option<Stuck>,
-    /// Since the last removal.
+    /// The number of failed removals since the last successful one.
     failed_removals: u32,
     last_failed_removal: Option<Mono>,
 }
@@ -33,9 +34,10 @@ struct Failures {
 #[derive(Debug, Default)]
 pub(crate) struct Removals {
     state: Mutex<Failures>,
-    /// If false, a removal has nothing to change and needs no lock.
+    /// Whether `state` has any failures. If not, a successful removal has nothing to reset, and can
+    /// skip the lock.
     has_failures: AtomicBool,
-    /// In seconds of the monotonic clock.
+    /// The time of the last successful removal, in seconds of the monotonic clock.
     last_removal: AtomicU64,
 }
 
@@ -59,8 +61,8 @@ impl Removals {
         *state = Failures { stuck, ..Failures::default() };
     }
 
-    /// Records a problem that shows immediately, even if other messages are removed. The message's
-    /// next delivery is `due`.
+    /// Records that a message is stuck. The status shows that immediately, even while other
+    /// messages are removed. `due` is the time of the message's next delivery.
     pub(crate) fn record_stuck(&self, message_id: &str, cause: String, due: Mono) {
         let mut state = self.state.lock();
         let expires_at = due.plus(FORGET_AFTER);

@@ -1,12 +1,14 @@
-//! Judges a binding by the results of its recent messages.
+//! Judges the health of a *binding*, one handler of a subscription, by the results of its recent
+//! messages.
 //!
 //! - It is *failing* if most of them have failed. A message counts once, with its latest result, so
 //!   the retries of a bad message don't outweigh good ones.
 //! - It is *stalled* if messages have waited a minute for their retries, and none has succeeded
-//!   meanwhile. This finds an outage even if few messages fail, as in a queue with one ordering key.
+//!   meanwhile. This finds an outage even if few messages fail, as in a queue with one ordering
+//!   key.
 //!
-//! Only an acknowledgement is a success. A rejection removes the message too, but turns a stalled
-//! binding into a failing one.
+//! Only an acknowledgement is a success. A rejection ends a message's retries too, but it is no
+//! recovery: a stalled binding then counts as failing.
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -20,25 +22,27 @@ use super::streak::{FORGET_AFTER, Streak};
 
 /// The recent messages are those of this period.
 const WINDOW_SECONDS: u64 = 60;
-/// If the period has fewer messages, older ones count too.
+/// If that period has fewer messages than this, older messages are added to reach this number.
 const MIN_MESSAGES: u64 = 10;
-/// Fewer failed messages are too few for a share.
+/// A binding counts as failing only if at least this many recent messages have failed.
 const MIN_FAILED: u64 = 5;
-/// The failures of further messages count each time.
+/// How many failed messages are remembered by id, so that their retries count only once. For
+/// further messages, each failed retry counts.
 const MAX_FAILED_IDS: usize = 1024;
-/// How long failures are reported after the last rejection. No message may be left that could show
-/// a recovery.
+/// How long failures are reported after the last rejection. They must expire eventually, because
+/// the source may be empty by then, so that no success could end them.
 const REPORT_REJECTIONS_FOR: Duration = Duration::from_hours(1);
 
-/// A delivery that hasn't ended with a confirmed acknowledgement, or with a delay that the handler
-/// chose.
+/// A delivery that didn't succeed. A confirmed acknowledgement is no failure, and neither is a
+/// deferral with a delay that the handler chose.
 pub(crate) struct Failure<'a> {
     pub(crate) message_id: &'a str,
     /// Whether later messages wait for this one, because of its ordering key.
     pub(crate) blocks_others: bool,
-    /// False if the message was only released, as at a pause. It then waits, but hasn't failed.
+    /// Whether the message counts as failed. False if it only went back to its source without an
+    /// answer, as at a pause. It then still counts as waiting.
     pub(crate) is_counted: bool,
-    /// `None` if the message was rejected.
+    /// The time until the next delivery. `None` if the message was rejected.
     pub(crate) retry_in: Option<Duration>,
     pub(crate) cause: String,
 }
@@ -54,6 +58,7 @@ struct State {
     hasher: RandomState,
 }
 
+/// The results of the messages in one second.
 #[derive(Debug)]
 struct Second {
     /// In seconds of the monotonic clock.
@@ -68,13 +73,16 @@ struct Failures {
     digest: String,
     expires_at: Mono,
     last_cause: String,
-    /// The second that counts each failed message, by the hash of its id.
+    /// For each failed message, by the hash of its id, the `Second::at` whose `failed` includes it.
     counted_at: HashMap<u64, u64>,
     /// The retries since the last success.
     streak: Option<Streak>,
-    /// The streak's message, if it has only one, which blocks no others.
+    /// The hash of the message's id, if the whole streak consists of one message's retries, and
+    /// that message blocks no others. A single bad message among good ones is no stall.
     only_message: Option<u64>,
-    /// The length of a stall during which a message was rejected. It outlasts the streak.
+    /// If a message was rejected during a stall, how long the stall had lasted. It is kept after
+    /// the streak has expired, so that the binding doesn't look healthy just because its messages
+    /// are gone.
     stall_before_rejection: Option<Duration>,
 }
 
@@ -120,7 +128,8 @@ impl RecentResults {
         failures.expires_at = failures.expires_at.max(expires_at);
     }
 
-    /// `None` if the binding is healthy. `digest` is that of the handler's current version.
+    /// Returns the binding's condition, and a text for the status. `None` if the binding is
+    /// healthy. `digest` is that of the handler's current version.
     pub(crate) fn problem(&self, digest: &str, now: Mono) -> Option<(Condition, String)> {
         let mut state = self.0.lock();
         state.forget_outdated(digest, now);

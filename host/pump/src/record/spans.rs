@@ -1,4 +1,4 @@
-//! The span of a delivery or a batch. Without a tracer, it stays an empty pointer.
+//! The tracing span of a delivery or a batch. If traces are off, it costs only an empty pointer.
 
 use std::sync::Arc;
 
@@ -9,11 +9,12 @@ use pumphouse_contract::{Decision, TraceContext};
 
 use crate::settings::Subscription;
 
-/// Empty until the handler gets the message, or until the host decides without a call.
+/// A span that may not have started yet. It starts when the handler gets the message, or when the
+/// host decides without a call.
 #[derive(Default)]
 pub(crate) struct DeliverySpan(Option<Box<StartedSpan>>);
 
-/// Ends the span if its delivery is dropped, even if a guest still has a reference.
+/// Ends the span if its delivery is dropped, even if the sandbox still has a reference to the span.
 struct StartedSpan(Arc<dyn ProcessSpan>);
 
 impl Drop for StartedSpan {

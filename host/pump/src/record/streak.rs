@@ -10,7 +10,8 @@ const STALLED_AFTER: Duration = Duration::from_mins(1);
 /// it.
 pub(super) const FORGET_AFTER: Duration = Duration::from_mins(1);
 
-/// A series of retries or holds, without a success in between.
+/// A series of waits without a success in between. Each wait is for a retry, or for the end of a
+/// *hold*, in which the handler has asked to get no calls.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Streak {
     first_at: Mono,

@@ -1,4 +1,7 @@
-//! Records what happens to a delivery before and after the attempts of its bindings.
+//! Records the events of a delivery that concern no single handler: its arrival, and its
+//! *settlement*, in which the broker removes the message or releases it for a later delivery.
+//!
+//! Codes such as C-8 refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,7 +39,8 @@ impl SubscriptionRecorder {
         }
     }
 
-    /// Logs the first time that the pump reads a dead letter, and when the broker stops counting.
+    /// Records the arrival of a message. Logs a line for the first dead letter that the
+    /// subscription reads, and each time that the broker stops reporting delivery counts.
     pub(crate) fn received(&self, incoming: &Incoming<'_>) {
         let Subscription { name, source, .. } = &*self.subscription;
         if incoming.is_dead_letter && self.dead_letter.is_first() {
@@ -63,14 +67,15 @@ impl SubscriptionRecorder {
         self.stuck(message, &cause, delay);
     }
 
-    /// Warns the first time that a message is rejected again immediately.
+    /// Records that a message was rejected twice within a second, which suggests a loop. Only the
+    /// first case is logged.
     pub(crate) fn rejected_again(&self, message: &Message) {
         if self.possible_loop.is_first() {
             log::possible_loop(&self.subscription.name, message);
         }
     }
 
-    /// Counts a delivery that is used up without an answer from its handler (C-18).
+    /// Counts a delivery that is released without an answer from its handler (C-18).
     pub(crate) fn released_without_outcome(&self) {
         self.subscription.observer.record(Event::ReleasedWithoutCall);
     }

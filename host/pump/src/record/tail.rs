@@ -1,5 +1,6 @@
-//! Keeps the latest deliveries while `pumphouse tail` runs. Pumps never wait for a reader to catch
-//! up.
+//! Keeps the latest deliveries while `pumphouse tail` runs. The *pumps*, which run the
+//! subscriptions, never wait for a reader to catch up. If the buffer is full, the oldest record is
+//! dropped.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -10,7 +11,8 @@ use parking_lot::Mutex;
 use pumphouse_contract::activity::{Deliveries, DeliveryPage, DeliveryRecord};
 use tokio::time::Instant;
 
-/// A record has up to 7 KiB, and about 100 bytes for each published message that it lists.
+/// The size of the buffer. A record takes up to 7 KiB, plus about 100 bytes for each published
+/// message that it lists.
 const MAX_RECORDS: usize = 512;
 /// A call can publish a thousand messages, so a record lists only the first ones.
 pub(super) const MAX_PUBLISHED: usize = 20;

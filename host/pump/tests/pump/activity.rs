@@ -1,4 +1,9 @@
-//! What the status, the tail and the log show of a pump's work. Runs on paused time.
+//! Tests what the status, `pumphouse tail` and the log show of a pump's work. Runs on paused time.
+//!
+//! A *copy* is a dead letter. The fake source delivers a message with the id `copy from NAME` as a
+//! dead letter of the source `NAME`. Its own name is `queue`.
+//!
+//! A test whose name starts with `c_7` checks rule C-7 of `docs/how-it-works/rules.md`.
 
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
@@ -63,6 +68,7 @@ async fn the_status_and_the_tail_show_each_outcome() {
     let setup = setup(CAPABILITIES, 1, handler);
     *setup.dead_letter.refuse.lock().unwrap() = 1;
     let (pump, tail) = (setup.start(), &setup.subscription.tail);
+    // Deliveries are only recorded for a while after each read, so keep reading.
     let watch = async {
         loop {
             tail.read(None, None);
@@ -120,6 +126,7 @@ async fn a_slow_reader_misses_deliveries_and_learns_how_many() {
 #[tokio::test(start_paused = true)]
 async fn each_fault_gets_a_short_line_and_a_repeated_one_gets_one_warning() {
     let handler = FakeHandler::new(|id, count| async move {
+        // JSON escapes each quote, which doubles the length of the log line.
         let quotes = "\"".repeat(20_000);
         // Other errors and successes come between the repeated ones.
         let error = if id.ends_with('0') { "no Records" } else { &id };

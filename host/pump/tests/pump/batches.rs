@@ -1,5 +1,11 @@
 //! Batches: when their calls start, and what faults, stops and canaries do to them. Runs on paused
 //! time. The conformance suite tests their outcomes on each broker.
+//!
+//! A message that gets a separate call runs *alone*. A *mark* records that a message was handled. A
+//! *canary* is a new version that gets a share of the messages. A *hold* is a time without calls
+//! that the handler asks for.
+//!
+//! A test whose name starts with `b_1` checks rule B-1 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -22,7 +28,7 @@ const SIZE: usize = 3;
 const WAIT: Duration = Duration::from_secs(2);
 const CALL: Duration = Duration::from_secs(1);
 
-/// Gets the ids of a call's messages.
+/// Computes a handler's answer from the ids of a call's messages.
 type Answer = fn(&[String]) -> Result<Vec<Outcome>, Fault>;
 
 #[derive(Clone)]
@@ -30,7 +36,7 @@ struct BatchHandler {
     answer: Answer,
     /// When each call began, and the ids of its messages.
     calls: Arc<Mutex<Vec<(Instant, Vec<String>)>>>,
-    /// Its `endings` say how the commits end.
+    /// The fake database. Its `endings` say how the commits end.
     ledger: Ledger,
     canary: Option<Arc<RunningCanary>>,
     /// Whether the next call asks for a hold, and defers all messages.
@@ -53,7 +59,7 @@ impl BatchHandler {
         self.calls.lock().unwrap().iter().map(describe).collect()
     }
 
-    /// The same, for calls whose order isn't defined.
+    /// Like `calls`, but with the calls sorted too, for tests in which their order isn't defined.
     fn sorted_calls(&self) -> Vec<String> {
         let mut calls = self.calls();
         calls.sort();
@@ -152,6 +158,7 @@ fn by_id(ids: &[String]) -> Result<Vec<Outcome>, Fault> {
     ids.iter().map(outcome).collect()
 }
 
+/// Fails every batch of several messages, and answers a single one like `by_id`.
 fn only_alone(ids: &[String]) -> Result<Vec<Outcome>, Fault> {
     if ids.len() > 1 { Err(Fault::new(FaultKind::Memory, "too many")) } else { by_id(ids) }
 }
@@ -195,13 +202,15 @@ async fn in_a_backlog_a_batch_starts_as_soon_as_another_one_ends() {
     setup.binding().handler = Arc::new(handler.clone());
     setup.subscription.settings.batch = Some(BatchSettings { size: 100, wait: WAIT });
 
-    // The first four batches start at different times, so a receive could linger for the next one.
+    // Stagger the first four batches, so that they also end at different times. A receive that
+    // waited for the next batch's slots too would then delay the calls.
     let _pump = setup.start();
     for ids in [0..100, 100..200, 200..300, 300..2_000] {
         ids.for_each(|id| setup.source.publish(&id.to_string(), None));
         sleep(CALL / 5).await;
     }
     sleep(4 * CALL).await;
+    // Four batches run at a time, so call 12 follows call 8, and must do so without a gap.
     assert_eq!(handler.start_of(12) - handler.start_of(8), CALL);
 }
 
@@ -353,7 +362,8 @@ fn is_for_canary(id: &str) -> bool {
     is_chosen(&Message { id: id.into(), ..Message::default() }, 50)
 }
 
-/// Adds a canary with this answer to a handler that acknowledges.
+/// Adds a canary with this answer to a handler that answers with `by_id`. Returns the active
+/// version, the new version, and the canary's state.
 fn with_canary(answer: Answer, percent: u8) -> (BatchHandler, BatchHandler, Arc<RunningCanary>) {
     let new = BatchHandler::new(answer);
     let version = Arc::new(new.clone());
@@ -390,7 +400,8 @@ async fn b_7_a_canary_is_not_blamed_for_a_batch_while_the_active_version_fails_t
     let (active, _, canary) = with_canary(only_alone, 50);
     let setup = BatchHandler { answer: only_alone, ..active }.setup(Has::Nothing);
 
-    // The active version's batch fails, and its messages succeed alone. Then the canary's batch fails.
+    // The active version's batch fails, and its messages succeed alone. Then the canary's batch
+    // fails.
     for for_canary in [false, true] {
         let ids = (0..).map(|number| format!("m{number}"));
         let ids = ids.filter(|id| is_for_canary(id) == for_canary).take(SIZE);

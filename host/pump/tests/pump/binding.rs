@@ -1,4 +1,7 @@
-//! Redriven messages, and which version of a handler gets a message. Runs on paused time.
+//! Tests redrives, which give a dead letter to its handler again, and which version of a handler
+//! gets a message. Runs on paused time.
+//!
+//! A test whose name starts with `d_4` checks rule D-4 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
@@ -128,6 +131,7 @@ async fn the_version_is_loaded_once_for_each_message() {
 
 #[tokio::test(start_paused = true)]
 async fn a_message_that_has_waited_gets_the_current_version() {
+    // The old version defers and asks for a hold, so the message waits 20 s in the host.
     let old = FakeHandler { hold: Some(Duration::from_secs(20)), ..always(Outcome::Defer(None)) };
     let new = always(Outcome::Ack);
     let mut setup = setup(CAPABILITIES, CONCURRENT, old.clone());

@@ -1,4 +1,8 @@
-//! A handler with a canary. Runs on paused time.
+//! Tests a handler with a *canary*: a new version that gets a share of the messages. If the canary
+//! doesn't acknowledge a message, the active ("current") version gets it in a *second call*. Runs
+//! on paused time.
+//!
+//! A test whose name starts with `t_8` checks rule T-8 of `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -172,7 +176,8 @@ async fn a_message_that_both_reject_has_the_dead_letter_of_the_current_version()
     assert_eq!(counts(&canary), (0, 0, 1));
 }
 
-/// When the outage ends, calls of the canary still fail, and their second calls succeed.
+/// The hard case is the end of the outage. Canary calls that began during the outage still fail,
+/// but the active version's second calls then succeed.
 #[tokio::test(start_paused = true)]
 async fn an_outage_of_both_versions_counts_neither_for_nor_against_the_canary() {
     for percent in [50, 100] {
@@ -211,8 +216,9 @@ async fn a_fault_of_the_host_is_not_blamed_on_the_canary() {
     assert_eq!(counts(&canary), (0, 0, 5));
 }
 
-/// A lease that can't be extended leaves the current version 5 s. After that, it gets the next
-/// delivery alone.
+/// The canary hangs for its whole deadline. If the lease can't be extended, only 5 s are left for
+/// the active version. If that is too little, the active version gets the next delivery, without
+/// the canary. `deliveries` has the delivery counts that the active version sees.
 #[tokio::test(start_paused = true)]
 async fn a_canary_that_hangs_leaves_the_message_to_the_current_version() {
     for (extends_lease, seconds, deliveries, expected) in [

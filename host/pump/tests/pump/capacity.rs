@@ -1,4 +1,10 @@
 //! A subscription receives only what its handler, its tenant and the rate limit allow (C-18).
+//!
+//! A *slot* is a permit to process one message within a concurrency limit. *Room* is the number of
+//! further calls that the sandbox can run. A message that goes back to its source without a call
+//! *costs a delivery*, because the broker counts it.
+//!
+//! Codes such as C-18 (`c_18` in a test's name) refer to `docs/how-it-works/rules.md`.
 
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -108,7 +114,7 @@ async fn a_shutdown_gives_a_slow_source_five_seconds_to_close() {
     }
 }
 
-/// With leases that can be extended, and without.
+/// The capabilities of two sources: one that can extend leases, and one that can't.
 const SOURCES: [Capabilities; 2] =
     [CAPABILITIES, Capabilities { extends_lease: false, ..CAPABILITIES }];
 
@@ -153,8 +159,8 @@ async fn c_18_a_busy_tenant_costs_no_deliveries() {
     }
 }
 
-/// The idle one waits for messages for up to 15 s. Meanwhile, the other one uses the tenant's only
-/// slot.
+/// The idle subscription's receive waits for messages for up to 15 s. Meanwhile, the busy
+/// subscription must be able to use the tenant's only slot.
 #[tokio::test(start_paused = true)]
 async fn an_idle_subscription_lends_its_slot() {
     for capabilities in SOURCES {
@@ -175,8 +181,9 @@ async fn an_idle_subscription_lends_its_slot() {
     }
 }
 
-/// The first copy waits for the tenant's only slot. The second was received with that slot and
-/// waits for the first.
+/// The same message arrives twice. The first copy waits for the tenant's only slot. The second was
+/// received with that slot, and waits for the first because they are duplicates. Unless it frees
+/// the slot, the two deadlock.
 #[tokio::test(start_paused = true)]
 async fn two_copies_of_a_message_do_not_block_their_tenant() {
     let (handler, _) = counting_concurrency(Duration::from_secs(20));
@@ -197,8 +204,8 @@ async fn two_copies_of_a_message_do_not_block_their_tenant() {
     }
 }
 
-/// The first message lends its slot while the state store fails. The one behind it must not keep
-/// the other slot.
+/// The tenant has two slots. The first message frees one while it waits for the failing store. The
+/// second waits behind it, because they have the same ordering key, and must free its slot too.
 #[tokio::test(start_paused = true)]
 async fn a_message_behind_another_does_not_block_its_tenant() {
     let (handler, max) = counting_concurrency(Duration::from_secs(1));
@@ -422,7 +429,8 @@ async fn a_running_pump_uses_a_raised_limit_of_its_tenant() {
 async fn c_18_large_messages_are_received_only_while_they_fit_into_the_hosts_memory() {
     let (handler, max_running) = counting_concurrency(Duration::from_secs(1));
     let mut setup = setup(CAPABILITIES, 50, handler);
-    // A pump alone gets a sixteenth, which is a little more than four of these.
+    // The only pump of a host may use a sixteenth of its memory. Here that is 4.5 MB, enough for
+    // four of these messages.
     setup.subscription.message_memory = MessageMemory::new(16 * 4_500_000);
     (0..20).for_each(|n| setup.source.publish(&format!("{n}{}", "x".repeat(1_000_000)), None));
 

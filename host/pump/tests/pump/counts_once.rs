@@ -1,5 +1,11 @@
-//! Checks the table of crash points in `docs/how-it-works/delivery.md`. Handlers, commits and publishes fail at
-//! random, hosts are killed at random times, and then all messages are redriven.
+//! Checks the table of crash points in `docs/how-it-works/delivery.md`. Handlers, commits and
+//! publishes fail at random, hosts are killed at random times, and then all messages are redriven.
+//!
+//! Each message stands for a *transfer*, whose call writes one row and publishes three messages
+//! (see `common/ledger.rs`). To *redrive* a message is to give it to its handler again. A *mark*
+//! records that it was handled.
+//!
+//! Codes such as P-7 refer to `docs/how-it-works/rules.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,7 +60,7 @@ fn publish() -> impl Strategy<Value = Publish> {
     select(vec![Confirmed, Confirmed, Confirmed, Unavailable, ConfirmationLost, Refused])
 }
 
-/// What outlasts a host.
+/// The state that outlasts a killed host.
 struct World {
     case: Case,
     ledger: Ledger,
@@ -75,7 +81,8 @@ impl World {
         Self { queue: case.transfers.clone(), case, ledger, kills: 0, rejected: BTreeSet::new() }
     }
 
-    /// Runs a host for as long as `life` does. Then kills it, by dropping its runtime.
+    /// Runs a host until `life` returns. Then kills it, by dropping its runtime, and checks the
+    /// rules.
     fn run_host(&mut self, life: impl AsyncFnOnce(&Setup)) {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let setup = runtime.enable_all().start_paused(true).build().unwrap().block_on(async {
@@ -95,7 +102,9 @@ impl World {
         self.check_effects();
     }
 
-    /// An outage leads to no dead letter, unless one message keeps losing its connection (P-7, T-4).
+    /// Checks that no outage has caused a dead letter, unless one message kept losing its
+    /// connection or a canary gave up (P-7, T-4). "away" and "cut off" are the fakes' error texts
+    /// for an unavailable destination and a lost connection.
     fn check_rejections(&mut self, setup: &Setup) {
         for copy in setup.dead_letter.copies.lock().unwrap().iter() {
             let rejection = copy.rejection.clone().unwrap();
@@ -114,7 +123,8 @@ impl World {
         }
     }
 
-    /// A canary gives up on a new destination after six tries.
+    /// Whether this case has enough failed publishes for a canary (a new version on trial) to give
+    /// up after its commit. It gives up after six tries at a destination that has never worked.
     fn may_fail_a_canary(&self) -> bool {
         let publishes = self.case.publishes.iter();
         let outages = publishes.filter(|it| !matches!(it, Publish::Confirmed | Publish::Refused));
@@ -212,7 +222,8 @@ proptest! {
             sleep(Duration::from_mins(10)).await;
             eventually("the source is empty", || setup.source.left() == 0).await;
 
-            // Also those that were handled: a broker's own policy may have moved them.
+            // Redrive all messages, even those that were handled. That can really happen, because a
+            // broker's own dead-letter policy may move a message whose ack was lost.
             ledger.records().endings.clear();
             ledger.records().publishes.clear();
             for transfer in &case.transfers {

@@ -1,5 +1,11 @@
-//! A handler that publishes and has a database. Runs on paused time. Crashes are tested in
+//! Tests a handler that publishes and has a database. Runs on paused time. Crashes are tested in
 //! `counts_once.rs`.
+//!
+//! The handler is the `Ledger` of `common/ledger.rs`: each call writes one row and publishes three
+//! messages. A message's *identity* is its `idempotency-key` header. A *mark* records that an
+//! incoming message was handled, and stores the messages of its call.
+//!
+//! A test whose name starts with `p_4` checks rule P-4 of `docs/how-it-works/rules.md`.
 
 mod interruptions;
 mod keys;
@@ -19,7 +25,8 @@ use crate::common::ledger::{Ending, Has, Ledger, Publish, SLOW_CALL, STEP, redri
 use crate::common::{self, CAPABILITIES, FakeSource, Setup, eventually, stop};
 
 const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-/// That of the first message that the call for `a` publishes, with `deduplicate`.
+/// The identity of the first message that the call for the message `a` publishes, with
+/// `deduplicate`.
 const FIRST_IDENTITY: &str = "e29e43ebe8046129ea1fa8184f0a5bb7";
 const OUTAGE: Duration = Duration::from_mins(5);
 
@@ -66,7 +73,7 @@ fn with_headers(headers: &[(&str, &str)]) -> Outgoing {
     Outgoing { headers: headers.iter().copied().collect(), ..Outgoing::default() }
 }
 
-/// What the outbox makes of a handler's message.
+/// Returns a handler's message as the outbox completes it, with inherited keys and added headers.
 fn completed(incoming: &Message, message: Outgoing) -> Outgoing {
     let outbox = CallOutbox::for_any_destination(Arc::new(incoming.clone()));
     outbox.add("events", message).unwrap();
@@ -517,7 +524,7 @@ async fn no_transaction_is_open_during_a_hold() {
     assert_eq!((pump.status().in_flight, ledger.records().open_transactions), (1, 0));
 }
 
-/// The mark of a message whose handler has published this to `events`.
+/// Returns the bytes that a mark stores if its handler has published this message to `events`.
 async fn stored(message: Outgoing) -> Vec<u8> {
     let (ledger, setup) = strict(Has::MarksInDatabase, &[]);
     ledger.records().messages = Some(vec![("events", message)]);

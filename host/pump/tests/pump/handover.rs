@@ -1,4 +1,9 @@
-//! Replaces a pump, as a reload does. Runs on paused time.
+//! Tests the replacement of a *pump* (the loop that runs one subscription), as after a reload. The
+//! old pump finishes its calls while the new one starts. Runs on paused time.
+//!
+//! A *slot* is one unit of `concurrency`. A *hold* is a time without calls that a handler asks for.
+//!
+//! A test whose name starts with `c_18` checks rule C-18 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

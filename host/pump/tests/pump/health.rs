@@ -1,4 +1,6 @@
 //! A subscription is unhealthy while its messages fail or wait, and only then. Runs on paused time.
+//!
+//! A test whose name starts with `c_8` checks rule C-8 of `docs/how-it-works/rules.md`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -93,7 +95,8 @@ async fn a_pump_that_may_not_remove_messages_slows_down_and_counts_none_as_handl
         setup.source.fail(&id, &[SettleFailure::Refused]);
         setup.source.publish(&id, None);
     };
-    // More than the receives that are already open can take.
+    // Publish more messages than the open receives can take, so that none of those is left when the
+    // pump slows down.
     (0..CONCURRENT + 5).for_each(|number| publish(format!("first {number}")));
     sleep(Duration::from_secs(30)).await;
     assert_problem(&pump, Condition::Failing, "refuses to remove it: scripted");
@@ -105,7 +108,7 @@ async fn a_pump_that_may_not_remove_messages_slows_down_and_counts_none_as_handl
     assert!((6..=13).contains(&calls), "{calls}");
     assert_eq!(pump.status().activity.counts.handled, 0);
 
-    // The permission is granted.
+    // Now the broker allows the removals, as if the operator had granted the permission.
     (0..60).for_each(|number| setup.source.fail(&format!("second {number}"), &[]));
     sleep(Duration::from_secs(7)).await;
     assert_eq!(setup.source.ready(), [""; 0]);
@@ -134,7 +137,7 @@ async fn c_13_a_copy_that_is_too_large_gets_the_full_backoff_and_is_a_problem() 
     let pump = setup.start();
     setup.source.publish("large", None);
     sleep(Duration::from_mins(10)).await;
-    // After 0, 1, 3, 7, 15, 31 and 63 seconds, then once a minute.
+    // The calls come after 0, 1, 3, 7, 15, 31 and 63 seconds, and then once a minute.
     assert_eq!(setup.handler.calls().len(), 15);
 
     setup.source.publish("good", None);
@@ -266,7 +269,8 @@ async fn one_bad_message_among_good_ones_is_healthy_although_most_calls_are_its_
 
 #[tokio::test(start_paused = true)]
 async fn a_few_failing_messages_are_a_stall_that_their_rejection_does_not_end() {
-    // Two messages, and one that blocks the other messages with its key.
+    // Either two messages fail, or a single one that blocks the others with its ordering key. A
+    // single message without a key wouldn't count as a stall.
     for (count, key) in [(2, None), (1, Some("key"))] {
         let (setup, is_down) = with_service(10);
         let pump = setup.start();

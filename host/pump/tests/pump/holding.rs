@@ -1,4 +1,6 @@
-//! A handler holds its subscription. Runs on paused time.
+//! Tests *holds*: a handler asks its subscription to start no calls for a while. A message that is
+//! deferred together with a hold is retried for *free*, without counting towards `max_deliveries`.
+//! Runs on paused time.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,7 +14,8 @@ use crate::common::{
     CAPABILITIES, CONCURRENT, FakeHandler, Setup, always, eventually, setup, stop,
 };
 
-/// A subscription with one message, whose handler always holds it for this long and defers.
+/// A subscription with one message and `max_deliveries = 1`. Its handler always asks for this hold,
+/// and defers the message by `delay`.
 fn always_holding(hold: Duration, delay: Option<Duration>) -> Setup {
     let handler = FakeHandler { hold: Some(hold), ..always(Outcome::Defer(delay)) };
     let mut setup = setup(CAPABILITIES, CONCURRENT, handler);
@@ -25,7 +28,8 @@ fn dead_letters(setup: &Setup) -> usize {
     setup.dead_letter.copies.lock().unwrap().len()
 }
 
-/// A service accepts ten calls in two seconds. With leases that can be extended, and without.
+/// The handler's service accepts ten calls in two seconds, and the handler asks for a hold when it
+/// is refused. The test runs with leases that can be extended, and with ones that can't.
 #[tokio::test(start_paused = true)]
 async fn a_throttled_handler_loses_no_message() {
     const WINDOW: Duration = Duration::from_secs(2);

@@ -1,4 +1,6 @@
-//! The lease table as a dead-letter job uses it: many deliveries, which are settled together.
+//! Tests `LeaseTable`, which extends the leases of received messages, in the way that a job on dead
+//! letters uses it. Such a job keeps many deliveries, and *settles* (removes or releases) them
+//! together.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,6 +61,7 @@ async fn a_slow_release_delays_no_other_and_its_lease_is_not_extended() {
 
     let results = table.settle_all(&Vec::from_iter(&leased), Action::Release(Duration::ZERO)).await;
     assert!(results[0].is_err() && results[1..].iter().all(Result::is_ok));
+    // All 300 releases were sent before the first retry of the failing one.
     assert_eq!(setup.source.settled.lock().unwrap()[299].0, "299");
 
     sleep(60 * SECOND).await;
@@ -71,5 +74,6 @@ async fn a_refused_extension_is_tried_until_the_lease_ends() {
     setup.source.delete("0");
 
     sleep(120 * SECOND).await;
+    // One try in each second of the lease's second half.
     assert_eq!(setup.source.extended.lock().unwrap().len(), 30);
 }

@@ -1,4 +1,10 @@
-//! The leases of long calls, and the start of the retry window. Runs on paused time.
+//! Tests the leases of long calls, and the start of the retry window. Runs on paused time.
+//!
+//! A *lease* is the time for which the broker hides a delivered message from other readers. Its
+//! last 5 s are the *reserve*, which is kept for removing or releasing the message. `m#1` is the
+//! fake source's receipt for the first delivery of `m`.
+//!
+//! A test whose name starts with `s_6` checks rule S-6 of `docs/how-it-works/rules.md`.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -51,8 +57,9 @@ async fn a_call_survives_a_short_outage_but_not_the_end_of_its_lease() {
     }
 }
 
-/// The lease ends after 60 s, or earlier at the broker. An extension is sent at 51 s, and would
-/// time out at 56 s.
+/// The lease ends after 60 s by the host's clock, and slightly earlier at the broker. An extension
+/// is sent at 51 s, and would time out at 56 s. The call must be aborted at 55 s, without waiting
+/// for that answer.
 #[tokio::test(start_paused = true)]
 async fn s_6_a_call_ends_before_its_lease_although_an_extension_is_still_unanswered() {
     let first_call = CancellationToken::new();
@@ -145,7 +152,7 @@ async fn a_call_is_aborted_as_soon_as_its_source_loses_the_message() {
     }
 }
 
-/// On SQS, the extension would replace the delay of the release.
+/// On SQS, an extension that arrived after a release would replace the release's delay.
 #[tokio::test(start_paused = true)]
 async fn no_extension_overlaps_or_follows_a_release() {
     let mut setup = long_call(CAPABILITIES);
@@ -162,8 +169,9 @@ async fn no_extension_overlaps_or_follows_a_release() {
     }
 }
 
-/// The lease lasts 12 s. Its reserve begins at 7 s, and it is given up at 9 s. At 8 s, either the
-/// call ends, or the hold that it waits for.
+/// The lease lasts 12 s, and can't be extended during the outage. Its reserve begins at 7 s, and
+/// the host gives it up at 9 s. At 8 s, the first handler's call ends, and its ack must be ignored.
+/// For the second handler, a hold (a time without calls) ends at 8 s, and no new call may start.
 #[tokio::test(start_paused = true)]
 async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
     let late = Duration::from_secs(8);
@@ -182,7 +190,9 @@ async fn no_call_starts_or_ends_while_its_lease_is_about_to_be_lost() {
     }
 }
 
-/// The retries come after 1, 3, 7 and 15 s. Without a count, the message's age decides.
+/// The message has waited in the backlog for an hour, and the window is 10 s. The retries come
+/// after 1, 3, 7 and 15 s. If the broker doesn't count deliveries, the window starts at the
+/// publication instead, so the first deferral rejects.
 #[tokio::test(start_paused = true)]
 async fn s_3_time_in_a_backlog_does_not_count() {
     for (count_advances, calls) in [(true, 5), (false, 1)] {

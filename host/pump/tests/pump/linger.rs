@@ -1,4 +1,7 @@
 //! Receives and settlements share requests, unless that would slow the handler down.
+//!
+//! A *settlement* removes a message from its source, or releases it. A *slot* is one unit of
+//! `concurrency`. A *batch* here is the messages of one request to the broker.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +15,8 @@ use crate::common::{CAPABILITIES, FakeHandler, Setup, setup};
 const LARGE_BATCHES: Capabilities =
     Capabilities { receive_batch: 64, settle_batch: 64, ..CAPABILITIES };
 
-/// Its calls take 20 to 60 ms, so each slot can handle 25 messages per second.
+/// A subscription whose calls take 20 to 60 ms, so that each slot can handle 25 messages per
+/// second. Each call reports that it has waited `waited_millis` for a processor.
 fn with_uneven_calls(concurrency: usize, waited_millis: u64) -> Setup {
     let calls = AtomicU64::new(0);
     let mut handler = FakeHandler::new(move |_, _| {
@@ -91,7 +95,7 @@ async fn a_busy_key_in_the_last_free_slot_does_not_wait_for_long_calls() {
     assert_eq!(setup.source.settled.lock().unwrap().len(), 100);
 }
 
-/// SQS charges for each request.
+/// Sharing the request is worth a short wait, because SQS charges for each request.
 #[tokio::test(start_paused = true)]
 async fn a_few_unordered_messages_that_finish_together_share_a_settlement() {
     let handler = FakeHandler::new(|id, _| async move {

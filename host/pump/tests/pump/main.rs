@@ -1,4 +1,5 @@
-//! Tests the pump and its bindings on paused time, with fakes that fail on demand.
+//! Tests the pump, which receives a subscription's messages and calls its handlers. The tests run
+//! on Tokio's paused time, with fakes that fail on demand.
 
 #![allow(clippy::indexing_slicing, clippy::unwrap_used, reason = "a test fails by panicking")]
 

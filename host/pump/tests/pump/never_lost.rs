@@ -1,5 +1,6 @@
-//! Whatever handlers answer and brokers refuse, a message is removed only after an `ack` or a
-//! confirmed copy from each of its handlers.
+//! A property test: whatever handlers answer and brokers refuse, a message is removed only after
+//! each of its handlers has acknowledged it, or has rejected it and the *copy* (its dead letter) is
+//! confirmed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -39,7 +40,8 @@ impl Step {
     }
 }
 
-/// A message: its ordering key, the handler's answers, and the failures of its first settlements.
+/// A message: its ordering key, the handler's answers, and the failures of the first tries to
+/// remove or release it.
 type Script = (Option<u8>, Vec<Step>, Vec<SettleFailure>);
 
 fn script() -> impl Strategy<Value = Script> {
@@ -103,7 +105,8 @@ fn handler(case: &Case, position: usize, acked: Arc<Mutex<Pairs>>) -> FakeHandle
     FakeHandler { name, ..handler }
 }
 
-/// Runs a case. Returns what was acknowledged or copied, and the messages that were removed.
+/// Runs a case. Returns the pairs of a message and a handler that ended in an ack or a dead letter,
+/// and the ids of the messages that were removed.
 async fn run(case: Case) -> (Pairs, BTreeSet<String>) {
     let acked = Arc::<Mutex<Pairs>>::default();
     let concurrency = if case.sequential { 1 } else { 8 };
@@ -126,7 +129,8 @@ async fn run(case: Case) -> (Pairs, BTreeSet<String>) {
         setup.source.publish(&id, key.map(|key| key.to_string()).as_deref());
     }
     let pump = setup.start();
-    // Some messages are deferred forever.
+    // Some messages are deferred forever, so run for a fixed time instead of until the source is
+    // empty.
     tokio::time::sleep(Duration::from_secs(40)).await;
     assert!(pump.stop(Duration::from_secs(30)).await.clean);
 

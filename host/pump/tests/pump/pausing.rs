@@ -1,4 +1,8 @@
-//! Pauses. Runs on paused time.
+//! Tests what a pause or a shutdown does to messages that arrive afterwards, through a receive (a
+//! long poll) that is still open. They are *released* to their source, which counts that as a
+//! delivery. Runs on paused time.
+//!
+//! A test whose name starts with `c_18` checks rule C-18 of `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -9,7 +13,8 @@ use tokio::time::sleep;
 
 use crate::common::{CAPABILITIES, CONCURRENT, always, eventually, setup, stop};
 
-/// One message for each receive, and eight receives.
+/// A source like an SQS FIFO queue. The pump asks it for one message at a time, in up to eight
+/// concurrent receives.
 const FIFO: Capabilities = Capabilities { batch_may_share_key: true, ..CAPABILITIES };
 
 #[tokio::test(start_paused = true)]
@@ -32,7 +37,8 @@ async fn a_paused_idle_pump_immediately_releases_what_its_open_receive_takes() {
     stop(&pump).await;
 }
 
-/// Each open receive would take the released message again.
+/// The pump must keep the message until all its receives have ended. Otherwise, each open receive
+/// would take the released message again, and the broker would count each time.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_pause_or_a_shutdown_costs_a_message_one_delivery_at_most() {
     for stop_receiving in [Pump::pause, Pump::drain] {

@@ -1,4 +1,11 @@
-//! The pump with fakes, on paused time.
+//! Tests the basics of the *pump*, the loop that runs one subscription: order, retries, rejections
+//! and shutdown. Runs with fakes, on paused time.
+//!
+//! To *settle* a message is to remove it, or to *release* it for a later delivery. A message that
+//! is released without a call *loses a delivery*, because the broker counts it. A *copy* is a dead
+//! letter. The *budget* is `max_deliveries`.
+//!
+//! Codes such as C-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -59,7 +66,7 @@ async fn s_6_a_deferred_message_holds_back_only_its_own_key() {
     stop(&pump).await;
 }
 
-/// None of them loses a delivery.
+/// So no message has to be released behind the deferred A1, and none loses a delivery.
 #[tokio::test(start_paused = true)]
 async fn c_18_messages_are_received_one_at_a_time_if_a_batch_may_share_a_key() {
     let handler = FakeHandler::new(|id, count| async move {
@@ -79,7 +86,8 @@ async fn c_18_messages_are_received_one_at_a_time_if_a_batch_may_share_a_key() {
     stop(&pump).await;
 }
 
-/// If each delivery were taken for the first, the message would be retried forever.
+/// The pump must not assume a count of 0, because the message would then never reach
+/// `max_deliveries`.
 #[tokio::test(start_paused = true)]
 async fn c_6_a_message_with_an_unreadable_count_is_released() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
@@ -96,7 +104,8 @@ async fn c_6_a_message_with_an_unreadable_count_is_released() {
     stop(&pump).await;
 }
 
-/// If it were released again, it would lose a delivery each time.
+/// The pump must not treat the message as blocked by its own earlier delivery. It would then
+/// release the message again, which would lose a delivery each time.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled() {
     for concurrency in BOTH {
@@ -114,8 +123,9 @@ async fn c_18_a_message_that_returns_before_its_release_is_confirmed_is_handled(
     }
 }
 
-/// The broker has removed A1, but doesn't confirm that. The others return from their releases
-/// before those are confirmed, so their lane is never empty.
+/// The broker has removed A1, but doesn't confirm that, so the pump releases A2 and A3 to keep them
+/// behind it. They come back before their releases are confirmed. So the pump's queue for the key
+/// never becomes empty, and still remembers A1 as unfinished.
 #[tokio::test(start_paused = true)]
 async fn s_6_messages_are_released_only_once_behind_one_that_never_returns() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack));
@@ -246,7 +256,7 @@ async fn delays_between_failed_receives_increase() {
     stop(&pump).await;
 }
 
-/// C-5: a budget of 0 or less than -1 allows one delivery.
+/// A budget of 0 or less than -1 allows one delivery (C-5).
 #[tokio::test(start_paused = true)]
 async fn c_4_a_handler_that_always_defers_is_called_max_deliveries_times() {
     for concurrency in BOTH {
@@ -416,7 +426,8 @@ async fn a_shutdown_releases_messages_that_arrive_late() {
     }
 }
 
-/// The maximum counts from the receive, so the call reduces it.
+/// The broker's maximum of 43,200 s counts from the receive. The call takes 5 s of that, and the
+/// pump keeps a margin of 2 s.
 #[tokio::test(start_paused = true)]
 async fn s_2_a_delay_is_shortened_to_the_brokers_maximum() {
     let handler = FakeHandler::new(|_, _| async move {

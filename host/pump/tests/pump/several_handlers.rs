@@ -1,4 +1,10 @@
 //! Subscriptions with several handlers (C-20): times, limits and failures. Runs on paused time.
+//!
+//! All handlers share a message's delivery count. Between deliveries, the host's *store* remembers
+//! which handlers are done, and when the others are due. The fake source gives a message such as
+//! `slow no. 1` the header `type` with the value `slow`.
+//!
+//! Codes such as C-20 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,6 +58,7 @@ fn defers_once(delay: Duration) -> FakeHandler {
     })
 }
 
+/// The delivery count that the handler saw in each of its calls.
 fn counts(handler: &FakeHandler) -> Vec<u32> {
     handler.calls().into_iter().map(|(_, count)| count).collect()
 }
@@ -124,6 +131,7 @@ async fn c_20_handlers_that_fail_together_return_together() {
         let (started, _pump) = (Instant::now(), setup.start());
         eventually("the source is empty", || setup.source.left() == 0).await;
         assert_eq!([&a, &failing, &c].map(counts), [[0, 1, 2, 3, 4, 5]; 3]);
+        // The five backoffs add up to 31 s, and jitter takes off up to half of that.
         let waited = started.elapsed() - call_time * 6;
         assert!((S(15)..S(33)).contains(&waited), "{waited:?}");
     }

@@ -1,4 +1,11 @@
-//! Deduplication (S-5) and the crash guard (C-17), also while the state store fails.
+//! Tests deduplication (S-5) and the crash guard (C-17), also while the host's store fails.
+//!
+//! Deduplication locks a message's key during its call, and then writes a *mark*, which records
+//! that the message was handled. The fake store calls its locks `leases`. The *crash guard* counts
+//! the unfinished calls of *suspect* messages: those that were delivered more often than
+//! `max_deliveries`, and so may have crashed a host.
+//!
+//! Codes such as S-5 (also at the start of test names) refer to `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,7 +23,8 @@ use crate::common::{
     stop,
 };
 
-/// Only calls count that started and never ended, not releases without a call.
+/// The guard counts only calls that started and never ended. The five lost deliveries don't count,
+/// because they may have ended before a call.
 #[tokio::test(start_paused = true)]
 async fn c_17_a_message_that_killed_the_host_three_times_is_rejected() {
     for (killed, calls) in [(2, 1), (3, 0)] {
@@ -68,7 +76,7 @@ async fn s_5_only_an_ack_marks_a_message_as_handled() {
     }
 }
 
-/// The message returns because its removal failed.
+/// The first removal fails, and the second `publish` stands for the redelivery that follows.
 #[tokio::test(start_paused = true)]
 async fn s_5_a_duplicate_is_acknowledged_without_a_call() {
     let setup = setup(CAPABILITIES, 1, always(Outcome::Ack)).with_deduplication();
@@ -125,7 +133,8 @@ async fn s_5_of_two_copies_at_the_same_time_one_is_handled() {
     assert_eq!(setup.events.count("Duplicate"), 1);
 }
 
-/// The host loses its lease during the call, for example in an outage of the store.
+/// The host loses its lock on the message's key during the call, for example in an outage of the
+/// store.
 #[tokio::test(start_paused = true)]
 async fn s_5_a_lost_lease_causes_neither_a_second_call_nor_a_second_mark() {
     for is_marked_by_another_host in [false, true] {
@@ -146,8 +155,9 @@ async fn s_5_a_lost_lease_causes_neither_a_second_call_nor_a_second_mark() {
     }
 }
 
-/// The call ends and its lease expires during the outage. Both messages retry every second, so the
-/// end of the outage decides which of them reaches the store first.
+/// The first message's call ends during the outage, and its lock expires. Both messages then retry
+/// the store every second, so the exact end of the outage decides which of them reaches it first.
+/// The test tries ten different ends.
 #[tokio::test(start_paused = true)]
 async fn s_5_a_duplicate_that_waits_through_an_outage_is_not_handled() {
     for outage in (20_000..21_000).step_by(100).map(Duration::from_millis) {
@@ -193,7 +203,7 @@ async fn c_17_without_deduplication_only_suspect_messages_need_the_store() {
     stop(&pump).await;
 }
 
-/// Meanwhile, the subscription receives nothing, and nothing is acknowledged.
+/// While the store fails, the subscription receives nothing more, and nothing is acknowledged.
 #[tokio::test(start_paused = true)]
 async fn c_18_a_failed_state_store_costs_no_deliveries() {
     let setup = setup(CAPABILITIES, CONCURRENT, always(Outcome::Ack)).with_deduplication();

@@ -1,5 +1,9 @@
-//! A handler that writes a row and publishes three messages, with its database and its destination.
-//! They outlast a pump, and fail on demand.
+//! `Ledger` is a fake handler, its database and its destination in one. Each call writes a row and
+//! publishes three messages. The records outlast a pump, so a test can restart the host, and each
+//! part can fail on demand.
+//!
+//! Each incoming message stands for a bank *transfer*, which must be applied once. The transfer's
+//! name is the message's id. A *mark* is the row which records that a message was handled.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -38,7 +42,8 @@ pub enum Ending {
     OutboxNeeded,
     /// The call misses its deadline.
     Deadline,
-    /// The database falls silent, and the call misses its deadline before anybody notices.
+    /// The database stops answering, and the call misses its deadline before the connection reports
+    /// an error.
     Silence,
     /// The handler acknowledges after [`SLOW_CALL`].
     Slow,
@@ -84,15 +89,18 @@ pub struct Records {
     pub errors: Vec<String>,
     /// The numbers of the committed calls.
     pub rows: Vec<usize>,
+    /// The committed marks: each key with the encoded messages of its call.
     pub marks: BTreeMap<String, Bytes>,
-    /// The message that wrote each mark. Without an entry, its id is the key.
+    /// The id hash of the message that wrote each mark. If a test has inserted a mark without an
+    /// entry here, the writer's id is taken to be the mark's key.
     writers: BTreeMap<String, IdHash>,
     /// The marks of open transactions.
     locked: BTreeSet<String>,
     pub open_transactions: usize,
     /// How many connections have had to wait for a locked mark.
     pub lock_waits: usize,
-    /// What has arrived at the destination. A body is `CALL POSITION`.
+    /// The messages that have arrived at the destination. Each body has the call's number and the
+    /// message's position in the call, as in `0 2`.
     pub sent: Vec<Outgoing>,
 }
 
@@ -111,13 +119,14 @@ impl Records {
 pub struct Ledger {
     records: Arc<Mutex<Records>>,
     canary: Option<Arc<RunningCanary>>,
-    /// Not among the records, because tests keep those locked while they read the status.
+    /// The wait for a lock that the database reports. It is outside `records`, because reading the
+    /// pump's status reads this field, and tests do that while they have `records` locked.
     pub lock_wait: Option<LockWait>,
     pub runaway_statement: Option<RunawayStatement>,
     pub transactions: TransactionMode,
 }
 
-/// What a subscription has, apart from the destination `events`.
+/// The features of the test's subscription, in addition to the destination `events`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Has {
     Nothing,
@@ -222,6 +231,7 @@ impl Ledger {
     }
 }
 
+/// Reports immediately that other work needs the memory.
 struct NeededMemory;
 
 impl pumphouse_contract::ports::CallMemory for NeededMemory {
@@ -384,7 +394,8 @@ impl FakeTransaction {
         Some(self.ledger.records().calls[call].1)
     }
 
-    /// Commits if there are messages to store.
+    /// Ends the transaction. `Some` commits it, with these encoded messages for its marks. `None`
+    /// rolls it back.
     fn end(&self, stored: Option<Vec<Bytes>>) {
         let Some(Open { keys, call }) = self.open.lock().unwrap().take() else { return };
         let mut records = self.ledger.records();

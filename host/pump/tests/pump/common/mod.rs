@@ -1,4 +1,5 @@
-//! Fakes for everything that a pump talks to. They can fail on demand, which real brokers can't.
+//! Fakes for everything that a *pump*, the loop that runs one subscription, talks to. They can fail
+//! on demand, which real brokers can't.
 #![allow(
     dead_code,
     unused_imports,
@@ -35,6 +36,7 @@ use tokio::time::sleep;
 pub use source::{CAPABILITIES, FakeSource};
 pub use state::{FakeBindingStates, FakeState};
 
+/// Computes a fake handler's answer from a message's id and delivery count.
 pub type Behaviour =
     dyn Fn(String, u32) -> BoxFuture<'static, Result<Outcome, Fault>> + Send + Sync;
 
@@ -42,8 +44,9 @@ pub type Behaviour =
 pub struct FakeHandler {
     pub name: &'static str,
     pub behaviour: Arc<Behaviour>,
+    /// The message id and the delivery count of each call.
     pub calls: Arc<Mutex<Vec<(String, u32)>>>,
-    /// The hold that comes with each deferral.
+    /// The *hold* that the handler asks for with each deferral: a time in which no call may start.
     pub hold: Option<Duration>,
     /// The wait for a processor that each call reports.
     pub waited: Duration,
@@ -112,13 +115,15 @@ impl Version for FakeHandler {
 /// A destination that can fail.
 #[derive(Default)]
 pub struct FakeSink {
+    /// The dead letters that were published.
     pub copies: Mutex<Vec<Outgoing>>,
-    /// The number of messages that it will refuse.
+    /// How many of the next publishes fail as if the destination were unavailable.
     pub refuse: Mutex<u32>,
-    /// Whether it refuses copies with metadata.
+    /// Whether it refuses dead letters unless they have no rejection metadata.
     pub is_full: Mutex<bool>,
-    /// Whether it refuses every copy.
+    /// Whether it refuses every dead letter.
     pub is_too_small: Mutex<bool>,
+    /// How long each publish takes.
     pub slow: Mutex<Duration>,
 }
 
@@ -278,9 +283,11 @@ pub async fn eventually(what: &str, condition: impl FnMut() -> bool) {
     pumphouse_test_support::wait_until(Duration::from_mins(2), what, condition).await.unwrap();
 }
 
+/// The timeout of a shutdown.
 pub const GRACE: Duration = Duration::from_secs(30);
 /// The concurrency of most tests.
 pub const CONCURRENT: usize = 16;
+/// The two concurrencies that many tests run with.
 pub const BOTH: [usize; 2] = [1, CONCURRENT];
 
 pub fn always(outcome: Outcome) -> FakeHandler {

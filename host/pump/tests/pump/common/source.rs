@@ -1,4 +1,14 @@
 //! A source in memory, with leases and ordering keys.
+//!
+//! A message's id can ask for special treatment:
+//!
+//! - `unreadable…` has a delivery counter that can't be parsed, on its first delivery.
+//! - `uncounted…` has no delivery count.
+//! - `copy from NAME` has the headers of a dead letter from the source `NAME`.
+//! - `KIND no. 1` has the header `type` with the value `KIND`.
+//! - `TEXT as bytes` has the binary header `bytes` with the value `TEXT`.
+//!
+//! To *settle* a delivery is to remove its message, or to release it for a later delivery.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -51,7 +61,7 @@ pub struct FakeSource {
     /// All settlements: the message id, the action, and whether it succeeded.
     pub settled: Mutex<Vec<(String, Action, bool)>>,
     pub settle_requests: Mutex<usize>,
-    /// The message id of each delivery that was marked as rejected, and its number, from 1.
+    /// For each call of `mark_rejected`, the message's id and the number of its delivery, from 1.
     pub marked_rejected: Mutex<Vec<(String, u32)>>,
     /// The time between a settlement and its confirmation.
     pub settle_delay: Mutex<Duration>,
@@ -158,8 +168,8 @@ impl FakeSource {
     fn take(&self, request: ReceiveRequest) -> Vec<Delivery> {
         let mut queue = self.queue.lock().unwrap();
         let mut taken = Vec::new();
-        // Like a FIFO queue: nobody gets other messages of a key in progress, but one batch may
-        // have several of a key.
+        // As in an SQS FIFO queue, a key is blocked while one of its messages is leased or delayed.
+        // But one receive may return several messages with the same key.
         let locked: Vec<String> = queue
             .leased
             .values()
@@ -258,7 +268,8 @@ impl FakeSource {
             queue.delayed.push(message.1.clone());
             let (queue, arrived) = (self.queue.clone(), self.arrived.clone());
             let back = move || {
-                // A released message returns to its place before later ones.
+                // A released message returns to its place before later ones. The order is that of
+                // the ids, so tests name their messages in ascending order.
                 let mut queue = queue.lock().unwrap();
                 let index = queue.delayed.iter().position(|key| *key == message.1).unwrap();
                 queue.delayed.remove(index);

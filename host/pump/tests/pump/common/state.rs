@@ -1,4 +1,6 @@
-//! An in-memory state store that can fail.
+//! In-memory fakes of the host's store, which can fail on demand. `FakeState` keeps the data of
+//! deduplication and of the crash guard. `FakeBindingStates` keeps which of a message's handlers
+//! are done.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -14,13 +16,15 @@ use tokio::time::Instant;
 
 #[derive(Default)]
 pub struct FakeState {
+    /// The keys that are marked as handled.
     pub handled: Mutex<Vec<String>>,
     pub first_ids: Mutex<BTreeMap<String, (IdHash, Instant)>>,
+    /// The number of calls that never ended, by message id.
     pub unfinished: Mutex<BTreeMap<String, u32>>,
-    /// The token of each lease.
+    /// The token of each locked key.
     pub leases: Arc<Mutex<HashMap<Key, i64>>>,
     pub fail: Mutex<bool>,
-    /// Whether only commits and checks fail.
+    /// Whether reads and locks still succeed while `fail` is set.
     pub is_readable: Mutex<bool>,
     pub requests: AtomicI64,
 }
@@ -60,7 +64,8 @@ impl KeyStore for FakeState {
         })
     }
 
-    /// Stores a number of calls even if it fails, like a request whose answer is lost.
+    /// Stores `UnfinishedCalls` even while it reports a failure, like a request whose answer is
+    /// lost.
     fn commit<'a>(&'a self, lease: &'a KeyLock, change: Change) -> StoreResult<'a, CommitResult> {
         Box::pin(async move {
             if self.leases.lock().unwrap().get(lease.key()) != Some(&lease.token()) {

@@ -1,4 +1,8 @@
-//! Failures that look like outages, and waits for locks.
+//! Tests transactions that fail as in an outage although their message may be the cause, and calls
+//! that wait for locks in the database. `strict` sets up a subscription that rejects after one
+//! failure, with a list of how its calls end.
+//!
+//! A test whose name starts with `t_1` checks rule T-1 of `docs/how-it-works/rules.md`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +46,7 @@ async fn t_4_a_message_that_keeps_losing_its_connection_uses_up_its_deliveries()
         handle(&setup, "a").await;
 
         assert_rejected(&setup, "keeps failing although the database works: cut off");
+        // The first two failures are excused. Each later one uses up one of the three deliveries.
         assert_eq!(ledger.records().calls.len(), 2 + 3);
     }
 }

@@ -1,4 +1,10 @@
-//! Deduplication by a header. The message `k no. 1` has the key `k`.
+//! Tests deduplication by a header. The fake source gives the message `k no. 1` the header `type`
+//! with the value `k`, which is the deduplication key here.
+//!
+//! Each call publishes three messages, whose *identities* are their `idempotency-key` headers. A
+//! *mark* records that a key was handled. A *redrive* gives a dead letter to its handler again.
+//!
+//! A test whose name starts with `p_3` checks rule P-3 of `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,7 +39,7 @@ async fn expire_marks(ledger: &Ledger, setup: &Setup) {
     setup.state.handled.lock().unwrap().clear();
 }
 
-/// The number of published messages, and of their identities.
+/// The number of published messages, and the number of different identities among them.
 fn count_sent(ledger: &Ledger) -> (usize, usize) {
     let sent = ledger.records().sent.clone();
     let identities = BTreeSet::from_iter(sent.iter().map(|it| it.headers.text("idempotency-key")));
