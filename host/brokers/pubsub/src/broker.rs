@@ -19,7 +19,7 @@ use crate::{Mode, NativeDeadLetter, Pubsub, PubsubSettings, SinkSpec, SourceSpec
 const MIN_ID_LEN: usize = 3;
 const MAX_ID_LEN: usize = 255;
 
-/// Pub/Sub as a [`Broker`], with the settings that the configuration has no keys for.
+/// Google Pub/Sub as a [`Broker`].
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct PubsubBroker;
@@ -38,7 +38,8 @@ impl Broker for PubsubBroker {
             reader_noun: "Pub/Sub subscription",
             ordering_advice: "set `source.pubsub.ordered = true`",
             counting_advice: "a Pub/Sub subscription without a dead-letter policy reports no delivery count; set `native`, or use `retry.window`",
-            // A pull may return nothing although messages wait.
+            // A pull may return nothing although messages wait, so one empty receive doesn't prove
+            // that the subscription is empty.
             max_silence: Duration::from_secs(10),
             ..BrokerInfo::new("pubsub")
         }
@@ -52,7 +53,8 @@ impl Broker for PubsubBroker {
             ..PubsubSettings::default()
         };
 
-        // Without a project, the credentials provide one.
+        // The project identifies the connection. If none is configured, the credentials provide the
+        // project, so their file stands in for it.
         let file = settings.credentials_file.as_ref().map(|path| path.display().to_string());
         Section {
             servers: settings.endpoint.iter().cloned().collect(),
@@ -71,7 +73,8 @@ impl Broker for PubsubBroker {
         let modes = one_of([("stream", Mode::Stream), ("pull", Mode::Pull)]);
         let defaults = SourceSpec::new("", connection.provision);
         let ordered = table.optional("ordered", boolean()).unwrap_or(defaults.ordered);
-        // An ordered stream costs the messages behind a deferred one their deliveries.
+        // Ordered subscriptions pull by default. On an ordered stream, each deferral also uses up a
+        // delivery of the later messages with the same key.
         let default_mode = if ordered { Mode::Pull } else { defaults.mode };
         let spec = SourceSpec {
             topic: table.optional("topic", resource("topic")),
@@ -163,7 +166,8 @@ impl Broker for PubsubBroker {
     }
 }
 
-/// Gives a source the lease and the concurrency of its subscription, and checks its mode.
+/// Copies the lease and the concurrency of the host's subscription into its source's settings.
+/// Warns if the source is an ordered stream with a delivery limit.
 fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     let endpoint = &mut subscription.source.endpoint;
     let Some(spec) = endpoint.settings.get::<SourceSpec>() else { return };
@@ -186,7 +190,8 @@ fn review(subscription: &mut SubscriptionView<'_>, report: &Report<'_>) {
     });
 }
 
-/// An id or a full name. `kind` is `topic` or `subscription`.
+/// Parses the id or the full name of a topic or a subscription. `kind` is `topic` or
+/// `subscription`.
 fn resource(kind: &'static str) -> Parser<String> {
     let full_name = format!("`projects/PROJECT/{kind}s/ID`");
     string(&format!("{kind} id or {full_name}"), move |text| {
@@ -197,7 +202,7 @@ fn resource(kind: &'static str) -> Parser<String> {
     })
 }
 
-/// The address of a service account. Returns it as an IAM member.
+/// Parses the address of a service account into an IAM member, `serviceAccount:ADDRESS`.
 fn service_account() -> Parser<String> {
     string("email address of a service account", |text| {
         let address = text.strip_prefix("serviceAccount:").unwrap_or(text);
@@ -235,7 +240,8 @@ fn check_id(id: &str) -> Result<(), TextError> {
     Ok(())
 }
 
-/// Accepts more than Google does: emulators allow it, and some old ids start with a domain.
+/// Accepts more project ids than Google does for a new project. Emulators allow more, and some old
+/// ids start with a domain.
 fn parse_project(id: &str) -> Result<String, TextError> {
     if !is_name(id, "-.:_", MAX_ID_LEN) {
         return Err(text_error!("invalid project id {id:?}"));

@@ -61,8 +61,9 @@ pub(crate) fn from_library(error: Error) -> CallError {
         return from_status(Status::new(Code::from(status.code as i32), &status.message));
     }
 
-    // This response says nothing about the resource, so even a 404 counts as an outage. Its body is
-    // left out, because an error page may repeat the request with its access token.
+    // The response isn't in Google's error format, so it may be a proxy's, and says nothing about
+    // the resource. Even a 404 counts as an outage. Its body is left out, because an error page may
+    // repeat the request with its access token.
     if let Some(code) = error.http_status_code() {
         let text = format!("HTTP status {code} without Google's error format, as from a proxy");
         return CallError::unavailable(text);

@@ -29,7 +29,8 @@ use crate::{ProvisionError, PubsubSettings, Timeouts, credentials, project};
 const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
 const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
 
-/// The variables that Google's library uses without trimming them.
+/// The environment variables that Google's library uses without trimming them. We check them first,
+/// so that stray whitespace gets a clear error.
 pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
     [credentials::KEY_FILE, "GOOGLE_CLOUD_QUOTA_PROJECT", "GCE_METADATA_HOST"];
 
@@ -37,8 +38,9 @@ pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// By default, a gRPC server closes a connection at the fourth ping since its last response. So
-/// idle streams ask for a response after this time.
+/// How long an idle stream's connection may go without a response. By default, a gRPC server closes
+/// a connection at the fourth ping since its last response. So after this time, a stream sends a
+/// probe request, whose response resets that count.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(20);
 
 /// A pull can return several messages of up to 10 MB, and tonic's default limit is 4 MiB.
@@ -47,7 +49,7 @@ const MAX_RESPONSE_BYTES: usize = 64 << 20;
 /// Why the connection could not be set up.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PubsubError {
-    /// An id has no project, and none is configured.
+    /// A topic or subscription is given only by its id, and no project is configured.
     #[error(
         "pubsub has no project: set its project, PUBSUB_PROJECT_ID or GOOGLE_CLOUD_PROJECT, or use full names"
     )]
@@ -58,31 +60,32 @@ pub enum PubsubError {
     /// There are no credentials, or they are invalid.
     #[error("pubsub has no credentials: {0}")]
     Credentials(TextError),
-    /// A standard variable can't be used.
+    /// One of Google's environment variables has an unusable value.
     #[error(transparent)]
     Variable(#[from] InvalidVariable),
 }
 
 /// The connection to Pub/Sub. Clones share it.
 ///
-/// Receives and publishes use separate connections, so that they never delay a settlement.
+/// Receives and publishes each have a separate connection, so that they never delay an ack or a
+/// release.
 #[derive(Clone)]
 pub struct Pubsub {
     receive_channel: Channel,
-    /// When that connection last had a push, or a probe because it was silent.
+    /// When `receive_channel` last got pushed messages, or last sent a probe because it was idle.
     pub(crate) last_activity: Arc<Mutex<Instant>>,
     pub(crate) channel: Channel,
     publish_channel: Channel,
-    /// Shared by the startup checks of all subscriptions.
+    /// Google's REST clients, shared by the startup checks of all subscriptions.
     pub(crate) admin: Arc<OnceCell<AdminClients>>,
     pub(crate) credentials: Credentials,
-    /// The full names of topics that were last seen missing or without a subscription. Pub/Sub
-    /// confirms and discards what is published to a topic without one, so sinks check these topics
-    /// before they publish.
+    /// The full names of topics that were last seen missing or without a subscription. If a topic
+    /// has no subscription, Pub/Sub confirms a publish but discards the message. So sinks check
+    /// these topics again before they publish.
     pub(crate) unsubscribed: Arc<Mutex<HashSet<String>>>,
     /// Limits what the service pushes to a stream.
     pub(crate) message_memory: MessageMemory,
-    /// The project for ids without one.
+    /// The project of topics and subscriptions that are given only by their id.
     project: Option<String>,
     /// The URL of Pub/Sub.
     pub(crate) endpoint: String,
@@ -102,8 +105,9 @@ impl fmt::Debug for Pubsub {
 }
 
 impl Pubsub {
-    /// Takes settings that are `None` from the environment. Doesn't call Pub/Sub. If no project is
-    /// configured, it asks the metadata server, which takes up to 2 seconds if there is none.
+    /// Sets up the connection, without calling Pub/Sub. Settings that are `None` come from the
+    /// environment. If no project is configured, this asks Google's metadata server. Outside Google
+    /// Cloud, that takes up to 2 seconds.
     ///
     /// # Errors
     /// There are no credentials, or the endpoint isn't an HTTP URL.
@@ -142,13 +146,14 @@ impl Pubsub {
         })
     }
 
-    /// The project for ids without one.
+    /// The project of topics and subscriptions that are given only by their id.
     #[must_use]
     pub fn project(&self) -> Option<&str> {
         self.project.as_deref()
     }
 
-    /// For the conformance suite, which makes calls that a host never makes.
+    /// Returns a channel and an authorized request. This is for the conformance suite, which makes
+    /// calls that a host never makes.
     #[doc(hidden)]
     pub async fn raw_request<T>(
         &self,
@@ -161,8 +166,8 @@ impl Pubsub {
         }
     }
 
-    /// Returns a clone that has a project. If none is configured, `name` must be a full name and
-    /// provides it.
+    /// Returns a clone that has a project. If none is configured, takes the project from `name`,
+    /// which must then be a full name.
     pub(crate) fn with_project(&self, name: &str) -> Result<Self, ProvisionError> {
         let known = self.project.as_deref();
         let Some(project) = known.or_else(|| project::from_name(name)) else {
@@ -212,7 +217,8 @@ impl Pubsub {
         }
     }
 
-    /// Creates a request. Google routes it by its resource, for example `("subscription", name)`.
+    /// Creates a request with an access token. Google routes a request by a header that names its
+    /// resource, so the second argument is a pair such as `("subscription", name)`.
     pub(crate) async fn request<T>(
         &self,
         message: T,

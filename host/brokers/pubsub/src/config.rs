@@ -10,7 +10,8 @@ use pumphouse_contract::ports::Capabilities;
 
 use crate::{Mode, PubsubSettings, SinkSpec, SourceSpec, capabilities};
 
-/// The shortest acknowledgement deadline, so that dead letters can be read from every subscription.
+/// The lease for reading dead letters. It is the shortest acknowledgement deadline that Pub/Sub
+/// allows, so every subscription's deadline is long enough.
 const READER_LEASE: Duration = Duration::from_secs(10);
 
 pub(crate) fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) -> SourceConfig {
@@ -36,8 +37,9 @@ pub(crate) fn to_sink(connection: &Arc<ConnectionConfig>, spec: SinkSpec) -> Sin
     let topic_id = &endpoint.resource.name;
     let subscription = spec.subscription.as_ref().unwrap_or(topic_id);
 
-    // Always validates, because the subscription may have a dead-letter policy itself (D-5), or
-    // belong to another topic.
+    // The subscription for reading dead letters is checked even with `provision = "assume"`. It may
+    // belong to another topic, or have a dead-letter policy of its own, which would make a redrive
+    // unsafe (D-5).
     let reader = SourceSpec {
         topic: Some(spec.topic),
         mode: Mode::Pull,
@@ -57,7 +59,7 @@ pub(crate) fn to_topic(connection: &Arc<ConnectionConfig>, spec: &SinkSpec) -> E
     }
 }
 
-/// `name` is a valid id or full name.
+/// Identifies a topic or subscription by its project and its id. `name` is a valid id or full name.
 fn to_resource(connection: &ConnectionConfig, prefix: &'static str, name: &str) -> Resource {
     let settings = connection.section.settings.get::<PubsubSettings>();
     let project = crate::project::from_name(name).or_else(|| settings?.project.as_deref());

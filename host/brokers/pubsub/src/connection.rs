@@ -59,7 +59,8 @@ impl Pubsub {
     }
 
     /// Repeats the checks of [`sink`](Self::sink). Creates nothing and logs nothing. If the topic
-    /// would drop messages, its sinks refuse them until it has a subscription again.
+    /// has lost its subscriptions and so would drop messages, its sinks refuse to publish until it
+    /// gets a new subscription.
     ///
     /// # Errors
     /// The same as [`sink`](Self::sink).
@@ -68,8 +69,8 @@ impl Pubsub {
         provision::sink(&self.with_project(&spec.topic)?, &spec).await
     }
 
-    /// Creates or checks a topic as its specification says, and opens it for publishing. Under
-    /// `Assume` it may be missing.
+    /// Creates or checks a topic as its specification says, and opens it for publishing. With
+    /// `Provision::Assume`, the topic needn't exist yet.
     ///
     /// # Errors
     /// Lists everything that is wrong or missing. [`ProvisionError::is_retryable`] is true if
@@ -95,7 +96,8 @@ impl Pubsub {
         Ok(provision::subscription::properties(&actual))
     }
 
-    /// Boxed, because the client's futures are large and it's called in several places.
+    /// Creates or checks a subscription, and opens it. The future is boxed, because it is large and
+    /// would enlarge each of its callers.
     fn open<'a>(
         &'a self,
         config: &'a SourceConfig,
@@ -116,7 +118,8 @@ impl Pubsub {
         properties: &SubscriptionProperties,
         warnings: Vec<Warning>,
     ) -> SourceInfo {
-        // The host recognizes its own destinations by their names in the configuration.
+        // Name the policy's topic as the configuration spells it, if it does. The host compares
+        // such names to recognize its own destinations.
         let configured = spec.native.as_ref().map(|native| native.dead_letter.clone());
         let reported = properties.native_dead_letter.as_ref().map(|it| self.short_topic_name(it));
         let native_topic = configured.or(reported).map(|it| SinkSpec::new(it, Provision::Assume));
@@ -149,7 +152,8 @@ impl Connection for Pubsub {
         Box::pin(async {
             let spec: &SinkSpec = sink.settings()?;
             self.sink(spec.clone()).await.map_err(|error| {
-                // The next stage of a pipeline may be creating the topic's subscription right now.
+                // Let the caller retry if a handler's topic has no subscription yet. Another
+                // subscription that reads this topic may be creating one right now.
                 let may_appear = spec.is_for_handlers
                     && spec.provision == Provision::Create
                     && matches!(error, ProvisionError::Differs { .. });
@@ -159,8 +163,8 @@ impl Connection for Pubsub {
         })
     }
 
-    /// Tries both kinds of subscription, because the configuration doesn't say whether it's
-    /// ordered.
+    /// Opens the subscription that has the dead letters. Tries it as unordered and then as ordered,
+    /// because the configuration doesn't say which it is.
     fn open_reader<'a>(
         &'a self,
         reader: &'a SourceConfig,

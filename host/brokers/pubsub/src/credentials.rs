@@ -20,7 +20,8 @@ use tonic::metadata::MetadataMap;
 use crate::calls::{CallError, from_credentials};
 
 pub(crate) const KEY_FILE: &str = "GOOGLE_APPLICATION_CREDENTIALS";
-/// Moves the folder of `gcloud`. Google's library for Rust ignores it.
+/// The variable that moves the configuration folder of `gcloud`. Google's library for Rust ignores
+/// it, so we read it ourselves.
 const GCLOUD_FOLDER: &str = "CLOUDSDK_CONFIG";
 /// Where `gcloud auth application-default login` saves the credentials, in its folder.
 const USER_FILE: &str = "application_default_credentials.json";
@@ -33,8 +34,9 @@ pub(crate) fn anonymous() -> Credentials {
     anonymous::Builder::new().build()
 }
 
-/// Uses the configured file. Without one, uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of
-/// `gcloud auth`, or the metadata server.
+/// Loads credentials that are loaded again when their file changes. Uses the configured file.
+/// Without one, uses `GOOGLE_APPLICATION_CREDENTIALS`, the file of `gcloud auth`, or the metadata
+/// server.
 pub(crate) async fn rotating(configured_file: Option<PathBuf>) -> Result<Credentials, TextError> {
     let watched = configured_file.clone().or_else(default_file);
     let files = WatchedFiles::new(watched.into_iter().collect()).await;
@@ -74,8 +76,8 @@ fn load(configured_file: Option<&Path>) -> Result<Credentials, TextError> {
     Builder::default().build().map_err(describe)
 }
 
-/// Loads the credentials again when their file changes, and after they were refused.
-/// Google's library reads the file once, and never asks for another token after a refusal.
+/// Loads the credentials again when their file changes, and after they were refused. Google's
+/// library alone would read the file only once, and never ask for another token after a refusal.
 struct RotatingCredentials(Mutex<LoadedCredentials>);
 
 struct LoadedCredentials {

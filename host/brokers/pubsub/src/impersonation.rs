@@ -1,7 +1,7 @@
-//! Impersonates the handlers' service accounts.
+//! Gets tokens for the handlers' service accounts, by impersonating those accounts.
 //!
-//! Google's crate provides the host's credentials. We send the two requests ourselves, because its
-//! impersonated credentials don't tell when a token expires.
+//! Google's crate provides the host's own credentials. We request the access tokens and ID tokens
+//! ourselves, because the crate's impersonated credentials don't tell when a token expires.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -31,7 +31,7 @@ const MAX_MESSAGE_BYTES: usize = 500;
 /// Calls the IAM Credentials API with Application Default Credentials. Its tokens last an hour.
 #[derive(Debug, Default)]
 pub struct IamClient {
-    /// Created at the first use, because most hosts have no such credentials.
+    /// Created at the first use, because most hosts have no Google credentials.
     connection: OnceCell<IamConnection>,
 }
 
@@ -57,7 +57,8 @@ impl IamClient {
         kind: &GoogleTokenKind,
     ) -> Result<GoogleToken, GoogleTokenError> {
         let connection = self.connection.get_or_try_init(connect).await.map_err(Denied)?;
-        // Checked every time, because the host's credentials can be replaced.
+        // A handler must not get the host's own permissions. Check every time, because the host's
+        // credentials can be replaced.
         if connection.is_own_account(account).await? {
             let problem = "it is the host's own account; give the handler a separate one";
             return Err(Denied(problem.into()));
@@ -96,7 +97,8 @@ impl IamConnection {
         if let Some(path) = credentials::default_file()
             && let Ok(text) = tokio::fs::read_to_string(path).await
         {
-            // With an invalid file, the old credentials stay in use. They may be this account's.
+            // If the file is invalid, the host keeps using its old credentials. We can't tell whose
+            // they are, so refuse.
             let file: Value = serde_json::from_str(&text)
                 .map_err(|_| Denied("the host's credentials file is not valid JSON".into()))?;
             return Ok(names_account(&file, account));
@@ -215,7 +217,8 @@ mod tests {
 
     const ACCOUNT: &str = "orders@shop.iam.gserviceaccount.com";
 
-    /// Checks the request for a token, and gives this answer.
+    /// Requests a token from a fake server that gives `answer`. Checks that the request has this
+    /// `method` and `body`, and returns the token.
     async fn exchange(kind: GoogleTokenKind, method: &str, body: Value, answer: Value) -> String {
         install_crypto_provider();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

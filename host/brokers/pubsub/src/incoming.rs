@@ -9,8 +9,8 @@ use pumphouse_contract::{BrokerCount, Delivery, Lease, Message, Receipt, Timesta
 
 use crate::outgoing::{CLIENT_TRACEPARENT, CLIENT_TRACESTATE, RULES};
 
-/// Reads the count from Pub/Sub's own field, without allocating (C-6). It is always 0 if the
-/// subscription has no dead-letter policy.
+/// Reads the delivery count from Pub/Sub's field `delivery_attempt`, without allocating (C-6). If
+/// the subscription has no dead-letter policy, that field is 0, and the count is unreported.
 #[must_use]
 pub fn broker_count(message: &ReceivedMessage) -> BrokerCount {
     BrokerCount::approximate(message.delivery_attempt.into())
@@ -42,8 +42,9 @@ fn decode(message: PubsubMessage) -> Message {
     }
 }
 
-/// Copies the trace context of Google's client libraries to its W3C names, unless the message has
-/// a `traceparent`.
+/// Google's client libraries send the trace context as `googclient_traceparent` and
+/// `googclient_tracestate`. This copies them to their W3C names, unless the message already has a
+/// `traceparent`.
 fn copy_trace_context(attributes: &mut BTreeMap<String, String>) {
     if !attributes.keys().any(|name| name.eq_ignore_ascii_case(TRACEPARENT))
         && let Some(parent) = attributes.get(CLIENT_TRACEPARENT).cloned()

@@ -48,7 +48,7 @@ proptest! {
     // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Also C-7.
+    /// A copy is a dead letter. It also keeps its delivery count (C-7).
     #[test]
     fn c_11_every_copy_is_read_as_the_original_with_its_metadata(sent in any_copy()) {
         let read = read(round_trip(sent.clone()));
@@ -60,7 +60,7 @@ proptest! {
     }
 }
 
-/// C-7: a rejection reason identifies a copy.
+/// Packed headers are unpacked only in a dead letter, which a rejection reason identifies (C-7).
 #[test]
 fn c_7_reserved_attributes_from_other_senders_stay_unchanged() {
     let packed = r#"{"headers":[["a","String","b"]]}"#;

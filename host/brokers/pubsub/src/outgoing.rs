@@ -1,8 +1,8 @@
 //! Converts messages to what Pub/Sub accepts.
 //!
 //! Pub/Sub accepts at most 100 attributes per message. Names have at most 256 bytes and don't begin
-//! with `goog`, and values are texts of at most 1024 bytes. A copy is changed to fit, in this
-//! order:
+//! with `goog`, and values are texts of at most 1024 bytes. A dead letter must not be refused, so
+//! these steps change it to fit:
 //!
 //! 1. Removed: `CloudPubSubDeadLetterSource…`, which describes an earlier move, and the delivery
 //!    counters of brokers.
@@ -17,10 +17,10 @@
 //!    attributes left, it follows the body instead, and `pumphouse` is `{"behindBody": n}` with its
 //!    length in bytes.
 //!
-//! A source that contains dead letters (C-7) restores everything that was not removed or
-//! shortened. A message that isn't a copy is sent unchanged or refused, with its numbers as text.
-//! Google's own attributes (`googclient_…`, `CloudPubSubDeadLetterSource…`) are removed from it
-//! too, except for the trace context of a redriven message.
+//! A source that reads dead letters restores everything that was not removed or shortened (C-7).
+//! Any other message is sent unchanged or refused, except that numeric headers become text, and
+//! that Google's own attributes (`googclient_…`, `CloudPubSubDeadLetterSource…`) are removed. A
+//! redriven message keeps Google's attributes for the trace context.
 
 use bytes::Bytes;
 use pumphouse_broker_common::attributes::{

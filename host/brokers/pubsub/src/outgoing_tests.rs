@@ -37,7 +37,8 @@ fn check_limits(wire: &WireMessage) -> Result<(), String> {
     if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
 }
 
-/// Unpacks a copy as a source does.
+/// Unpacks a dead letter as a source does. Returns its plain attributes, its body, and the headers
+/// that were packed.
 fn unpack(wire: &WireMessage) -> (BTreeMap<String, String>, Bytes, Packed) {
     let mut attributes: BTreeMap<_, _> = wire.attributes.iter().cloned().collect();
     let mut body = wire.data.clone();
@@ -57,7 +58,7 @@ fn c_11_each_metadata_value_is_an_attribute() {
     assert_eq!((&wire.data[..], wire.key.as_str()), (&b"body"[..], "key"));
 }
 
-/// C-11: the original may have 100 attributes itself.
+/// The original may already have 100 attributes, which leaves no room for the metadata (C-11).
 #[test]
 fn c_11_excess_attributes_are_packed_without_changing_the_body() {
     for count in 90..=100 {
@@ -75,7 +76,8 @@ fn c_11_excess_attributes_are_packed_without_changing_the_body() {
     }
 }
 
-/// C-11: no message in Pub/Sub can have larger attributes.
+/// These are the largest attributes that Pub/Sub allows. Packed, they don't fit into attributes, so
+/// they follow the body (C-11).
 #[test]
 fn c_11_the_largest_possible_attributes_move_to_a_trailer() {
     let header =
@@ -121,7 +123,7 @@ fn c_11_invalid_attributes_are_packed() {
     assert_eq!(body, "body");
 }
 
-/// C-11: old metadata and counters would be misleading.
+/// In a new dead letter, old metadata and counters would be misleading (C-11).
 #[test]
 fn c_11_earlier_dead_letter_attributes_and_counters_are_dropped() {
     let headers: Headers = [
@@ -144,7 +146,7 @@ fn c_11_earlier_dead_letter_attributes_and_counters_are_dropped() {
     assert_eq!(sent.attributes, [("own".to_owned(), "x".to_owned())]);
 }
 
-/// C-11: characters aren't split.
+/// Shortening must not split a character (C-11).
 #[test]
 fn c_11_metadata_is_shortened_to_the_attribute_limit() {
     let long = RejectionMetadata {
@@ -167,7 +169,7 @@ fn c_11_metadata_is_shortened_to_the_attribute_limit() {
     );
 }
 
-/// C-11: if nothing else fits, the copy has only what the original had.
+/// If no metadata fits, the dead letter has only what the original had (C-11).
 #[test]
 fn c_11_metadata_shrinks_if_the_body_is_near_the_limit() {
     for (spare_bytes, names) in [(0, 0), (REQUEST_OVERHEAD + 40, 1), (REQUEST_OVERHEAD + 2_000, 8)]

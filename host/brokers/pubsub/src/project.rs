@@ -1,4 +1,4 @@
-//! Finds the project for ids without one.
+//! Finds the Google Cloud project of topics and subscriptions that are given only by their id.
 
 use std::time::Duration;
 
@@ -8,11 +8,13 @@ use serde_json::Value;
 
 use crate::{PubsubSettings, credentials};
 
-/// The emulator's variable, then those of Google's libraries and of `gcloud`.
+/// The environment variables that name a project: the emulator's, then those of Google's libraries
+/// and of `gcloud`.
 const VARIABLES: [&str; 4] =
     ["PUBSUB_PROJECT_ID", "GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT", "CLOUDSDK_CORE_PROJECT"];
 
-/// In a credentials file: a service account's project, or the project that pays for a user's calls.
+/// The fields of a credentials file that name a project: a service account's own, or the one that
+/// pays for a user's calls.
 const FIELDS: [&str; 2] = ["project_id", "quota_project_id"];
 
 /// Overrides the metadata server's host.
@@ -22,7 +24,8 @@ const DEFAULT_METADATA_HOST: &str = "metadata.google.internal";
 /// Requests to the metadata server need this header, and its responses have it too.
 const FLAVOR: (&str, &str) = ("Metadata-Flavor", "Google");
 
-/// Short, because there is no metadata server outside Google Cloud.
+/// Short, because outside Google Cloud there is no metadata server, and the request only delays the
+/// start.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Tries the settings, the environment, the credentials and the metadata server, in this order. An
@@ -71,7 +74,7 @@ pub(crate) async fn read_metadata(client: &Client, path: &str) -> reqwest::Resul
     }
 
     let response = response.error_for_status()?;
-    // Some networks answer for every host name.
+    // Some networks answer for every host name, so trust only a response with Google's header.
     let is_google = response.headers().get(FLAVOR.0).is_some_and(|value| value == FLAVOR.1);
     let text = if is_google { response.text().await? } else { return Ok(None) };
     let value = text.trim();

@@ -18,8 +18,8 @@ use crate::calls::{CallError, call_grpc, status_code};
 use crate::incoming::to_delivery;
 use crate::settle::{Settler, with_min_delay};
 
-/// Added to a pull's gRPC timeout, so that the emulator ends the wait first. Otherwise it could
-/// lease a message to the abandoned request and count a delivery.
+/// Added to a pull's gRPC timeout, so that the emulator ends the wait before our side gives up.
+/// Otherwise the emulator could lease a message to the abandoned request, and count a delivery.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(1);
 
 /// The maximum pause after an empty response that came early, so that the pump doesn't poll in a
@@ -43,7 +43,8 @@ impl PullSource {
         let received = match self.pull(request.max, wait).await {
             Ok(received) => received,
             Err(error) if is_end_of_wait(&error) && !wait.is_zero() => {
-                // Our side enforces the timeout too, so the service may not have answered at all.
+                // A timeout usually means that no message arrived. But our gRPC client enforces the
+                // timeout too, so the service may be down. Ask it, to tell the two apart.
                 let result = self.settler.pubsub.probe(subscription).await;
                 result.map_err(|error| error.into_receive_error(subscription))?;
                 Vec::new()
@@ -60,7 +61,8 @@ impl PullSource {
 
     async fn pull(&self, max: usize, wait: Duration) -> Result<Vec<ReceivedMessage>, CallError> {
         let Settler { pubsub, subscription } = &self.settler;
-        // If only one message is requested, the service itself keeps back the next one of its key.
+        // On an ordered subscription, request only one message. The service then keeps back the
+        // next message of that key itself.
         let max = if self.is_ordered() { 1 } else { max.max(1) };
         #[expect(deprecated, reason = "the only way to pull without waiting")]
         let message = PullRequest {
@@ -117,5 +119,6 @@ impl Source for PullSource {
         Box::pin(self.settler.settle(batch))
     }
 
-    // No `interrupt`: a cancelled pull may have leased a message, and the pump's waits are short.
+    // This source has no `interrupt`. Cancelling a pull could abandon a message that it has already
+    // leased, and the pump's waits are short anyway.
 }

@@ -11,9 +11,9 @@ pub(crate) const MAX_MESSAGE_BYTES: usize = 10_000_000;
 /// How to reach Pub/Sub. Missing settings come from the same places as for Google's tools.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PubsubSettings {
-    /// The project for ids without one. By default, from `PUBSUB_PROJECT_ID`,
-    /// `GOOGLE_CLOUD_PROJECT` or similar variables, the credentials, the metadata server, or the
-    /// full name of the source or destination.
+    /// The project of topics and subscriptions that are given only by their id. By default, it
+    /// comes from `PUBSUB_PROJECT_ID`, `GOOGLE_CLOUD_PROJECT` or similar variables, the
+    /// credentials, the metadata server, or the full name of the source or destination.
     pub project: Option<String>,
     /// The URL of Pub/Sub. By default, the emulator in `PUBSUB_EMULATOR_HOST`, or Google's.
     /// `http://` URLs are called without TLS and credentials.
@@ -39,8 +39,8 @@ pub enum Mode {
     Stream,
 }
 
-/// The subscription's own dead-letter policy. Configuring a `dead_letter` destination never creates
-/// one (C-15).
+/// The Pub/Sub subscription's own dead-letter policy, which the key `native` describes. Configuring
+/// a `dead_letter` destination never creates such a policy (C-15).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NativeDeadLetter {
     /// How often Pub/Sub delivers a message, including the first time, before it forwards the
@@ -64,14 +64,14 @@ pub struct SourceSpec {
     pub mode: Mode,
     /// Whether messages with the same ordering key arrive in order.
     pub ordered: bool,
-    /// What to do before reading from it.
+    /// Whether to create or check the subscription before reading from it.
     pub provision: Provision,
     /// The lease that handlers need, from 10 to 600 s.
     pub lease: Duration,
     /// The dead-letter policy that the subscription must have. `None` accepts any policy.
     pub native: Option<NativeDeadLetter>,
-    /// The maximum number of messages that are handled concurrently. A stream asks the service to
-    /// have no more outstanding.
+    /// The maximum number of messages that are handled concurrently. A stream asks the service not
+    /// to push more unacknowledged messages than this.
     pub concurrency: usize,
     /// The maximum number of messages that a stream buffers.
     pub max_buffered: usize,
@@ -103,10 +103,10 @@ pub struct SinkSpec {
     /// The subscription from which its dead letters are read. By default, the one with the topic's
     /// id.
     pub subscription: Option<String>,
-    /// Whether handlers publish to it. The host then creates no subscription for it, because
-    /// nobody would read that one.
+    /// Whether handlers publish to the topic. The host then creates no subscription for it, because
+    /// nobody would read that subscription.
     pub is_for_handlers: bool,
-    /// What to do at startup. Publishing never creates the topic.
+    /// Whether to create or check the topic at startup. Publishing never creates it.
     pub provision: Provision,
 }
 
@@ -118,7 +118,8 @@ impl SinkSpec {
     }
 }
 
-/// The subscription settings that the configuration's findings need (F-2, F-3, F-7).
+/// A subscription's settings on Pub/Sub. The host compares them with its configuration, to warn
+/// about limits and retries that can't work (F-2, F-3, F-7).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SubscriptionProperties {
     /// `max_delivery_attempts` of the dead-letter policy. Without a policy, Pub/Sub doesn't count

@@ -1,4 +1,5 @@
-//! Settles deliveries in batches. Each message of a batch can fail separately.
+//! Acknowledges and releases deliveries in batches, which we call *settling* them. Each message of
+//! a batch can fail separately.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -28,8 +29,8 @@ const ID_OVERHEAD: usize = 4;
 /// Pub/Sub's maximum delay and lease extension.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(600);
 
-/// The minimum delay when the first message of a key is released. The emulator blocks the key
-/// during the delay. Without one, it would deliver the next message first.
+/// The minimum delay of a release on an ordered subscription. The emulator blocks the message's key
+/// during the delay. Without a delay, it would deliver the key's next message first.
 const MIN_ORDERED_DELAY: Duration = Duration::from_secs(1);
 
 /// The error of an exactly-once subscription if the lease has ended.
@@ -41,7 +42,7 @@ const PERMANENT_PREFIX: &str = "PERMANENT_FAILURE_";
 #[derive(Clone)]
 pub(crate) struct Settler {
     pub(crate) pubsub: Pubsub,
-    /// The full name.
+    /// The subscription's full name.
     pub(crate) subscription: String,
 }
 
@@ -81,7 +82,7 @@ impl Settler {
         batch.into_iter().map(to_result).collect()
     }
 
-    /// Returns the messages that failed.
+    /// Returns the failures, by ack id.
     async fn acknowledge(&self, receipts: Vec<&Receipt>) -> HashMap<String, Failure> {
         let call = async {
             let subscription = self.subscription.clone();
@@ -91,14 +92,14 @@ impl Settler {
             call_grpc(self.pubsub.timeouts.settle, self.pubsub.settle_client().acknowledge(request))
                 .await
         };
-        // Errors are rare, so the ids are copied again only after one.
+        // The request has consumed the ids. Errors are rare, so build the ids again only after one.
         call.await
             .err()
             .map_or_else(HashMap::new, |error| collect_failures(&ack_ids(&receipts), error))
     }
 
-    /// Sets the delays of messages with one request, in this order. 0 releases them immediately.
-    /// Returns the messages that failed.
+    /// Makes the messages available again after `seconds`, with one request that lists them in this
+    /// order. 0 releases them immediately. Returns the failures, by ack id.
     pub(crate) async fn modify_ack_deadline(
         &self,
         ids: Vec<String>,
@@ -151,7 +152,8 @@ pub(crate) fn delay_seconds(delay: Duration) -> u64 {
     ceil_seconds(delay).min(MAX_DELAY.as_secs())
 }
 
-/// Collects the messages that failed. If the response names some, the others were settled.
+/// Returns the failures of a request, by ack id. If the error's details name some of the ids, the
+/// other messages were settled. Otherwise all have failed.
 fn collect_failures(ids: &[String], error: CallError) -> HashMap<String, Failure> {
     let details = error.status.as_ref().and_then(|status| status.get_details_error_info());
     if let Some(info) = details.filter(|info| ids.iter().any(|id| info.metadata.contains_key(id))) {
@@ -210,7 +212,7 @@ mod tests {
         from_status(Status::with_error_details(Code::FailedPrecondition, "some failed", details))
     }
 
-    /// Messages without a result were settled.
+    /// A message that the error doesn't name, such as `done`, was settled.
     #[test]
     fn the_results_of_an_exactly_once_subscription_are_read_one_by_one() {
         let error = exactly_once_error(&[

@@ -27,6 +27,7 @@ impl PubsubSink {
     }
 
     async fn send(&self, message: Outgoing) -> Result<String, PublishError> {
+        // Only a dead letter, which is a copy of the rejected message, has rejection metadata.
         let is_copy = message.rejection.is_some();
         let to_error = |error: CallError| {
             let error = error.refused_only_if(|status| {
@@ -42,14 +43,15 @@ impl PubsubSink {
 }
 
 struct TopicSender {
-    /// The full name.
+    /// The topic's full name.
     topic: String,
     pubsub: Pubsub,
 }
 
 impl TopicSender {
-    /// Checks that the topic has a subscription again. If the credentials don't allow this check,
-    /// publishing continues.
+    /// Fails unless the topic has a subscription now. It is called for a topic that was last seen
+    /// missing or without a subscription, because Pub/Sub would confirm a publish and drop the
+    /// message. If the credentials don't allow this check, publishing continues.
     async fn check_subscribed(&self) -> Result<(), CallError> {
         let admin = Admin::new(&self.pubsub, &self.topic);
         let check = admin.has_subscription(&self.topic);
@@ -89,8 +91,9 @@ impl BatchSender for TopicSender {
     type Message = WireMessage;
     type Status = Box<Status>;
 
-    /// Pub/Sub allows 10 MB, but such a request would hold up small messages. Each ordering key
-    /// needs a separate request, and all share one connection.
+    /// Pub/Sub allows 10 MB in a request, but such a request would hold up small messages.
+    /// `max_requests` is high, because each ordering key needs a separate request. Concurrent
+    /// requests are cheap, since they share one connection.
     const LIMITS: BatchLimits =
         BatchLimits { max_messages: 1_000, max_bytes: 1_000_000, max_requests: 256 };
 
@@ -113,7 +116,8 @@ impl BatchSender for TopicSender {
             }
         })?;
 
-        // Only its position says which message an id belongs to.
+        // The response lists the ids in the order of the messages. If their number differs, we
+        // can't tell which messages were stored.
         if ids.len() != messages.len() {
             return Err(unconfirmed());
         }

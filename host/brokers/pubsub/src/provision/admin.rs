@@ -133,7 +133,8 @@ impl<'a> Admin<'a> {
         })
     }
 
-    /// The timeout includes the wait for an access token.
+    /// Waits for a call, with the timeout for administration. That includes the wait for an access
+    /// token.
     fn call<T>(
         &self,
         call: impl Future<Output = Result<T, Error>> + Send + 'static,
@@ -148,8 +149,8 @@ impl<'a> Admin<'a> {
     }
 }
 
-/// The library copies a name into the URL unchanged. Of the characters that an id may contain, only
-/// `%` has another meaning there.
+/// Escapes a name for a URL, because Google's library copies it there unchanged. Of the characters
+/// that an id may contain, only `%` has another meaning in a URL.
 fn to_path(name: &str) -> String {
     name.replace('%', "%25")
 }

@@ -1,5 +1,5 @@
-//! Topics for rejected messages. Pub/Sub keeps a message only if its topic has a subscription or a
-//! retention.
+//! Creates and checks the topics that the host publishes to. Pub/Sub keeps a message only if its
+//! topic has a subscription or message retention.
 
 use google_cloud_pubsub::model::{Subscription, Topic};
 use pumphouse_broker_common::Difference;
@@ -11,8 +11,10 @@ use crate::{ProvisionError, Pubsub, SinkSpec};
 /// Pub/Sub's maximum retention, 31 days. Subscriptions for rejected messages get it.
 const MAX_RETENTION_SECONDS: i64 = 31 * 24 * 60 * 60;
 
-/// Returns a problem if the topic is missing or would lose messages. A named subscription must
-/// exist. Without a name, any is enough.
+/// Checks that a topic keeps its messages. If `may_create` is true, creates the topic and a
+/// subscription as needed. Returns the problem if the topic is missing or would lose messages.
+///
+/// If `spec` names a subscription, that one must exist. Otherwise any subscription is enough.
 pub(super) async fn ensure(
     pubsub: &Pubsub,
     admin: &Admin<'_>,
@@ -59,7 +61,8 @@ async fn ensure_reader(
         let retention = google_cloud_wkt::Duration::clamp(MAX_RETENTION_SECONDS, 0);
         let subscription = never_expiring(name, topic).set_message_retention_duration(retention);
         actual = match admin.create_subscription(subscription).await {
-            // The emulator allows no more than the default of 7 days.
+            // The emulator refuses a retention above the default of 7 days, so try again with the
+            // default.
             Err(ProvisionError::Refused { .. }) => {
                 admin.create_subscription(never_expiring(name, topic)).await?
             }

@@ -1,9 +1,10 @@
 //! Grants Pub/Sub the roles that it needs to forward messages to a dead-letter topic (C-16).
 //!
-//! Its service agent publishes to that topic and acknowledges messages of the source's
-//! subscription. Many hosts may not read or change policies, and emulators have none. Someone else
-//! must then grant the roles, and the host only warns. So it does if Resource Manager can't be
-//! reached. Any other error stops the start.
+//! Pub/Sub's service agent must be allowed to publish to that topic, and to acknowledge the
+//! messages of the source's subscription. Many hosts lack the permission to read or change IAM
+//! policies, and emulators have no policies. In those cases the host only warns, and someone else
+//! must grant the roles. It also only warns if Resource Manager can't be reached. Any other error
+//! stops the start.
 
 use std::error::Error as _;
 use std::time::Duration;
@@ -22,8 +23,8 @@ use crate::{NativeDeadLetter, ProvisionError, Pubsub};
 const RESOURCE_MANAGER: &str = "https://cloudresourcemanager.googleapis.com";
 const GET_PROJECT: &str = "GetProject";
 
-/// This version includes conditional bindings. Writing the policy back without them would delete
-/// them.
+/// The version of IAM policies that includes conditional bindings. If we read a policy without
+/// those bindings, writing it back would delete them.
 const POLICY_VERSION: i32 = 3;
 
 /// How often to try to write a policy that others are changing too.
@@ -74,9 +75,11 @@ pub(super) async fn grant_roles(
     Ok(())
 }
 
-/// The status to log, if the host may start without the role.
+/// Returns the status to log if this error lets the host start without the role. `None` if the
+/// error must stop the start.
 fn tolerated_status(call: &str, error: &CallError) -> Option<String> {
-    // tonic reports a failed connection as a status, but only such a status has a cause.
+    // tonic reports a failed connection as a status too. Unlike a server's status, it has a source
+    // error.
     let has_no_answer = error.status.as_ref().is_none_or(|status| status.source().is_some());
     match status_code(error) {
         Some(code @ (Code::Unimplemented | Code::PermissionDenied | Code::Unauthenticated)) => {
@@ -84,7 +87,7 @@ fn tolerated_status(call: &str, error: &CallError) -> Option<String> {
         }
         // No call was made, because the client or its token could not be created.
         None if error.kind == ErrorKind::Denied => Some("no client".to_owned()),
-        // Private networks often reach only Pub/Sub.
+        // Private networks often reach only Pub/Sub, and not Resource Manager.
         _ if call == GET_PROJECT && error.kind.is_retryable() && has_no_answer => {
             Some("unreachable".to_owned())
         }
@@ -157,7 +160,8 @@ async fn set_policy(pubsub: &Pubsub, resource: &str, policy: iam::Policy) -> Res
     call_grpc(pubsub.timeouts.admin, client.set_iam_policy(request)).await.map(drop)
 }
 
-/// The account with which Pub/Sub forwards messages. Its name contains the project's number.
+/// Returns the IAM member with which Pub/Sub forwards messages. Its name contains the project's
+/// number, which this looks up in Resource Manager.
 async fn find_service_agent(pubsub: &Pubsub, project: &str) -> Result<String, CallError> {
     let endpoint = pubsub.resource_manager.as_deref();
     if endpoint.is_none() && pubsub.endpoint.starts_with("http://") {
@@ -176,8 +180,8 @@ async fn find_service_agent(pubsub: &Pubsub, project: &str) -> Result<String, Ca
     Ok(format!("serviceAccount:service-{number}@gcp-sa-pubsub.iam.gserviceaccount.com"))
 }
 
-/// Returns whether the policy changed. Ignores conditional bindings, because their conditions may
-/// be false.
+/// Gives the member the role, and returns whether the policy changed. Ignores conditional bindings,
+/// because their conditions may be false.
 fn add_binding(policy: &mut iam::Policy, role: &str, member: &str) -> bool {
     let member = member.to_owned();
     let grants_role = |binding: &iam::Binding| binding.role == role && binding.condition.is_none();
@@ -226,7 +230,8 @@ mod tests {
         address
     }
 
-    /// A connection whose credentials request tokens from this URL. Nothing listens at its own URL.
+    /// A connection whose credentials request their tokens from `token_uri`. Nothing listens at its
+    /// Pub/Sub endpoint.
     async fn connect(token_uri: &str, file: &std::path::Path) -> Pubsub {
         let credentials = serde_json::json!({
             "type": "authorized_user",

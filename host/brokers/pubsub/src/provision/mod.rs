@@ -13,7 +13,8 @@ pub(crate) use self::admin::{Admin, AdminClients};
 use self::subscription::{compare, from_spec};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec, SourceSpec, SubscriptionProperties};
 
-/// Returns the subscription's facts and warnings. Under `Assume`, they come from the specification.
+/// Creates or checks a subscription, and returns its properties and warnings. With
+/// `Provision::Assume`, makes no call, and takes the properties from `spec`.
 pub(crate) async fn source(
     pubsub: &Pubsub,
     spec: &SourceSpec,
@@ -43,7 +44,8 @@ pub(crate) async fn source(
         actual.iter().flat_map(|actual| compare(actual, &spec)).map(Difference::Other).collect();
     // Create nothing for a subscription that has to be fixed first.
     let may_create = spec.provision == Provision::Create && differences.is_empty();
-    // A topic exists if the subscription reports its name.
+    // Look the topic up only if the subscription doesn't report it, which would prove that it
+    // exists.
     if let Some(topic) = &spec.topic
         && actual.as_ref().is_none_or(|actual| actual.topic != *topic)
         && admin.find_topic(topic).await?.is_none()

@@ -1,5 +1,5 @@
-//! The settings of new subscriptions, and how existing ones differ. Specifications must contain
-//! full names.
+//! The settings of new subscriptions, and how existing ones differ from the configuration. The
+//! names in a `SourceSpec` must be full names here.
 
 use std::time::Duration;
 
@@ -59,7 +59,8 @@ fn compare_topic(actual: &Subscription, expected: Option<&str>) -> Option<String
     ))
 }
 
-/// Pub/Sub can't change this setting of an existing subscription.
+/// The advice is to change the configuration, because Pub/Sub can't change the ordering of an
+/// existing subscription.
 fn compare_ordering(actual: &Subscription, expected: bool) -> Option<String> {
     let current = actual.enable_message_ordering;
     (current != expected).then(|| {
@@ -71,7 +72,8 @@ fn compare_ordering(actual: &Subscription, expected: bool) -> Option<String> {
     })
 }
 
-/// Only for pulls: a stream sets its own deadline.
+/// Checks that the acknowledgement deadline is long enough. This matters only for pulls, because a
+/// stream sets its own deadline.
 fn compare_deadline(actual: &Subscription, spec: &SourceSpec) -> Option<String> {
     let (current, needed) = (deadline_seconds(actual), lease_to_deadline(spec.lease));
     (spec.mode == Mode::Pull && current < needed).then(|| {
@@ -107,8 +109,8 @@ fn compare_policy(actual: &Subscription, expected: &NativeDeadLetter) -> Option<
     Some(format!("dead-letter policy: {parts}: change `native` or the subscription's policy"))
 }
 
-/// Subscriptions that send messages elsewhere can't be pulled. The endpoint may contain a secret,
-/// so the text omits it.
+/// Returns the problem if the subscription can't be pulled, because it is detached or sends its
+/// messages elsewhere. The text omits a push endpoint, which may contain a secret.
 pub(super) fn check_pullable(actual: &Subscription) -> Option<String> {
     if actual.detached {
         return Some("it is detached from its topic: delete it and create it again".to_owned());
@@ -141,13 +143,13 @@ pub(crate) fn properties(actual: &Subscription) -> SubscriptionProperties {
     }
 }
 
-/// The time without a reader after which Pub/Sub deletes the subscription. The service also reports
-/// its default.
+/// The time without a reader after which Pub/Sub deletes the subscription. `None` for never.
+/// Pub/Sub reports the time even if it is the default.
 pub(crate) fn expires_after(actual: &Subscription) -> Option<Duration> {
     to_duration(actual.expiration_policy.as_ref()?.ttl).filter(|ttl| !ttl.is_zero())
 }
 
-/// 0 means the service's default.
+/// The acknowledgement deadline. A reported 0 stands for the default of 10 seconds.
 fn deadline_seconds(actual: &Subscription) -> u64 {
     match u64::try_from(actual.ack_deadline_seconds) {
         Ok(0) | Err(_) => lease_to_deadline(Duration::ZERO),
@@ -155,7 +157,7 @@ fn deadline_seconds(actual: &Subscription) -> u64 {
     }
 }
 
-/// 0 means the service's default, which is 5.
+/// The policy's delivery limit. A reported 0 stands for the default of 5.
 fn max_attempts(policy: &DeadLetterPolicy) -> u32 {
     match u32::try_from(policy.max_delivery_attempts) {
         Ok(0) | Err(_) => 5,

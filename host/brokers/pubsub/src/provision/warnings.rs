@@ -1,4 +1,5 @@
-//! Settings that can lose messages, but don't keep a subscription or a topic from being used.
+//! Warns about settings that can lose messages, but don't keep a subscription or a topic from being
+//! used.
 
 use std::time::Duration;
 
@@ -10,12 +11,13 @@ use super::destination::{find_reader, has_retention};
 use super::subscription::{check_pullable, expires_after, properties};
 use crate::{Provision, ProvisionError, Pubsub, SinkSpec};
 
-/// A shorter retention doesn't outlast an outage overnight.
+/// With a shorter retention, an outage overnight would lose messages.
 const MIN_RETENTION: Duration = Duration::from_hours(24);
 const DEFAULT_EXPIRATION: Duration = Duration::from_hours(31 * 24);
 const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
-/// Follows the subscription's real dead-letter policy, whether or not the configuration has one.
+/// The warnings about a source's subscription, and about the topic of its dead-letter policy. Uses
+/// the policy that Pub/Sub reports, whether or not the configuration describes one.
 pub(super) async fn of_source(
     pubsub: &Pubsub,
     actual: &Subscription,
@@ -35,14 +37,16 @@ pub(super) async fn of_source(
     Ok(warnings)
 }
 
-/// The service agent can inherit its roles from the project, so the topic's policy proves nothing.
+/// The warning that the host can't tell how many messages a dead-letter policy has moved, or
+/// whether moving works. Checking the topic's IAM policy wouldn't help, because Pub/Sub's service
+/// agent can inherit its roles from the project.
 pub(super) fn unknown_depth(subscription: &str, topic: &str) -> Warning {
     Unverified(format!(
         "subscription {subscription} moves dead letters to topic {topic}, and their number is unknown, because Pub/Sub's API reports neither depths nor failed moves: see num_undelivered_messages and dead_letter_message_count in Cloud Monitoring"
     ))
 }
 
-/// Fails only if Pub/Sub is unavailable.
+/// The warnings about a topic that messages are sent to. Fails only if Pub/Sub is unavailable.
 pub(crate) async fn of_sink(
     pubsub: &Pubsub,
     spec: &SinkSpec,
@@ -71,7 +75,8 @@ async fn inspect_topic(
         return Ok(());
     };
     warnings.extend(of_transforms("topic", name, &topic.message_transforms));
-    // The receivers of a handler's messages choose their own schema and subscriptions.
+    // The remaining checks are only for dead letters. If handlers publish to the topic, its
+    // receivers choose the schema and the subscriptions.
     if spec.is_for_handlers {
         return Ok(());
     }
@@ -92,7 +97,8 @@ async fn inspect_topic(
     Ok(())
 }
 
-/// For the subscription that keeps dead letters. Months can pass without anybody reading it.
+/// The warnings about the subscription that keeps dead letters. Any expiration is too short for it,
+/// because months can pass without anybody reading it.
 fn of_reader(actual: &Subscription) -> Vec<Warning> {
     let (name, mut warnings) = (&actual.name, of_subscription(actual, Duration::MAX));
     if !actual.filter.is_empty() {

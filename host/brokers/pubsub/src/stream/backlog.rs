@@ -1,5 +1,6 @@
-//! The messages that were pushed and aren't settled: which can be delivered, which must be released
-//! together, and which leases must be extended.
+//! The buffer of a stream: the messages that were pushed, and aren't acknowledged or released yet.
+//! It decides which can be delivered, which must be released together, and which leases must be
+//! extended. The messages of each ordering key form a *lane* (see `lane.rs`).
 //!
 //! This module makes no calls. It returns the messages that must be released, and callers release
 //! them in that order.
@@ -14,14 +15,15 @@ use pumphouse_contract::message_memory::MessageHolder;
 
 use super::lane::{Gap, InFlight, Lane, PendingRelease, Position, PushedMessage};
 
-/// The delay of messages that don't fit into the buffer. Without it, the service would push them
-/// again immediately.
+/// The delay with which messages are released if they don't fit into the buffer. Without it, the
+/// service would push them again immediately.
 pub(crate) const OVERFLOW_DELAY: Duration = Duration::from_secs(10);
 
 /// The maximum time that a message stays in the buffer.
 pub(crate) const MAX_BUFFER_TIME: Duration = Duration::from_secs(3600);
 
-/// How many idle keys to remember because some of their messages were released.
+/// How many lanes without messages may be kept. Such a lane only remembers which released messages
+/// of its key must return first.
 const MAX_IDLE_LANES: usize = 10_000;
 
 /// A stream gets at most an eighth of the memory for messages.
@@ -56,7 +58,8 @@ pub(crate) struct PushResult {
 pub(crate) struct LeaseCheck {
     /// Buffered messages whose leases end soon.
     pub(crate) extend: Vec<String>,
-    /// Buffered messages that waited for too long, or that lost an earlier message of their key.
+    /// Buffered messages that waited for too long, or that follow a message of their key whose
+    /// lease has ended.
     pub(crate) releases: Releases,
     /// How many leases ended, of buffered and of delivered messages.
     pub(crate) expired: usize,
@@ -81,12 +84,12 @@ pub(crate) enum ReleaseOutcome {
     Retry,
 }
 
-/// The lease of a message that won't be settled.
+/// The state of the lease of a delivered message that won't be acknowledged or released.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LeaseState {
     /// Its lease has ended, so the service may deliver it again.
     Expired,
-    /// A call for it failed. The service won't deliver it again before its lease ends.
+    /// Its ack or extension has failed. The service won't deliver it again before its lease ends.
     Active,
 }
 
@@ -94,7 +97,8 @@ pub(crate) enum LeaseState {
 pub(crate) struct Backlog {
     capacity: usize,
     memory: Arc<MessageHolder>,
-    /// The bytes that the service may push. They always fit, because an overflow costs a delivery.
+    /// How many bytes the service may push. The buffer always accepts that many, because releasing
+    /// a message that doesn't fit uses up one of its deliveries.
     stream_limit: usize,
     is_ordered: bool,
     is_closed: bool,
@@ -126,16 +130,17 @@ impl Backlog {
         self.len
     }
 
-    /// Chooses and returns the limit in bytes for a new stream. It is fixed while the stream is open,
-    /// so it is an equal part of the memory for messages, and leaves room for further streams.
+    /// Chooses and returns the limit in bytes for a new stream. The limit can't change while the
+    /// stream is open, so it can't follow the free memory. It is an equal share of the memory for
+    /// messages, with a cap that leaves room for streams that open later.
     pub(crate) fn choose_stream_limit(&mut self) -> usize {
         let memory = self.memory.memory();
         self.stream_limit = memory.equal_part().min(memory.capacity() / STREAM_MEMORY_DIVISOR);
         self.stream_limit
     }
 
-    /// Whether a message that is already counted doesn't fit. Only a server that ignores the stream's
-    /// limits causes that, as the emulator does.
+    /// Whether a new message doesn't fit into the buffer. `memory` must already include its size.
+    /// Only a server that ignores the stream's limits causes an overflow, as the emulator does.
     fn overflows(&self, pushed: &PushedMessage) -> bool {
         let others = self.memory.held().saturating_sub(pushed.received.encoded_len());
         let max_bytes = self.memory.limit().max(self.stream_limit);
@@ -149,7 +154,7 @@ impl Backlog {
         }
     }
 
-    /// The messages must be in the order in which they arrived.
+    /// Adds pushed messages to the buffer. They must be in the order in which they arrived.
     pub(crate) fn push(&mut self, messages: Vec<PushedMessage>, now: Mono) -> PushResult {
         let mut result = PushResult::default();
         for mut pushed in messages {
@@ -175,8 +180,9 @@ impl Backlog {
         let Some(pending) = &mut lane.pending_release else {
             return self.insert(lane, pushed, now, result);
         };
-        // The key is being released, and the message's position depends on the result. It must not
-        // overtake a message that didn't fit.
+        // A release of this key is in progress, and the message's position depends on its result,
+        // so the message waits. But once one message has overflowed, all later ones must be
+        // released too, or they would overtake it.
         if self.overflows(&pushed) || !pending.overflowed.is_empty() {
             pending.overflowed.push(pushed.id().to_owned());
             result.overflow += 1;
@@ -223,9 +229,10 @@ impl Backlog {
         }
     }
 
-    /// Puts a lane back, and queues it if it has a message to deliver.
+    /// Puts a lane back, and queues it if it has a message to deliver. Drops the lane if it is no
+    /// longer needed.
     fn store_lane(&mut self, lane_id: LaneId, mut lane: Lane, now: Mono) {
-        // Idle keys can be forgotten, because the service keeps their order too.
+        // Forgetting an idle lane is safe enough, because the service keeps the key's order too.
         let has_too_many_lanes = self.lanes.len() >= self.capacity.saturating_add(MAX_IDLE_LANES);
         if lane.is_expired(now) || (has_too_many_lanes && lane.is_idle()) {
             return;
@@ -292,15 +299,15 @@ impl Backlog {
         }
     }
 
-    /// Makes the next message of the key available.
+    /// Records an ack, which makes the next message of the key available.
     pub(crate) fn acknowledge(&mut self, ack_id: &str, now: Mono) {
         let Some((lane_id, mut lane)) = self.remove_in_flight(ack_id) else { return };
         lane.in_flight = None;
         self.store_lane(lane_id, lane, now);
     }
 
-    /// Returns the buffered messages of the key for release. They come back no earlier than the
-    /// message itself.
+    /// Gives up a delivered message that won't be settled. Returns the buffered messages of its
+    /// key, to be released with a delay that keeps them from returning before that message.
     pub(crate) fn abandon(&mut self, ack_id: &str, lease: LeaseState, now: Mono) -> Releases {
         let mut releases = Releases::default();
         let Some((lane_id, mut lane)) = self.remove_in_flight(ack_id) else { return releases };
@@ -318,7 +325,8 @@ impl Backlog {
     ) {
         let Some(in_flight) = lane.in_flight.take() else { return };
         self.in_flight.remove(&in_flight.ack_id);
-        // The message was already pushed again, and is next.
+        // If the service has already pushed the message again, it is next in the lane, and nothing
+        // needs to be released.
         if lane.queue.front().is_some_and(|first| first.id() == in_flight.id) {
             return;
         }
@@ -336,8 +344,8 @@ impl Backlog {
         }
     }
 
-    /// Begins to release a message. Returns the buffered messages of its key, which must be
-    /// released in the same request and in this order. [`Backlog::finish_release`] must follow.
+    /// Begins to release a message. Returns the ack ids of its key's buffered messages, which must
+    /// be released in the same request and in this order. [`Backlog::finish_release`] must follow.
     pub(crate) fn begin_release(&mut self, ack_id: &str, delay: Duration) -> Vec<String> {
         let lane = self.in_flight.get(ack_id).and_then(|lane_id| self.lanes.get_mut(lane_id));
         let Some(lane) = lane.filter(|lane| lane.pending_release.is_none()) else {
@@ -403,8 +411,8 @@ impl Backlog {
         }
     }
 
-    /// Finds leases that have ended, and buffered messages with less than `min_remaining` of their
-    /// lease.
+    /// Gives up the messages whose leases have ended, and finds the buffered messages with less
+    /// than `min_remaining` of their lease.
     pub(crate) fn check_leases(&mut self, now: Mono, min_remaining: Duration) -> LeaseCheck {
         let mut check = LeaseCheck::default();
         for (lane_id, mut lane) in std::mem::take(&mut self.lanes) {
@@ -443,8 +451,8 @@ impl Backlog {
         check.extend.extend(ends_soon.map(|buffered| buffered.ack_id().to_owned()));
     }
 
-    /// Returns all buffered messages for release, in order. Later messages are returned
-    /// immediately.
+    /// Returns all buffered messages for release, in order. From now on, `push` returns every new
+    /// message for release too.
     pub(crate) fn close(&mut self, now: Mono) -> Releases {
         self.is_closed = true;
         self.ready.clear();

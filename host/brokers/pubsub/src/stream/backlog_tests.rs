@@ -16,7 +16,8 @@ fn at(seconds: u64) -> Mono {
     Mono(S(seconds))
 }
 
-/// `a1` is the first delivery of the message `a`. An empty key means no order.
+/// A pushed message. The ack id `a1` stands for the first delivery of the message `a`. An empty key
+/// means no order.
 fn message(key: &str, ack_id: &str, now: u64) -> PushedMessage {
     let message = PubsubMessage {
         message_id: ack_id.split_at(1).0.to_owned(),
@@ -104,8 +105,8 @@ fn messages_that_arrive_during_a_release_wait_for_its_result() {
     let cases: [(ReleaseOutcome, &[&str], Releases, &[&str]); 4] = [
         // The released message returns before the release is confirmed.
         (ReleaseOutcome::Done, &["a2", "b2"], Releases::default(), &["a2"]),
-        // The service sent this one before it received the release, so it must come after the
-        // released ones.
+        // The service sent `c1` before it received the release. The message must come after the
+        // released ones, so it is released too.
         (ReleaseOutcome::Done, &["c1"], releases(7, &["c1"]), &[]),
         (ReleaseOutcome::Done, &["c1", "a2", "b2", "c2"], releases(7, &["c1"]), &["a2"]),
         // The release must be retried, so all wait.
@@ -138,7 +139,8 @@ fn a_retried_release_includes_new_arrivals() {
     assert_eq!(backlog.len(), 0);
 }
 
-/// The dead-letter policy may have forwarded the first message.
+/// The subscription's dead-letter policy may have moved `a` to another topic, so that only `b`
+/// returns.
 #[test]
 fn a_released_message_that_never_returns_does_not_block_its_key() {
     let mut backlog = ordered();
@@ -150,7 +152,7 @@ fn a_released_message_that_never_returns_does_not_block_its_key() {
     assert_eq!(take(&mut backlog, 0), ["b2"]);
 }
 
-/// S-6: a new message can't go between two that were released together.
+/// A new message must not come between two that were released together (S-6).
 #[test]
 fn a_new_message_waits_for_all_released_ones() {
     let mut backlog = ordered();
@@ -264,7 +266,8 @@ fn a_closed_backlog_releases_all_messages() {
     assert_eq!(backlog.begin_release("a1", S(0)), Vec::<String>::new());
 }
 
-/// A service with one key. If it sends a message again, it also resends all later ones.
+/// A model of Pub/Sub with one ordering key. If it sends a message again, it also resends all later
+/// ones.
 struct Service {
     /// How often each message was sent, and its state.
     messages: Vec<(u64, Availability)>,
@@ -362,7 +365,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 0..60)
 }
 
-/// A pump that handles one message of the key at a time, the buffer and the service.
+/// Connects the buffer with the model of the service, and acts as a pump that handles one message
+/// at a time.
 struct Simulation {
     backlog: Backlog,
     service: Service,
@@ -459,7 +463,7 @@ impl Simulation {
 }
 
 proptest! {
-    /// S-6.
+    /// Checks the order of a key (S-6).
     #[test]
     fn no_message_of_a_key_overtakes_another_and_none_is_lost(
         steps in steps(),

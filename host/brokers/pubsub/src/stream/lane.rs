@@ -1,4 +1,8 @@
-//! The messages of one ordering key, or a single message that has no order.
+//! A *lane* has the buffered messages of one ordering key, or a single message that has no order.
+//! It delivers one message at a time.
+//!
+//! If messages of a key are released, the lane remembers them as a *gap*, so that later messages
+//! can't overtake them.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -7,13 +11,13 @@ use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::ReceivedMessage;
 use pumphouse_contract::Mono;
 use pumphouse_contract::message_memory::CountedBytes;
 
-/// How long to wait for released messages after their delay.
+/// How long a gap waits for its messages after their delay has ended.
 const GAP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The maximum number of released messages per key to wait for.
 const MAX_GAP_MESSAGES: usize = 10_000;
 
-/// The minimum delay of a message that arrived before others that must precede it.
+/// The minimum delay with which a message is released if it arrives before earlier ones of its key.
 const MIN_REORDER_DELAY: Duration = Duration::from_secs(1);
 
 /// A message that the service has pushed.
@@ -24,7 +28,8 @@ pub(crate) struct PushedMessage {
     /// When its lease began or was last extended.
     pub(crate) lease_start: Mono,
     pub(crate) lease_end: Mono,
-    /// `None` until the backlog has looked at it.
+    /// Counts the message towards the host's memory limit. `None` until it is pushed to the
+    /// backlog.
     pub(crate) counted: Option<CountedBytes>,
 }
 
@@ -77,9 +82,10 @@ impl Gap {
         gap
     }
 
-    /// Returns whether an arriving message may be buffered. The first missing message always may. A
-    /// later one may once the first is overdue: the service keeps the order, so the earlier ones
-    /// were dead-lettered or went to another host.
+    /// Returns whether an arriving message may be buffered, and shrinks the gap if so. The first
+    /// missing message always may. A later missing message may once the first is overdue: the
+    /// service keeps the order, so the earlier ones must have been dead-lettered, or gone to
+    /// another host.
     fn accept(&mut self, id: &str, now: Mono) -> bool {
         if self.is_expired(now) {
             self.missing.clear();
@@ -99,8 +105,8 @@ impl Gap {
         now >= self.expected_at.plus(GAP_TIMEOUT)
     }
 
-    /// Adds messages that were released after the others. Beyond the limit, only the service keeps
-    /// the order.
+    /// Adds messages to the end of the gap. Those beyond `MAX_GAP_MESSAGES` aren't remembered, so
+    /// only the service keeps their order.
     pub(crate) fn extend(&mut self, ids: impl IntoIterator<Item = String>) {
         for id in ids {
             if self.missing.len() < MAX_GAP_MESSAGES && !self.missing.contains(&id) {
@@ -127,11 +133,11 @@ pub(crate) enum Position {
 #[derive(Debug)]
 pub(crate) struct PendingRelease {
     pub(crate) delay: Duration,
-    /// The messages that are released too.
+    /// The key's buffered messages, which the same request releases.
     pub(crate) followers: VecDeque<PushedMessage>,
     /// Messages that arrived in the meantime. They are buffered or released when the release ends.
     pub(crate) new_arrivals: VecDeque<PushedMessage>,
-    /// Messages that arrived in the meantime and didn't fit into the buffer.
+    /// The ids of messages that arrived in the meantime and didn't fit into the buffer.
     pub(crate) overflowed: Vec<String>,
 }
 
@@ -141,7 +147,7 @@ pub(crate) struct Lane {
     pub(crate) in_flight: Option<InFlight>,
     pub(crate) pending_release: Option<PendingRelease>,
     pub(crate) gap: Option<Gap>,
-    /// Whether the lane is in the queue of those with a message to deliver.
+    /// Whether the lane is in the backlog's queue of lanes that have a message to deliver.
     pub(crate) is_queued: bool,
 }
 
@@ -193,8 +199,8 @@ impl Lane {
         self.gap = Some(gap);
     }
 
-    /// Removes the messages from this index on. They must return before later ones can be
-    /// delivered.
+    /// Removes and returns the buffered messages from index `start` on. They become a gap, so they
+    /// must return before later ones can be delivered.
     pub(crate) fn split_off(&mut self, start: usize, expected_at: Mono) -> Vec<PushedMessage> {
         let removed: Vec<PushedMessage> = self.queue.drain(start.min(self.queue.len())..).collect();
         if let Some(first) = removed.first() {

@@ -17,7 +17,7 @@ use crate::settle::{MAX_BATCH, delay_seconds};
 /// How often to check leases.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The subscriptions for which a full buffer was logged.
+/// The subscriptions for which a full buffer was already logged, so that it is logged only once.
 static WARNED_BUFFER_FULL: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 impl Stream {
@@ -104,7 +104,7 @@ impl Stream {
         self.apply_push_result(result).await;
     }
 
-    /// Returns whether each lease was extended, and their new end.
+    /// Extends leases. Returns whether each was extended, and when the extended leases end.
     pub(super) async fn extend(&self, ids: Vec<String>) -> (Extensions, Mono) {
         let requested_at = self.now();
         let lease_end = requested_at.plus(self.lease);
@@ -121,7 +121,7 @@ impl Stream {
         (extensions, lease_end)
     }
 
-    /// Runs until it is dropped.
+    /// Checks the leases at intervals, until the future is dropped.
     pub(super) async fn maintain_leases(&self) {
         let mut tick = interval(CHECK_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);

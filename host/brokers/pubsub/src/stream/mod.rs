@@ -38,7 +38,8 @@ use crate::settle::{MAX_BATCH, MAX_DELAY, Settler, ack_id, with_min_delay};
 /// buffer for that long without an extension.
 const MIN_LEASE_SLACK: Duration = Duration::from_secs(30);
 
-/// How much shorter a lease may be than handlers need, if Pub/Sub allows no longer one.
+/// How much shorter than the stream's full lease a message's lease may be at delivery. Without
+/// this, a handler that needs Pub/Sub's longest lease would cause an extension for every message.
 const LEASE_TOLERANCE: Duration = Duration::from_secs(2);
 
 pub(crate) struct StreamSource {
@@ -80,7 +81,7 @@ struct Stream {
     max_outstanding: usize,
     /// The lease of pushed messages.
     lease: Duration,
-    /// Buffered messages are extended when less than this remains of their leases.
+    /// A buffered message's lease is extended when less than this remains.
     min_remaining: Duration,
     state: Mutex<StreamState>,
     /// Notified if a message can be delivered or the status changed.
@@ -108,8 +109,8 @@ impl StreamSource {
         }
     }
 
-    /// Starts the stream with the first receive. A source that is only created must not take
-    /// messages.
+    /// Opens the stream at the first receive. A source that was created but never asked must not
+    /// take messages from the subscription.
     fn start(&self) {
         if !self.started.swap(true, Ordering::Relaxed) {
             tokio::spawn(self.stream.clone().run());
@@ -202,8 +203,8 @@ impl Stream {
     }
 
     /// Returns buffered messages, or waits for some. Until the service has answered, an empty
-    /// buffer may mean that it is unavailable. This therefore waits for as long as a request may
-    /// take.
+    /// buffer may mean that the service is unavailable. So in that state, this waits for at least
+    /// `poll_margin`, and then fails instead of returning nothing.
     async fn receive(
         &self,
         request: ReceiveRequest,
@@ -231,7 +232,8 @@ impl Stream {
         }
     }
 
-    /// Extends leases that are shorter than requested, before it creates the deliveries.
+    /// Converts messages to deliveries, after extending the leases that are shorter than `lease`. A
+    /// message whose extension fails isn't delivered.
     async fn to_deliveries(
         &self,
         mut messages: Vec<PushedMessage>,
@@ -264,8 +266,11 @@ impl Stream {
         messages.into_iter().map(deliver).collect()
     }
 
-    /// Settles messages, and also releases the buffered messages that follow a released one. Needs
-    /// a separate task: the caller may give up, but the order of a key depends on the result.
+    /// Acknowledges or releases messages. A release includes the *followers*: the buffered messages
+    /// with the same key.
+    ///
+    /// Run this in a separate task. The caller may stop waiting, but the buffer must still learn
+    /// the result, or it couldn't keep the key's order.
     async fn settle(self: Arc<Self>, batch: Vec<Settlement>) -> Vec<Result<(), SettleError>> {
         let (mut with_followers, mut follower_counts) = (Vec::new(), Vec::new());
         for settlement in batch {
@@ -323,7 +328,7 @@ impl Stream {
     }
 }
 
-/// The runtime shut down before the settlement ended.
+/// The result of a settlement whose task was ended by the runtime's shutdown.
 fn aborted_result(settlement: Settlement) -> Result<(), SettleError> {
     let text = "the host is shutting down".to_owned();
     Err(SettleError { settlement, failure: SettleFailure::Retry, text })
@@ -352,8 +357,8 @@ impl Source for StreamSource {
     }
 
     fn settle(&self, batch: Vec<Settlement>) -> BoxFuture<'_, Vec<Result<(), SettleError>>> {
-        // The emulator would put a message that is released without a delay behind all others of
-        // its key.
+        // On an ordered subscription, each release gets a delay. Without one, the emulator would
+        // put the message behind all others of its key.
         let ordered = self.capabilities.ordering == pumphouse_contract::ports::Ordering::Key;
         let batch: Vec<_> =
             if ordered { batch.into_iter().map(with_min_delay).collect() } else { batch };

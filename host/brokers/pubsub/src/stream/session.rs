@@ -18,15 +18,15 @@ use crate::client::MAX_SILENCE;
 /// The service ends a stream after 90 s without a request.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The service answers a new stream only with its first message. If none arrives within this time,
-/// a separate call checks whether the service is available.
+/// The service sends no response to a new stream until it has a message. If none arrives within
+/// this time, a separate call checks whether the service is available.
 const PROBE_DELAY: Duration = Duration::from_millis(200);
 
 /// A stream that lasted this long resets the backoff.
 const STABLE_AFTER: Duration = Duration::from_secs(10);
 
-/// How long a stopped stream may take to end. Messages that still arrive are released. If the
-/// stream were dropped, they would stay leased.
+/// How long a stopped stream may take to end. Messages that arrive in that time are released. If we
+/// dropped the stream immediately, they would stay leased.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
 const BACKOFF: Backoff = Backoff {
@@ -36,8 +36,8 @@ const BACKOFF: Backoff = Backoff {
 };
 
 impl Stream {
-    /// Keeps the stream open until the source is closed, except during pauses. Releases all
-    /// buffered messages each time.
+    /// Keeps the stream open until the source is closed, except during pauses. At each pause and at
+    /// the end, releases all buffered messages.
     pub(super) async fn run(self: Arc<Self>) {
         while let Some(stop) = self.wait_until_wanted().await {
             let close_timeout = async {
@@ -55,8 +55,9 @@ impl Stream {
         self.stopped.cancel();
     }
 
-    /// Keeps the server from counting our pings as abuse. All streams of a connection share the
-    /// probes, because Google limits such requests.
+    /// Sends a request now and then while the connection is idle. A gRPC server closes a connection
+    /// that sends only pings. All streams of a connection share these probes, because Google limits
+    /// such requests.
     async fn probe_while_idle(&self) {
         let pubsub = &self.settler.pubsub;
         loop {
@@ -68,7 +69,7 @@ impl Stream {
                 }
                 *last_activity = Instant::now();
             }
-            // The stream reports an outage itself.
+            // Ignore the result, because the stream itself reports an outage.
             let _ = pubsub.probe(self.name()).await;
         }
     }
@@ -94,8 +95,8 @@ impl Stream {
     }
 
     /// Reopens the stream after every error, because someone may fix the cause. The service
-    /// regularly ends streams, so that isn't reported as an error unless the next one can't be
-    /// opened or ends soon.
+    /// regularly ends healthy streams. So the end of a stream is reported as an error only if the
+    /// next stream can't be opened, or ends soon too.
     async fn reconnect_loop(&self, stop: &CancellationToken) {
         let mut failures = 0;
         loop {
@@ -129,7 +130,7 @@ impl Stream {
         });
         let pubsub = &self.settler.pubsub;
         let request = pubsub.request(requests, ("subscription", self.name())).await?;
-        // The channel can hold one request.
+        // This can't fail, because the new channel has room for one request.
         let _ = sender.try_send(self.initial_request());
         // Dropping the sender tells the service to end the stream.
         let mut sender = Some(sender);
@@ -173,7 +174,7 @@ impl Stream {
             subscription: self.name().to_owned(),
             stream_ack_deadline_seconds: saturating_i32(self.lease.as_secs()),
             client_id: self.client_id.clone(),
-            // The buffer has its own limit, because the emulator ignores this one.
+            // The emulator ignores this limit, so the buffer has its own limit too.
             max_outstanding_messages: i64::try_from(self.max_outstanding).unwrap_or(i64::MAX),
             max_outstanding_bytes: i64::try_from(max_bytes).unwrap_or(i64::MAX),
             ..StreamingPullRequest::default()
@@ -194,6 +195,7 @@ fn send_keepalive(sender: Option<&mpsc::Sender<StreamingPullRequest>>) {
 }
 
 fn backoff(failures: u32) -> Duration {
-    // At least half of the delay, so that a service that is down isn't overloaded.
+    // The jitter keeps at least half of the delay, so that reconnects don't overload a service that
+    // is down.
     BACKOFF.reconnect_delay(failures, rand::random())
 }

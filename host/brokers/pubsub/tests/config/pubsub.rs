@@ -23,7 +23,8 @@ fn source(config: &Config) -> &SourceSpec {
     config.subscriptions[0].source.endpoint.settings().expect("a source on this broker")
 }
 
-/// A valid subscription with a native policy and a destination.
+/// A valid subscription with Pub/Sub's own dead-letter policy and a `dead_letter` destination.
+/// `more` has further keys for its source.
 fn valid_source(more: &str) -> String {
     with_pubsub(&format!("subscription = \"orders-work\"{more}"), &format!("{DEAD}{NATIVE}"))
 }
@@ -175,8 +176,9 @@ fn s_2_delays_above_ten_minutes_are_refused() {
     assert_eq!(errors(&deadline("2h")), [], "its lease is renewed");
 }
 
-/// C-8, F-3: Pub/Sub counts deliveries only if there is a dead-letter policy. F-2 uses the policy's
-/// limit.
+/// Pub/Sub counts deliveries only if there is a dead-letter policy (C-8). Without one, the host
+/// warns that `max_deliveries` has no effect (F-3). With one, it warns if the policy's limit isn't
+/// above `max_deliveries` (F-2).
 #[test]
 fn f_2_and_f_3_depend_on_the_dead_letter_policy() {
     let text = |native: &str, budget: &str| {
@@ -195,13 +197,13 @@ fn f_2_and_f_3_depend_on_the_dead_letter_policy() {
         "{reported}"
     );
     assert_eq!(warnings(&text("", "-1")), at_key("", Code::Rule(Rule::F4)));
-    // Only the policy's wrong keys are reported, not F-3.
+    // An invalid policy gets only its own error, and no warning about a missing policy (F-3).
     let wrong = text("native = { max_delivery_attempts = 4, dead_letter.topic = \"abc\" }\n", "3");
     assert_eq!((errors(&wrong).len(), warnings(&wrong)), (1, vec![]));
 }
 
-/// F-3 applies to a subscription that reads dead letters, even if the file doesn't give its
-/// topic.
+/// A subscription that reads dead letters gets the warning that `max_deliveries` has no effect
+/// (F-3), even if the file doesn't give its topic.
 #[test]
 fn c_7_a_subscription_that_reads_dead_letters_is_detected() {
     for (dead, spec) in [
@@ -234,7 +236,8 @@ fn with_dead_letter(name: &str, source: &str, dead: &str) -> String {
     )
 }
 
-/// Loops over one and two subscriptions, with different spellings of the topics.
+/// Dead letters would go in a circle through one or two subscriptions. That is an error, however
+/// the topics are spelled.
 #[test]
 fn rejected_messages_cannot_loop_on_pubsub() {
     let topics = ["\"orders\"", "\"projects/p/topics/orders\""];

@@ -1,4 +1,4 @@
-//! The emulator, connections and calls of other programs.
+//! Helpers that start the emulator, connect to it, and call it as another program would.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,7 +34,7 @@ pub(crate) async fn emulator() -> String {
 }
 
 pub(crate) fn settings(endpoint: &str) -> PubsubSettings {
-    // Must come before the first log line.
+    // Start capturing warnings here, because that must happen before the first log line.
     crate::logs::listen();
     let mut settings = PubsubSettings {
         project: Some(PROJECT.into()),
@@ -82,7 +82,8 @@ pub(crate) fn request(max: usize, wait: Duration) -> ReceiveRequest {
     ReceiveRequest { max, wait, lease: MIN_LEASE }
 }
 
-/// Expects a message soon. A wait may end early without one.
+/// Waits up to a minute for a message. It receives repeatedly, because a receive may end early
+/// without one.
 pub(crate) async fn receive_one(source: &dyn Source) -> Delivery {
     let until = Instant::now() + Duration::from_secs(60);
     while Instant::now() < until {

@@ -55,7 +55,7 @@ fn from_environment() -> PubsubSettings {
     PubsubSettings { project: None, endpoint: None, ..settings("http://unused") }
 }
 
-/// Checks the project of ids without one, without calling Pub/Sub.
+/// Checks which project a topic gets if it is given only by its id. Doesn't call Pub/Sub.
 async fn has_project(settings: PubsubSettings, expected: &str) {
     let pubsub =
         Pubsub::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
@@ -193,7 +193,8 @@ async fn a_project_is_in_the_credentials() {
     std::fs::remove_dir_all(&folder).expect("removed");
 }
 
-/// Writes credentials with their own URL for tokens. The task refuses the first request, and ends.
+/// Writes credentials that request their tokens from a new local server. The returned task is that
+/// server: it refuses the first request and ends, which shows that these credentials were used.
 async fn write_credentials(path: &str) -> tokio::task::JoinHandle<()> {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let url = format!("http://{}/token", listener.local_addr().expect("an address"));
@@ -249,8 +250,8 @@ async fn assert_rotation(path: &str, settings: PubsubSettings) {
 
 const UNKNOWN: &str = "HTTP/1.1 404 Not Found\r\nmetadata-flavor: Google\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
 
-/// Gives this answer to every request for the project, and returns those requests. Google's library
-/// also sends others.
+/// Starts a metadata server that gives this answer to every request for the project. Returns its
+/// address and those requests. Google's library also sends other requests, which get a 404.
 async fn metadata_server(response: &'static str) -> (String, tokio::sync::mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let host = listener.local_addr().expect("an address").to_string();
@@ -287,7 +288,8 @@ async fn the_metadata_server_provides_the_project() {
     let request = requests.recv().await.expect("a request");
     assert!(request.starts_with("get /computemetadata/v1/project/project-id "), "{request}");
     assert!(request.contains("metadata-flavor: google"), "{request}");
-    // The server isn't Google's, knows no project, never answers, or doesn't exist.
+    // There is no project if the server isn't Google's, knows none, never answers, or doesn't
+    // exist.
     for response in
         ["HTTP/1.1 200 OK\r\ncontent-length: 5\r\nconnection: close\r\n\r\nwrong", UNKNOWN]
     {

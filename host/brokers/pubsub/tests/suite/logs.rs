@@ -10,11 +10,11 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::registry;
 
-/// The message and the fields, by name.
+/// A log line's message and fields, by name.
 pub(crate) type Warning = BTreeMap<&'static str, String>;
 
 thread_local! {
-    /// Each test runs on one thread.
+    /// The warnings of one test. Each test runs on one thread.
     static SEEN: RefCell<Vec<Warning>> = const { RefCell::new(Vec::new()) };
 }
 

@@ -16,7 +16,7 @@ use crate::common::{
     sink, spec, topic, unique,
 };
 
-/// C-11: the original has as many attributes as Pub/Sub allows.
+/// A copy is a dead letter. Its original has up to as many attributes as Pub/Sub allows (C-11).
 #[tokio::test]
 async fn c_11_a_copy_keeps_all_hundred_attributes() {
     let endpoint = emulator().await;
@@ -50,7 +50,8 @@ async fn c_11_a_copy_keeps_all_hundred_attributes() {
     }
 }
 
-/// C-11: otherwise the handler would be called until Pub/Sub deletes the message.
+/// If its dead letter didn't fit, the handler would be called until Pub/Sub deletes the message
+/// (C-11).
 #[tokio::test]
 async fn c_11_the_largest_message_can_be_rejected() {
     let endpoint = emulator().await;
@@ -107,7 +108,7 @@ async fn is_missing(pubsub: &Pubsub, name: &str) -> bool {
     found.is_err_and(|error| !error.is_retryable())
 }
 
-/// C-13. An earlier error must not block the ordering key.
+/// Also checks that a failed publish doesn't block later ones with the same ordering key (C-13).
 #[tokio::test]
 async fn c_13_publishing_to_a_missing_topic_fails_and_does_not_create_it() {
     let endpoint = emulator().await;
@@ -140,7 +141,7 @@ async fn c_13_publishing_to_a_missing_topic_fails_and_does_not_create_it() {
     assert!(matches!(error, PublishError::Missing(..)), "{error}");
 }
 
-/// C-9: the error depends on the service's response.
+/// The service's status decides whether the message is refused or the topic unavailable (C-9).
 #[tokio::test]
 async fn c_9_a_failed_publish_is_reported_and_not_retried() {
     let endpoint = emulator().await;

@@ -56,7 +56,8 @@ async fn an_empty_pull_waits_for_the_requested_time() {
     assert!(source.receive(request(1, wait)).await.expect("a wait").is_empty());
     let waited = start.elapsed();
     assert!(waited >= Duration::from_secs(2), "{waited:?}");
-    // A source that ignores the request waits for 20 s, and the emulator returns a second earlier.
+    // A source that ignored the requested wait would use its maximum of 20 s. The emulator answers
+    // a second early, so the test's limit is below 19 s.
     assert!(without_wait.max(waited) < Duration::from_secs(18), "{without_wait:?} {waited:?}");
     let start = Instant::now();
     let publish = async {
@@ -68,7 +69,8 @@ async fn an_empty_pull_waits_for_the_requested_time() {
     assert!(start.elapsed() < 2 * ARRIVAL_TIMEOUT, "{:?}", start.elapsed());
 }
 
-/// C-2: a message that arrives as a wait ends must not lose a delivery.
+/// A message that arrives just as a wait ends must not be leased to the abandoned request, which
+/// would use up a delivery (C-2).
 #[tokio::test]
 async fn c_2_a_message_that_comes_when_a_wait_ends_is_not_lost() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("edges"));
@@ -129,7 +131,8 @@ async fn receiving_from_a_missing_subscription_fails() {
     }
 }
 
-/// Without an answer, the subscription might not be empty.
+/// An unanswered pull doesn't show that the subscription is empty. It counts as empty only if the
+/// service answers another call.
 #[tokio::test]
 async fn an_unanswered_pull_is_an_error() {
     let proxy = GrpcProxy::start(&emulator().await).await.expect("a proxy");

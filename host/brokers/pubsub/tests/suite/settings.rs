@@ -1,8 +1,9 @@
-//! What the host makes of each field of a subscription or a topic. The emulator lacks many of them,
-//! so a proxy sets them in its answers.
+//! Whether the host accepts, warns about or refuses each field of a subscription or a topic. The
+//! emulator lacks many of the fields, so a proxy sets them in its answers.
 //!
-//! The host doesn't read the source's topic, which needs a permission on another team's resource.
-//! Its schema and its transforms apply when a message is published, before the subscription has it.
+//! The source's topic isn't covered, because the host doesn't read it. That would need a permission
+//! on another team's resource. The topic's schema and transforms apply when a message is published,
+//! before the subscription has it.
 
 use google_cloud_pubsub::model::{
     DeadLetterPolicy, ExpirationPolicy, MessageStoragePolicy, MessageTransform, PushConfig,
@@ -157,7 +158,7 @@ async fn s_7_a_policy_is_followed_although_the_file_does_not_describe_it() {
     let described = subject(&endpoint, "validate", &name, &native).await;
     described.assert_decides("with `native`", &[Missing("would be lost")]).await;
 
-    // A subscription with any name keeps them.
+    // A subscription with any name keeps the dead letters.
     let other = Subscription::new().set_topic(topic(&target));
     let other = other.set_message_retention_duration(google_cloud_wkt::Duration::clamp(600, 0));
     raw.create_subscription(other.set_name(subscription(&unique("other")))).await;

@@ -112,7 +112,7 @@ async fn a_stale_receipt_harms_nothing() {
     assert!(is_empty(source.as_ref()).await);
 }
 
-/// Retrying wouldn't help.
+/// The failure is `Refused` and not `Retry`, because retrying wouldn't help.
 #[tokio::test]
 async fn an_invalid_receipt_is_refused() {
     let (pubsub, name) = (connect(&emulator().await).await, unique("nobody"));

@@ -43,7 +43,7 @@ async fn create_applies_the_configured_settings() {
     }
 }
 
-/// Also F-3 and F-7, which need these settings.
+/// The host needs these settings to warn about delivery limits and retention (F-2, F-3, F-7).
 #[tokio::test]
 async fn f_2_facts_come_from_the_subscription() {
     let endpoint = emulator().await;
@@ -72,7 +72,7 @@ async fn f_2_facts_come_from_the_subscription() {
     assert!(error.to_string().contains("does not exist"), "{error}");
 }
 
-/// F-2: the policy may come from another program.
+/// Another program may have created the policy (F-2).
 #[tokio::test]
 async fn f_2_an_existing_policy_enables_counting_even_if_not_configured() {
     let endpoint = emulator().await;
@@ -122,7 +122,7 @@ async fn c_15_create_never_changes_an_existing_subscription() {
     assert!(raw.read(&plain).await.is_some_and(|it| it.dead_letter_policy.is_none()));
 }
 
-/// A host that was slower reads the subscription again.
+/// A host that loses the race reads the subscription that the winner has created.
 #[tokio::test]
 async fn hosts_can_create_the_same_subscription_concurrently() {
     let endpoint = emulator().await;
@@ -212,7 +212,7 @@ async fn a_subscription_cannot_dead_letter_to_its_own_topic() {
     assert_each(&[problem], &["its own topic"]);
 }
 
-/// They may belong to another project.
+/// A full name may belong to another project.
 #[tokio::test]
 async fn full_names_are_used_unchanged() {
     let (pubsub, raw) = clients().await;

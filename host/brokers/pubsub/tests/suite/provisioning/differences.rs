@@ -160,7 +160,7 @@ async fn a_subscription_whose_topic_was_deleted_is_refused() {
     assert!(!raw.has_topic(&name).await, "a new topic would not feed it");
 }
 
-/// C-15: messages that Pub/Sub forwards to such a topic are lost.
+/// Messages that Pub/Sub forwards to such a topic would be lost (C-15).
 #[tokio::test]
 async fn c_15_a_dead_letter_topic_without_a_subscription_is_refused() {
     let (pubsub, raw) = clients().await;

@@ -1,4 +1,5 @@
-//! C-16: which errors the host tolerates when it grants roles.
+//! Granting Pub/Sub's service agent the roles for a dead-letter policy, and which errors the host
+//! tolerates in that (C-16).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -108,7 +109,7 @@ async fn c_16_set_iam_policy_tolerates_exactly_three_statuses() {
     try_every_status(Call::Set).await;
 }
 
-/// Tries every status for both roles.
+/// Lets `call` return each of gRPC's 17 status codes, once for each role.
 async fn try_every_status(call: Call) {
     let emulator = emulator().await;
     let raw = RawAdmin::connect(&emulator).await;
@@ -177,13 +178,13 @@ async fn c_16_the_service_agent_gets_both_roles() {
     // Roles that were already granted aren't written again.
     pubsub.source(names.spec()).await.expect("a source");
     assert_eq!(server.script().count(Call::Set), 2);
-    // A member's name needs the project's number.
+    // The service agent's name contains the project's number, so a project without one is an error.
     server.script().project = Some("projects/works".into());
     let error = pubsub.source(Names::new().spec()).await.err().expect("no number");
     assert!(matches!(error, ProvisionError::Refused { call: "GetProject", .. }), "{error}");
 }
 
-/// Conditional bindings don't count as granted.
+/// The agent already has the role under a condition, which doesn't count as granted.
 #[tokio::test]
 async fn c_16_existing_bindings_are_kept() {
     let server = IamServer::start(&emulator().await).await;
@@ -230,7 +231,8 @@ async fn c_16_an_etag_conflict_is_retried_up_to_five_times() {
     assert_eq!(server.script().count(Call::Set), 5);
 }
 
-/// The emulator has no policies, and Resource Manager isn't called for it.
+/// The emulator has no IAM policies, and the host doesn't call Resource Manager for an emulator. So
+/// it only warns.
 #[tokio::test]
 async fn c_16_a_dead_letter_policy_can_be_created_on_the_emulator() {
     let pubsub = connect(&emulator().await).await;

@@ -1,8 +1,8 @@
 //! A server that follows a script for policies and projects, and forwards all other calls to the
 //! emulator.
 //!
-//! Policies use gRPC over HTTP/2, and topics and subscriptions HTTP/1.1. The first bytes of a
-//! connection show the protocol.
+//! The calls for policies use gRPC over HTTP/2, and those for topics and subscriptions use
+//! HTTP/1.1. An HTTP/2 connection starts with the bytes `PRI`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -49,9 +49,9 @@ pub(crate) struct Script {
     /// Errors to return.
     pub(crate) codes: HashMap<(Call, Role), Code>,
     pub(crate) policies: BTreeMap<String, Policy>,
-    /// How many of the next writes fail because someone else was faster.
+    /// How many of the next writes fail, as if someone else had changed the policy first.
     pub(crate) races: u32,
-    /// The project's name. By default, it contains the number.
+    /// The name that `GetProject` returns. By default, `projects/` and the project's number.
     pub(crate) project: Option<String>,
     pub(crate) calls: Vec<(Call, String)>,
     versions: u64,
@@ -70,7 +70,8 @@ impl Script {
         }
     }
 
-    /// The host asks once for each role, the publisher first.
+    /// Answers `GetProject`. The request names no role, but the host asks once for each role, the
+    /// publisher first.
     fn project(&mut self, request: &GetProjectRequest) -> Result<Project, Status> {
         let role = if self.count(Call::Project) == 0 { Role::Publisher } else { Role::Subscriber };
         self.begin(Call::Project, role, &request.name)?;

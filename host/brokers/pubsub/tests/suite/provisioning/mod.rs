@@ -33,7 +33,7 @@ pub(crate) fn native(attempts: u32, dead_letter: &str) -> Option<NativeDeadLette
     })
 }
 
-/// Expects differences.
+/// Opens a source that must fail its checks, and returns the differences that it reports.
 pub(crate) async fn differences(pubsub: &Pubsub, spec: SourceSpec) -> Vec<String> {
     let error = pubsub.source(spec).await.err().expect("it differs");
     let ProvisionError::Differs { differences, .. } = error else { panic!("{error}") };

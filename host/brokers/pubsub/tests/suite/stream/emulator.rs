@@ -1,5 +1,5 @@
 //! Streams against Google's emulator. It ignores flow control, loses everything when it restarts,
-//! and answers a stream only with the first message.
+//! and sends no response to a new stream until it has a message.
 
 use std::time::{Duration, Instant};
 
@@ -54,13 +54,13 @@ async fn wait_for_buffered(reader: &Reader, expected: usize) {
     eventually(&format!("{expected} buffered"), || reader.source.buffered() == expected).await;
 }
 
-/// S-6. The counts of later messages of the key go up with each release of the first one.
+/// Each release of a key's first message also raises the delivery counts of its later ones (S-6).
 #[tokio::test]
 async fn releasing_a_message_keeps_its_keys_order_and_raises_later_counts() {
     let emulator = PubsubEmulator::start().await.unwrap();
     create_subscription(&emulator).await;
     let reader = Reader::new(&emulator.endpoint(), |spec| spec.ordered = true).await;
-    // An idle stream is ready too.
+    // The first receive opens the stream, and succeeds although there is no message yet.
     assert_eq!(reader.receive_for(1, S(0)).await.unwrap().len(), 0);
     publish(&emulator, "k", &["a", "b", "c"]).await;
     let mut seen = Vec::new();
@@ -70,7 +70,7 @@ async fn releasing_a_message_keeps_its_keys_order_and_raises_later_counts() {
         wait_for_buffered(&reader, 2).await;
         reader.release(vec![head], delay).await;
     }
-    // The emulator sends it immediately, although the first message of its key was released.
+    // The emulator pushes `d` immediately, although the earlier messages of its key were released.
     publish(&emulator, "k", &["d"]).await;
     for _ in 0..4 {
         let next = reader.receive_one().await;
@@ -120,8 +120,8 @@ async fn a_stream_reports_a_restart_and_recovers() {
     }
     emulator.restart().await.unwrap();
     create_subscription(&emulator).await;
-    // Must happen before the next publish: the emulator reuses ids, so this could acknowledge the
-    // new message.
+    // Acknowledge before the next publish. The restarted emulator reuses ack ids, so this ack could
+    // otherwise hit the new message.
     reader.ack(vec![head]).await;
     publish(&emulator, "l", &["x"]).await;
     let mut handled = Vec::new();

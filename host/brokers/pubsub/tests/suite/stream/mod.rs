@@ -15,7 +15,7 @@ use pumphouse_test_support::request;
 
 pub(crate) const S: fn(u64) -> Duration = Duration::from_secs;
 
-/// A server that has just started may need several receives until its first answer.
+/// How often a settlement is tried, because a server that has just started may answer too late.
 const TRIES: u32 = 3;
 
 /// The system clock, which tests can advance.

@@ -1,5 +1,6 @@
-//! Shows without this crate that the emulator loses a key's order when a stream ends. If this test
-//! fails with a newer emulator, remove the excuse in the random test's `checker/safety.rs`.
+//! Shows without this crate that the emulator loses a key's order when a stream ends. The
+//! randomized end-to-end test tolerates that in its `checker/safety.rs`. If this test fails with a
+//! newer emulator, remove that exception.
 
 use std::future::ready;
 
@@ -30,7 +31,8 @@ async fn read_one_push(raw: &mut RawClient, name: &str) -> Vec<Vec<u8>> {
     push.received_messages.into_iter().map(|it| it.message.unwrap().data.to_vec()).collect()
 }
 
-/// Nothing tells the second client that `first` exists, so no client could keep the order.
+/// Nothing tells the second client that the message `first` exists, so no client could keep the
+/// order.
 #[tokio::test]
 async fn the_emulator_pushes_a_later_message_while_an_ended_stream_has_an_earlier_one() {
     let (mut raw, name) = (RawClient::connect(&emulator().await).await, unique("overtaken"));

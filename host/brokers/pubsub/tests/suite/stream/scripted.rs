@@ -27,7 +27,7 @@ async fn expect_and_ack(reader: &Reader, bodies: &[&str]) {
     }
 }
 
-/// C-6: buffered messages need no calls except acknowledgements, if handlers are free in time.
+/// If handlers are free in time, buffered messages need no calls except their acks (C-6).
 #[tokio::test]
 async fn buffering_needs_no_extra_calls() {
     let (server, reader) = start(|spec| spec.concurrency = 3).await;
@@ -151,7 +151,7 @@ async fn a_duplicate_without_a_key_waits_for_the_first_too() {
     assert_eq!(server.unacked(), Vec::<String>::new());
 }
 
-/// If the response was lost, the next message of the key must wait.
+/// If the response to an ack is lost, the next message of the key must wait.
 #[tokio::test]
 async fn a_key_is_blocked_until_the_acknowledgement_is_confirmed() {
     let (server, reader) = start(|spec| spec.ordered = true).await;
@@ -189,7 +189,8 @@ async fn a_retryable_release_failure_keeps_the_key_blocked() {
     assert_eq!(reader.receive_for(10, S(0)).await.unwrap().len(), 0);
     assert_eq!(reader.source.buffered(), 1);
     reader.release(vec![head], NOW).await;
-    // Without a delay, the emulator would put them behind other messages of the key.
+    // The release has a delay of 1 s. Without one, the emulator would put these messages behind
+    // others of their key.
     assert_eq!(server.modified(), vec![(vec!["a".into(), "b".into()], 1)]);
     expect_and_ack(&reader, &["a", "b"]).await;
 }

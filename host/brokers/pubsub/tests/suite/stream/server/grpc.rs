@@ -22,7 +22,8 @@ use tonic_prost::ProstCodec;
 use super::{Call, End, Script, Shared, status};
 use crate::unary::unary;
 
-/// Distinguishes delays from lease extensions, which are always longer in these tests.
+/// A `ModifyAckDeadline` up to this many seconds counts as a release, and a longer one as a lease
+/// extension. In these tests, extensions are always longer.
 const MAX_DELAY_SECONDS: i32 = 30;
 
 #[derive(Clone)]
@@ -123,7 +124,7 @@ impl StreamingService<StreamingPullRequest> for Stream {
             let lease = Duration::from_secs(seconds.try_into().unwrap());
             let (pushes, mut pushed) = mpsc::channel(1);
             tokio::spawn(push(shared, lease, pushes, requests));
-            // The service answers with its first message.
+            // Like the real service, send no response until there is a first message.
             let first = pushed.recv().await.ok_or_else(|| status(tonic::Code::Cancelled))??;
             let rest =
                 unfold(pushed, |mut pushed| async { pushed.recv().await.map(|it| (it, pushed)) });

@@ -1,9 +1,9 @@
 //! A Pub/Sub server that follows a script. It counts deliveries as Pub/Sub does: one, plus one for
 //! each release and each lease that ended.
 //!
-//! It keeps the order of a key as Pub/Sub does: after a message is sent again, later ones are too.
-//! It answers a stream only with the first message. It ignores the client's flow control, as the
-//! emulator does.
+//! It keeps the order of a key as Pub/Sub does: after it has sent a message again, it sends the
+//! later ones again too. It sends no response to a new stream until it has a message. It ignores
+//! the client's flow control, as the emulator does.
 
 mod grpc;
 mod model;
@@ -44,7 +44,7 @@ pub(crate) struct Scripts {
     pub(crate) streams: VecDeque<Script>,
     /// Whether all calls remain unanswered.
     pub(crate) silent: bool,
-    /// Ends every stream of an earlier generation.
+    /// A generation number, and how the streams that were opened before that generation must end.
     pub(crate) ended: Option<(u64, End)>,
     pub(crate) generation: u64,
 }
@@ -146,7 +146,7 @@ impl ScriptedServer {
         self.calls().iter().filter(|call| matches!(call, Call::Stream(..))).count()
     }
 
-    /// The calls that changed leases, with their messages and seconds.
+    /// The `ModifyAckDeadline` calls so far, each with the bodies of its messages and its seconds.
     pub(crate) fn modified(&self) -> Vec<(Vec<String>, i32)> {
         let calls = self.calls().into_iter();
         calls

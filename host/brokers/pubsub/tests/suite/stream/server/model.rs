@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use googleapis_tonic_google_pubsub_v1::google::pubsub::v1::{PubsubMessage, ReceivedMessage};
 
-/// A delivered message, with the delivery count that it had.
+/// A delivered message's body, and the delivery count that it had.
 pub(crate) type Sent = (String, i32);
 
-/// A call that took effect, with the data of its messages.
+/// A call that took effect. `Stream` has the client id, the lease in seconds and the maximum of
+/// outstanding messages. The others have their messages' bodies, and `Modify` also its seconds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Call {
     Stream(String, i32, i64),
@@ -116,8 +117,8 @@ impl Model {
         }
     }
 
-    /// Returns the messages to send now. After a message is sent again, later ones of its key are
-    /// too.
+    /// Returns the messages to send now. After a message is sent again, the later ones of its key
+    /// are sent again too.
     pub(crate) fn due(&mut self, lease: Duration) -> Vec<ReceivedMessage> {
         let now = Instant::now();
         for entry in &mut self.entries {
