@@ -1,7 +1,7 @@
 //! The system's certificate authorities (*roots*), for the host's TLS clients.
 //!
-//! They are in hundreds of files, which take about ten milliseconds to read. So the first client that
-//! needs them reads them, and the others share the result.
+//! The certificates are in hundreds of files, which take about ten milliseconds to read. So the
+//! first client that needs them reads them, and later clients share the result.
 
 use parking_lot::Mutex;
 use rustls::RootCertStore;
@@ -10,8 +10,8 @@ use rustls_native_certs::{CertificateResult, load_native_certs};
 
 static ROOTS: Mutex<Vec<CertificateDer<'static>>> = Mutex::new(Vec::new());
 
-/// The authorities in `SSL_CERT_FILE` and `SSL_CERT_DIR`, or else the system's. Omits those that
-/// rustls can't use. The first call blocks.
+/// Returns the authorities in `SSL_CERT_FILE` and `SSL_CERT_DIR`, or else the system's. Omits
+/// certificates that rustls can't use. The first call blocks while it reads the files.
 ///
 /// The result is cached until a restart, unless it is empty or a file couldn't be read.
 #[must_use]

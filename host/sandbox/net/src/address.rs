@@ -1,11 +1,13 @@
-//! Decides where a connection to an address may arrive.
+//! Classifies the addresses that a handler wants to connect to: whether they are private, belong to
+//! this machine, or lead to a given listener.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 pub(crate) use pumphouse_contract::network::{is_metadata, is_metadata_host, is_public};
 
-/// The addresses that a host shows without a lookup.
+/// The addresses of `host` that are known without a DNS lookup. Empty unless `host` is `localhost`
+/// or an IP address.
 pub(crate) fn known_addresses(host: &str) -> Vec<IpAddr> {
     match host {
         "localhost" => vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
@@ -13,7 +15,7 @@ pub(crate) fn known_addresses(host: &str) -> Vec<IpAddr> {
     }
 }
 
-/// One private address makes the whole host private.
+/// Whether any of a server's addresses isn't public. One such address makes the server private.
 pub(crate) fn has_private(addresses: &[IpAddr]) -> bool {
     !addresses.iter().all(|ip| is_public(*ip))
 }
@@ -25,12 +27,13 @@ pub(crate) fn reaches(target: SocketAddr, listener: SocketAddr) -> bool {
     }
     let target = target.ip().to_canonical();
     let listener = listener.ip().to_canonical();
-    // The system connects to loopback instead of an unspecified address.
+    // A connection to an unspecified address (`0.0.0.0`) goes to loopback. A listener on an
+    // unspecified address accepts connections to every address of this machine.
     target == listener || target.is_unspecified() || (listener.is_unspecified() && is_local(target))
 }
 
-/// Only the addresses of this machine can be bound. If the system can't tell, the address counts as
-/// local.
+/// Whether the address belongs to this machine. This tries to bind it, which only works for local
+/// addresses. If binding fails for an unrelated reason, the address counts as local.
 pub(crate) fn is_local(address: IpAddr) -> bool {
     // macOS can bind only one of the loopback addresses.
     if address.is_loopback() {

@@ -1,4 +1,6 @@
-//! Opens connections, but only to addresses that it has checked.
+//! Opens sockets in the host for a tenant's worker process, which can't open any itself. Checks
+//! each server against the handler's grant, and connects only to the addresses that passed the
+//! check.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -17,7 +19,8 @@ use crate::reserved::ReservedServers;
 use crate::target::{Target, shorten_names};
 use crate::tcp::{self, convert_error, try_each};
 
-/// Keeps a handler that tries many names from flooding the host's log.
+/// The time between two log lines about unusable names. It keeps a handler that tries many names
+/// from flooding the host's log.
 const MIN_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A connection that a grant allows.
@@ -27,17 +30,17 @@ pub struct GrantedSocket {
     pub stream: std::net::TcpStream,
     /// Whether the server has a private address.
     pub is_private: bool,
-    /// Keep this as long as the connection is open.
+    /// Counts the connection towards its tenant's limit. Keep it as long as the connection is open.
     pub permit: Permit,
 }
 
-/// A server that a rule matches.
+/// A server that one of the grant's rules matches. Its addresses aren't checked yet.
 pub(crate) struct GrantedServer<'a> {
     /// In lower case.
     pub(crate) host: &'a str,
     pub(crate) port: u16,
     pub(crate) allows_private: bool,
-    /// False if only `host = "*"` matches.
+    /// Whether a rule names this server. False if only the wildcard `host = "*"` matches.
     pub(crate) is_named: bool,
 }
 
@@ -78,8 +81,8 @@ impl Connector {
         Ok(GrantedSocket { stream, is_private, permit })
     }
 
-    /// Connects to the port of a rule in `grants.tcp`, without the proxy. The caller counts the
-    /// rule's connections.
+    /// Connects to `host` on the port of a rule in `grants.tcp`, without the proxy. The caller must
+    /// enforce the rule's `max_connections`.
     ///
     /// # Errors
     /// The rule doesn't allow the server, or it can't be reached.
@@ -108,7 +111,9 @@ impl Connector {
         Ok(GrantedSocket { stream, is_private, permit })
     }
 
-    /// The host doesn't know when the connection is idle, so either kind of permit will do.
+    /// Waits until the tenant may have another connection. There is one limit for active
+    /// connections and one for idle ones. Only the worker knows when a connection is idle, so the
+    /// host takes a permit from whichever limit has room.
     async fn acquire_permit(&self, deadline: Instant) -> Result<Permit, DialError> {
         let permit = async {
             tokio::select! {
@@ -136,8 +141,9 @@ impl Connector {
         Ok((addresses, is_private))
     }
 
-    /// Gives one answer for all unusable names that only `host = "*"` allows. Otherwise a tenant
-    /// could find out which private names exist. This runs in the host, so no worker sees the cause.
+    /// Replaces `failure` with a generic error if only `host = "*"` allows the name. Otherwise a
+    /// tenant could tell a private name from a missing one, and so find out which private names
+    /// exist. The real cause goes only to the host's log, and never to the worker.
     fn hide_cause(&self, server: &GrantedServer<'_>, failure: DialError) -> DialError {
         if server.is_named || !known_addresses(server.host).is_empty() {
             return failure;
@@ -153,7 +159,8 @@ impl Connector {
         dns_error("no public address found")
     }
 
-    /// Returns the server's addresses, unless one of them is reserved.
+    /// Looks up the server's addresses. Fails if one of them is reserved, which means that no rule
+    /// can allow it. The host's admin address is an example.
     async fn resolve(&self, server: &GrantedServer<'_>) -> Result<Vec<IpAddr>, DialError> {
         let addresses = self.resolver.resolve(server.host).await?;
         self.reserved.check(server.host, server.port, &addresses, &self.resolver).await?;

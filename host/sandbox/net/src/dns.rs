@@ -1,4 +1,4 @@
-//! Looks up the addresses of a host.
+//! Looks up the addresses of a server's name with the system's resolver.
 
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -30,8 +30,9 @@ pub(crate) fn limits() -> Limits {
 pub(crate) struct Resolver(pub(crate) Limit);
 
 impl Resolver {
-    /// Returns the addresses of a host, at least one. An address is returned unchanged. Has no
-    /// timeout, so the caller must set one. Dropping the future doesn't stop the lookup.
+    /// Returns the addresses of a host, at least one. If `host` is already an IP address, there is
+    /// no lookup. Has no timeout, so the caller must set one. Dropping the future doesn't stop the
+    /// lookup.
     pub(crate) async fn resolve(&self, host: &str) -> Result<Vec<IpAddr>, DialError> {
         if let Ok(address) = host.parse() {
             return Ok(vec![address]);
@@ -43,7 +44,7 @@ impl Resolver {
         let lookup = move || {
             let addresses = look_up(&host);
             drop(permit);
-            // Fails if the call has ended.
+            // Sending fails if the caller no longer waits for the result.
             let _ = sender.send(addresses);
         };
 

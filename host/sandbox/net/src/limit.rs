@@ -6,13 +6,14 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Maximum number of connections in use, for the host and for one tenant. The same numbers may be
-/// idle.
+/// Maximum number of connections in use, for the host and for one tenant. Idle connections have
+/// separate limits of the same size.
 const MAX_CONNECTIONS: usize = 8_192;
 pub(crate) const MAX_CONNECTIONS_PER_TENANT: usize = 1_024;
 
-/// This many permits of each tenant don't count towards the host's limit, so that other tenants
-/// together can't stall it. A tenant with a very low limit has fewer.
+/// Each tenant has this many reserved permits, which don't count towards the host's limit. So a
+/// tenant can still work when other tenants have used up that limit. A tenant with a very low limit
+/// has fewer reserved permits.
 const MAX_RESERVED: usize = 4;
 
 /// The limits of all tenants.
@@ -28,7 +29,8 @@ impl Limits {
         Self { host: Arc::new(Semaphore::new(max)), max_per_tenant, tenants: Mutex::default() }
     }
 
-    /// Limits either the active or the idle connections, to a quarter of the open files.
+    /// Creates the limits for one kind of connection, active or idle. Each kind may use a quarter
+    /// of the files that the process may open.
     pub(crate) fn for_connections(max_open_files: Option<u64>) -> Self {
         let files = max_open_files.and_then(|files| usize::try_from(files).ok());
         let max = files.map_or(MAX_CONNECTIONS, |files| (files / 4).clamp(2, MAX_CONNECTIONS));
@@ -39,8 +41,8 @@ impl Limits {
         self.host.available_permits() == 0
     }
 
-    /// Adds the permits that each tenant holds, or waits for at the host's limit. Skips tenants
-    /// without any.
+    /// Adds each tenant's number of permits to its entry in `usage`. That includes requests that
+    /// have passed the tenant's limit and still wait for the host's. Skips tenants without permits.
     pub(crate) fn add_usage(&self, usage: &mut BTreeMap<String, usize>) {
         for (tenant, limit) in &*self.tenants.lock() {
             let used = self.max_per_tenant - limit.tenant.available_permits();

@@ -1,4 +1,5 @@
-//! Creates a connector for each handler.
+//! Holds the limits and settings that all handlers' connections share, and creates each handler's
+//! `Connector`, which opens its sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -41,13 +42,14 @@ pub struct Network {
     reserved: Arc<ReservedServers>,
     active_limits: Limits,
     idle_limits: Limits,
-    /// Read for the first handler that needs them, because that takes milliseconds.
+    /// The trusted certificate authorities, as DER. Reading them takes milliseconds, so that waits
+    /// until a handler needs them.
     roots: OnceLock<Vec<Bytes>>,
 }
 
 impl Network {
-    /// `variable` reads one of the host's environment variables. They name its proxy, and the
-    /// servers that have its credentials.
+    /// `variable` reads one of the host's environment variables. These variables name the host's
+    /// proxy, and the servers from which the host gets its cloud credentials.
     pub fn new(settings: NetworkSettings, variable: impl Fn(&str) -> Option<String>) -> Self {
         let active_limits = Limits::for_connections(settings.max_open_files);
         if active_limits.max_per_tenant < MAX_CONNECTIONS_PER_TENANT {
@@ -102,7 +104,7 @@ impl Network {
         Ok(roots)
     }
 
-    /// Like [`Self::roots`], but there may be none, because TCP also works without TLS.
+    /// Like [`Self::roots`], but an empty list is no error, because TCP also works without TLS.
     ///
     /// # Errors
     /// A file is unreadable or invalid.
@@ -123,8 +125,10 @@ impl Network {
         self.active_limits.is_exhausted() && self.idle_limits.is_exhausted()
     }
 
-    /// The tenants that must give up their idle TCP connections: those at their own limit, and on a
-    /// full host, those with at least the average number. The largest alone may have no idle ones.
+    /// The tenants that must give up their idle TCP connections. Normally these are the tenants
+    /// that have reached their own limit. If the host is full, they are all tenants with at least
+    /// the average number of connections, because the largest tenant may have no idle connection to
+    /// close.
     pub fn tenants_to_reclaim_from(&self) -> BTreeSet<String> {
         let mut usage = BTreeMap::new();
         self.active_limits.add_usage(&mut usage);
@@ -156,7 +160,8 @@ mod tests {
         let network = Network::new(settings, |_| None);
         let mut permits = Vec::new();
 
-        // Of each kind, the host allows 16 connections. A tenant gets 8, and its first is reserved.
+        // The host allows 16 active and 16 idle connections. A tenant may have 8 of each kind, and
+        // its first of each kind doesn't count towards the host's 16.
         for (tenant, count, is_full, expected) in [
             ("modest", 1, false, vec![]),
             ("large", 7, false, vec![]),
@@ -178,7 +183,8 @@ mod tests {
         let network = Network::new(NetworkSettings::default(), |_| None);
         let connector = network.connector("acme/hooks", &grant);
 
-        // The resolver needs no network for these: private, a metadata service, and not found.
+        // These names resolve without a network. The first is a private address, the second is
+        // 169.254.169.254 (a metadata service), and the third is invalid.
         for host in ["127.1", "169.254.43518", "no..name"] {
             let server = GrantedServer { host, port: 80, allows_private: false, is_named: false };
             let deadline = Instant::now() + Duration::from_secs(60);

@@ -1,7 +1,8 @@
 //! Connects through the host's proxy.
 //!
-//! The proxy gets an address, never a name: its own lookup could return an address that the host
-//! hasn't checked. So plain HTTP uses a tunnel too.
+//! The proxy gets an address, never a name, because its own lookup could return an address that the
+//! host hasn't checked. An ordinary proxy request would contain the name, so even plain HTTP uses a
+//! `CONNECT` tunnel.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -36,13 +37,14 @@ impl Proxies {
         Self(builder.http(read("HTTP_PROXY")).https(read("HTTPS_PROXY")).build())
     }
 
-    /// The proxy for one of a server's addresses. `NO_PROXY` may list the name or the address.
+    /// Returns the proxy for one of a server's addresses, or `None` to connect directly. `NO_PROXY`
+    /// may list the name or the address.
     pub(crate) fn find(
         &self,
         target: &Target,
         address: IpAddr,
     ) -> Result<Option<Proxy>, DialError> {
-        // The proxy would connect to its own machine.
+        // These addresses mean "this machine", so a proxy would connect to its own machine instead.
         let address = address.to_canonical();
         if address.is_loopback() || address.is_unspecified() {
             return Ok(None);
@@ -117,7 +119,8 @@ async fn request_tunnel(
     Ok(parts.io.into_inner())
 }
 
-/// `wasi:http` has no code for proxies. The guest sees the text, so it doesn't name the proxy.
+/// Describes a failure of the proxy in words, because `wasi:http` has no error code for it. The
+/// guest sees the text, so the text omits the proxy's address.
 fn proxy_error(problem: &str) -> DialError {
     DialError::Proxy(Some(format!("the host's proxy {problem}")))
 }

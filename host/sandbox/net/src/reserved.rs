@@ -1,4 +1,5 @@
-//! The servers that no rule can allow, because they would give a handler the host's powers.
+//! The *reserved* servers, which no rule in a handler's grants can allow. A handler that reached
+//! one, such as the admin API or a cloud's metadata service, would gain the host's own privileges.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -53,7 +54,9 @@ impl ReservedServers {
     ) -> Result<(), DialError> {
         self.check_without_lookup(host, port, addresses)?;
 
-        // A failed lookup refuses the request. That must not affect public servers.
+        // A server for credentials may also be reached under another name, so compare the
+        // addresses. That needs a lookup, and a failed lookup refuses the request. So only private
+        // targets are compared, and requests to public servers can't fail this way.
         if address::has_private(addresses)
             && reaches_one_of(&self.credential_servers, port, addresses, resolver).await?
         {
@@ -62,7 +65,8 @@ impl ReservedServers {
         Ok(())
     }
 
-    /// Refuses the proxies and the store. A handler could abuse those only through a raw socket.
+    /// Refuses the host's proxies and the servers of its store. Only `grants.tcp` needs this check,
+    /// because a handler could abuse these servers only through a raw socket.
     pub(crate) async fn check_tcp(
         &self,
         port: u16,
@@ -81,12 +85,13 @@ impl ReservedServers {
         Ok(())
     }
 
-    /// Why a server is reserved, if its name alone shows that.
+    /// Returns why a server is reserved. `None` if it isn't, or if only a DNS lookup could tell.
     pub fn find_by_name(&self, host: &str, port: u16) -> Option<Refusal> {
         self.check_without_lookup(host, port, &known_addresses(host)).err()
     }
 
-    /// Refuses what connecting would refuse, as far as the URL shows it.
+    /// Makes those checks of a connection that need no DNS lookup. This is for requests that a mock
+    /// answers, which never connect.
     ///
     /// # Errors
     /// The server is reserved, or it is private and the rule doesn't allow that.
@@ -120,7 +125,8 @@ impl ReservedServers {
     }
 }
 
-/// Looks up only the servers that have this port.
+/// Whether a connection to one of `addresses` on `port` may arrive at one of `servers`. Looks up
+/// only the servers that have this port.
 async fn reaches_one_of(
     servers: &[Server],
     port: u16,
@@ -146,7 +152,8 @@ fn any_reaches(addresses: &[IpAddr], port: u16, listener: SocketAddr) -> bool {
     addresses.iter().any(|ip| address::reaches(SocketAddr::new(*ip, port), listener))
 }
 
-/// Google's variable has no scheme, and a proxy's may have a password.
+/// Extracts the host and port from an environment variable's URL. The URL may lack a scheme, as
+/// `GCE_METADATA_HOST` does, or contain a password, as a proxy's may.
 fn parse_server(url: &str) -> Option<Server> {
     let scheme = if url.contains("://") { "" } else { "http://" };
     let uri: Uri = format!("{scheme}{}", url.trim()).parse().ok()?;

@@ -58,7 +58,8 @@ impl Target {
     }
 }
 
-/// Shortens a method and a host, because the guest chooses them.
+/// Shortens a method and a host for use in logs and errors. The guest chooses both, so they could
+/// have any length.
 #[must_use]
 pub fn shorten_names(method: &str, host: &str) -> (String, String) {
     (shorten(method, MAX_METHOD_LEN), shorten(host, MAX_HOST_LEN))

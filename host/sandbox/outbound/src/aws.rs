@@ -1,5 +1,6 @@
-//! Gives a handler's AWS SDK the keys of its role, in the way that ECS does. The worker answers the
-//! request itself, so there is no port that others could reach.
+//! Gives a handler's AWS SDK the keys of its role, by imitating the credentials endpoint of Amazon
+//! ECS. The worker process that runs the handler answers the request itself, so there is no open
+//! port that others could reach.
 
 use std::fmt;
 
@@ -13,20 +14,22 @@ use pumphouse_net::Target;
 use pumphouse_protocol::network::HttpScheme;
 use serde_json::json;
 
-/// The SDKs accept plain HTTP only for a few addresses. All of them accept this one.
+/// The address of the ECS endpoint. The AWS SDKs fetch credentials over plain HTTP only from a few
+/// addresses, and every SDK accepts this one.
 const HOST: &str = "169.254.170.2";
 const URL: &str = "http://169.254.170.2/credentials";
 
 /// Answers one handler's requests for its keys.
 pub struct AwsEndpoint {
-    /// A request needs this token, so that a sender who chooses a URL can't get the keys.
+    /// A request must have this token in its `Authorization` header. Otherwise, if a handler
+    /// fetches URLs from its messages, a message's sender could make it fetch the keys.
     token: String,
     /// The latest keys, as JSON.
     document: Mutex<Option<Bytes>>,
 }
 
 impl AwsEndpoint {
-    /// Has no keys yet.
+    /// Creates an endpoint that requires `token`. It has no keys until `set_keys` is called.
     #[must_use]
     pub fn with_token(token: String) -> Self {
         Self { token, document: Mutex::default() }
@@ -40,7 +43,7 @@ impl AwsEndpoint {
         ]
     }
 
-    /// Later requests get these keys.
+    /// Replaces the keys that the endpoint gives out.
     pub fn set_keys(&self, keys: &AwsKeys) {
         let expires = Timestamp::try_from(keys.expires).unwrap_or(Timestamp::MAX);
         let document = json!({

@@ -1,4 +1,5 @@
-//! What the requests of one call share.
+//! The state that the HTTP requests of one handler call share: the deadline, limits, counters and
+//! log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -16,8 +17,8 @@ use crate::traffic::Traffic;
 
 /// Maximum number of logged requests for each call, so that a guest can't fill the disk.
 const MAX_LOGGED_REQUESTS: usize = 100;
-/// Maximum number of requests that are sent or wait for their response's headers, for each message
-/// of a call. Further requests wait.
+/// Maximum number of requests that have started but have no response headers yet. A call may have
+/// this many for each of its messages. Further requests wait.
 const MAX_PENDING_REQUESTS: usize = 16;
 
 pub(crate) struct Call {
@@ -31,6 +32,7 @@ pub(crate) struct Call {
     pub(crate) log: Arc<dyn RequestLog>,
     pub(crate) message_requests: Mutex<MessageRequests>,
     logged_requests: AtomicUsize,
+    /// The explanation for the last request that wasn't allowed.
     last_refusal: Mutex<Option<String>>,
 }
 

@@ -1,4 +1,5 @@
-//! Creates a client for each handler.
+//! Creates each handler's HTTP and TCP clients. They live in a *worker*, the confined process that
+//! runs one tenant's handlers and gets its sockets from the host.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
@@ -21,8 +22,9 @@ use crate::pool::Pool;
 use crate::tcp::TcpClient;
 use crate::tls::Roots;
 
-/// Maximum number of TCP connections that a worker waits for. With those for HTTP, this stays below
-/// the number of open requests at which the supervisor stops reading.
+/// Maximum number of TCP sockets that a worker has asked the host for and not yet received. The
+/// host stops reading from a worker that has too many unanswered requests. This number, plus the
+/// worker's requests for HTTP sockets, stays below that limit.
 const MAX_TCP_DIALS: usize = 768;
 
 /// A worker's settings for outgoing HTTP.
@@ -32,7 +34,7 @@ pub struct HttpSettings {
     pub admin_addresses: Vec<SocketAddr>,
     /// The process's limit on open files, if it has one. Connections use at most half of them.
     pub max_open_files: Option<u64>,
-    /// Answers all requests. No client opens a connection or looks up a name then.
+    /// If set, the mock answers all requests, and no client opens a connection or looks up a name.
     pub mock: Option<Arc<dyn HttpMock>>,
 }
 
@@ -61,7 +63,8 @@ impl HttpClients {
     pub fn new(settings: HttpSettings) -> Self {
         Self {
             mock: settings.mock,
-            // A worker doesn't have the host's environment variables.
+            // A worker doesn't have the host's environment variables, so only the host can check
+            // for the servers that they name.
             reserved: Arc::new(ReservedServers::new(settings.admin_addresses, |_| None)),
             active_limit: Limit::for_worker(settings.max_open_files),
             idle_limit: Limit::for_worker(settings.max_open_files),
@@ -180,7 +183,7 @@ impl HttpClient {
         let target = Target { host, ..*target };
         let reason = match failure {
             Failure::Refused(refusal) => {
-                // Don't advise a rule that wouldn't help.
+                // If no rule could allow this server, say so instead of advising a rule.
                 let refusal =
                     self.reserved.find_by_name(&target.host, target.port).unwrap_or(*refusal);
                 explain_refusal(refusal, &method, &target, &self.grant)

@@ -17,7 +17,8 @@ use crate::dialer::{Dialer, Socket};
 use crate::errors::Failure;
 use crate::tls;
 
-/// Tokio lets a task take 128 steps before it must yield. Reading this many bytes counts as one.
+/// Tokio's cooperative budget lets a task take 128 steps before it must yield. `count_steps` counts
+/// this many received bytes as one step.
 const BYTES_PER_STEP: usize = 2 * 1024;
 
 /// Opens the connections of one handler.
@@ -43,6 +44,7 @@ impl HttpConnector {
 
         let stream = TcpStream::from_std(stream).map_err(|_| Error::DestinationUnavailable)?;
         let stream = InspectReader::new(stream, move |received| {
+            // Moves the guard into the closure, so that it is dropped together with the stream.
             let _owned_by_the_stream = &guard;
             count_steps(received);
         });
@@ -58,8 +60,11 @@ impl HttpConnector {
     }
 }
 
-/// The engine can't interrupt the host's parser. Without this, a server that sends endlessly would
-/// keep a thread from other guests for 128 full buffers at a time.
+/// Charges received bytes to the task's Tokio budget, so that the task yields sooner.
+///
+/// Wasmtime can interrupt a guest, but not our code that parses a response. Tokio counts each read
+/// as one step, however large it is. So a server that sends endlessly would otherwise keep the
+/// thread from other guests for 128 full buffers at a time.
 pub(crate) fn count_steps(received: &[u8]) {
     let mut cx = Context::from_waker(Waker::noop());
     for _ in 0..received.len() / BYTES_PER_STEP {

@@ -1,7 +1,7 @@
 //! One HTTP/1.1 connection.
 //!
-//! It has no task. The request that uses it also runs it, so an idle connection costs no processor
-//! time, and dropping it closes it.
+//! The connection has no background task. The request that uses it also polls it. So an idle
+//! connection costs no processor time, and dropping a connection closes it.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -26,7 +26,7 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// Contains the request if none of it was sent.
+/// The error of a failed send. It gives the request back if none of it was sent.
 pub(crate) type SendError = TrySendError<Request<RequestBody>>;
 
 pub(crate) struct HttpConnection {
@@ -84,7 +84,8 @@ impl HttpConnection {
         self.io.is_some() && self.sender.is_ready()
     }
 
-    /// An error reaches the guest through the response or its body.
+    /// Lets the connection read and write. Ignores its error, which also reaches the guest through
+    /// the response or its body.
     fn poll_io(&mut self, cx: &mut Context<'_>) {
         if self.io.as_mut().is_some_and(|io| Pin::new(&mut **io).poll(cx).is_ready()) {
             self.io = None;

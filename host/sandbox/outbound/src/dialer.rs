@@ -1,4 +1,5 @@
-//! Lets the host connect for a worker, which can't open sockets.
+//! The interface through which a worker gets sockets from the host. A worker is the confined
+//! process that runs a tenant's handlers, and can't open sockets itself.
 
 use std::any::Any;
 use std::fmt;
@@ -20,6 +21,7 @@ pub struct Socket {
     pub stream: TcpStream,
     /// Whether the server has a private address.
     pub is_private: bool,
-    /// Dropped together with the stream, so that a [`Dialer`] can tell the host.
+    /// Dropped together with the stream, so that a [`Dialer`] can tell the host that the connection
+    /// has closed.
     pub guard: Option<Box<dyn Any + Send>>,
 }

@@ -1,5 +1,5 @@
-//! Converts errors to those of `wasi:http`, and explains them. They never contain a path, a header
-//! or a body.
+//! Converts the errors of outgoing requests to those of `wasi:http`, and explains them to the
+//! handler's author. An explanation never contains a request's path, headers or body.
 
 use std::error::Error as _;
 use std::fmt;
@@ -67,7 +67,7 @@ impl Failure {
         }
     }
 
-    /// `None` if the guest or the host has caused the failure.
+    /// How the server has failed. `None` if the guest or the host has caused the failure.
     pub(crate) fn of_server(&self) -> Option<ServerFailure> {
         let Self::Failed(error) = self else { return None };
         Some(match error {
@@ -112,13 +112,16 @@ fn from_refusal(refusal: Refusal) -> Error {
     }
 }
 
+/// Says why a request isn't allowed, and how to change the grant. The text continues a sentence
+/// that begins with the request's method and server.
 pub(crate) fn explain_refusal(
     refusal: Refusal,
     method: &str,
     target: &Target,
     grant: &HttpGrant,
 ) -> String {
-    // Advise no change to the rule for any host: that would allow much more than this request.
+    // Never advise a change to the rule with `host = "*"`. That would allow much more than this
+    // request.
     let is_for_target = |rule: &&HttpRule| target.matches(rule) && !rule.host.is_any();
     let is_private = matches!(refusal, Refusal::Private);
     let new_rule = || suggest_rule(method, target, is_private);
@@ -196,7 +199,7 @@ pub(crate) fn from_body(error: &hyper::Error) -> Error {
     if error.is_parse() { Error::HttpProtocolError } else { Error::HttpResponseIncomplete }
 }
 
-/// Returns the error code for a failed response body. The library only knows the codes of errors
+/// Returns the error code for a failed response body. `wasmtime-wasi-http` only converts the errors
 /// that occur before the body.
 pub(crate) fn to_code(error: &Error) -> Option<ErrorCode> {
     Some(match error {

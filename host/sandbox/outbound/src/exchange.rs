@@ -1,4 +1,5 @@
-//! Sends one request and receives its response.
+//! Sends one HTTP request of a handler (the *guest*), and receives its response. Checks the request
+//! against the handler's grant first, and answers some requests without a network.
 
 use std::future::{pending, ready};
 use std::sync::Arc;
@@ -33,8 +34,9 @@ use crate::{google, mock, pool, receipt_handles};
 /// Maximum number of 1xx responses to one request. Parsing them takes the host's time.
 const MAX_INTERIM_RESPONSES: usize = 16;
 
-/// An early response stops waiting for an upload that has made no progress for this long. The server
-/// may not want the rest, or the guest may wait for the response before it writes more.
+/// If a successful response arrives during the upload, the guest gets it only after the upload, or
+/// after the upload has made no progress for this long. The upload may never finish: the server may
+/// not want the rest, or the guest may wait for the response before it writes more.
 const MAX_UPLOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// Keeps the connection running while the response is read. Dropping it closes the connection.
@@ -68,7 +70,8 @@ pub(crate) async fn run(
     result
 }
 
-/// A span gets no path, because that may contain a secret or a part of the message.
+/// Starts the request's span, if traces are on. The span omits the URL's path, which may contain a
+/// secret or a part of the message.
 fn start_span(call: &Call, method: &Method, target: &Target) -> Option<Box<dyn ChildSpan>> {
     let parent = call.trace.span.as_ref()?;
     let host = &call.log.redact(&target.host);
@@ -92,8 +95,9 @@ fn log(
     call.log.log_request(LoggedRequest { method, host, outcome });
 }
 
-/// Reports the server of a request if it fails. Most timeouts aren't errors: the guest drops the
-/// request, or its call ends.
+/// Logs a server that fails to answer a request. Most timeouts never show up as errors, because the
+/// guest drops the request or its call ends first. So dropping this after a long wait also logs a
+/// timeout.
 struct ServerWatch<'a> {
     call: &'a Call,
     target: &'a Target,
@@ -153,7 +157,9 @@ impl Exchange<'_> {
         let rule = target.find_rule(&call.client.grant, request.method().as_str());
         let rule = rule.ok_or(Refusal::NoRule)?;
 
-        // Released when the headers arrive: a guest may await all responses before it reads a body.
+        // The permit is released when the response's headers arrive, not at the end of its body. A
+        // guest may await all its responses before it reads any body, and would otherwise block
+        // itself.
         let _pending = call.pending_requests.acquire().await;
 
         // `source` lives until the response arrives, so that the guest can still flush its stream.
@@ -175,7 +181,8 @@ impl Exchange<'_> {
 
         let permit = timeout_at(self.connect_deadline(), call.client.active_limit.acquire()).await;
         let permit = permit.ok().flatten().ok_or(Error::ConnectionLimitReached)?;
-        // The connection drops the body when it has taken all of it.
+        // The connection drops the body when it has taken all of it. So this weak reference stays
+        // alive only while the upload is unfinished.
         let unfinished_upload = body.progress().as_ref().map(Arc::downgrade);
         let server = ServerWatch { call, target, waiting_since: Some(Instant::now()) };
         let sent = self.send(Request::from_parts(head, body), rule).await;
@@ -203,8 +210,8 @@ impl Exchange<'_> {
         head.headers.insert(HOST, host.map_err(|_| Error::HttpRequestUriInvalid)?);
         self.add_trace(&mut head.headers);
 
-        // The body follows without waiting. A server that expects it to wait, and refuses it, would
-        // read it as the next request.
+        // We send the body without waiting for `100 Continue`. A server that refuses the request
+        // would assume that no body follows, and would read the body as the next request.
         head.headers.remove(EXPECT);
 
         self.call.traffic.add_sent(header_size(&head.headers) + head.uri.path().len());
@@ -215,8 +222,9 @@ impl Exchange<'_> {
         self.call.trace.add_to(headers, self.span.map(ChildSpan::context));
     }
 
-    /// Tries an idle connection first. The server may close that at any moment, so a request that
-    /// is safe to send again gets a second try on a new one.
+    /// Sends the request, on an idle connection if there is one. The server may close an idle
+    /// connection at any moment. In that case, a request that is safe to repeat is sent again on a
+    /// new connection.
     async fn send(
         &self,
         mut request: Request<RequestBody>,
@@ -248,7 +256,8 @@ impl Exchange<'_> {
         Ok((response, connection))
     }
 
-    /// The outer error is the timeout, or too many 1xx responses.
+    /// Sends the request on this connection. The outer error means a timeout or too many 1xx
+    /// responses, which are never retried. The inner error is the connection's.
     async fn send_on(
         &self,
         connection: &mut HttpConnection,
@@ -301,8 +310,9 @@ impl Exchange<'_> {
     }
 }
 
-/// Delays a success that has arrived during the upload. The guest would drop the request when it sees
-/// the status, and the server would never get the rest.
+/// Waits until the upload has finished or stalled, after a successful response has arrived early.
+/// Otherwise the guest would drop the request when it sees the status, and the server would never
+/// get the rest of the body.
 async fn finish_upload(driver: Driver, progress: Progress) -> Driver {
     let mut driver = Box::into_pin(driver);
     tokio::select! {
@@ -311,7 +321,8 @@ async fn finish_upload(driver: Driver, progress: Progress) -> Driver {
     }
 }
 
-/// Completes a response that the worker gives itself.
+/// Wraps a response that didn't come from a server, such as a mock's, so that it looks like any
+/// other.
 fn without_connection(mut response: Response<Bytes>) -> (Response<WasiBody>, Driver) {
     let length = response.body().len();
     response.headers_mut().entry(CONTENT_LENGTH).or_insert(length.into());

@@ -12,7 +12,7 @@ use crate::call::Call;
 use crate::errors::{Failure, MAX_HEADER_BYTES};
 use crate::{exchange, gzip};
 
-/// Doesn't repeat the URL, because it may contain a password.
+/// This error doesn't quote the URL, because a URL may contain a password.
 const INVALID_URL: &str =
     "invalid URL; expected one like https://api.example.com/path, without spaces or a user name";
 
@@ -65,12 +65,13 @@ pub(crate) async fn fetch(
     };
     let mut body = tokio::select! {
         biased;
-        // The connection may finish before its last bytes are read.
+        // Only an error of the connection ends the reading. The connection may finish successfully
+        // before its last bytes are read.
         Err(error) = Box::into_pin(driver) => Err(explain(error.into())),
         body = read => body,
     }?;
 
-    // The answer to `HEAD` has the header, but no body.
+    // The answer to `HEAD` may announce gzip, but has no body to unpack.
     if gzip::is_announced(&head.headers) && !body.is_empty() {
         body = gzip::unpack(&body, max_memory - body.len() as u64).await?;
         head.headers.remove(CONTENT_ENCODING);
@@ -88,7 +89,7 @@ fn parse_request(request: FetchRequest) -> Result<Request<WasiBody>, String> {
     let method = method.map_err(|_| "invalid method; expected one like GET or POST")?;
     let mut headers = parse_headers(&headers)?;
 
-    // The length that counts is the body's.
+    // Ignores the guest's `content-length`, and sends the body's real length.
     headers.remove(CONTENT_LENGTH);
     if !body.is_empty() || matches!(method, Method::POST | Method::PUT | Method::PATCH) {
         headers.insert(CONTENT_LENGTH, body.len().into());

@@ -1,5 +1,6 @@
-//! Gives Google's libraries the tokens of a handler's service account, in the way that the metadata
-//! server of Cloud Run does. The worker answers the requests itself, so there is no port.
+//! Gives Google's libraries the tokens of a handler's service account, by imitating the metadata
+//! server of Cloud Run. The worker process that runs the handler answers the requests itself, so
+//! there is no open port that others could reach.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,7 +25,8 @@ const FLAVOR: &str = "Google";
 /// Limits the work of parsing a path and its query.
 const MAX_URL_BYTES: usize = 4 * 1024;
 
-/// The token for [`CLOUD_SCOPE`] covers these services' scopes, so their clients needn't wait.
+/// The token for [`CLOUD_SCOPE`] covers these services' scopes, so their clients get that token and
+/// needn't wait for a separate one.
 const CLOUD_SERVICES: [&str; 10] = [
     "bigquery",
     "cloud-platform",
@@ -49,12 +51,14 @@ pub trait GoogleAccount: fmt::Debug + Send + Sync {
     /// Its region.
     fn region(&self) -> Option<&str>;
 
-    /// Returns a token of its service account, which the logs already mask.
+    /// Returns a token of its service account. The implementation must first make the logs mask the
+    /// token.
     fn token(&self, kind: GoogleTokenKind) -> BoxFuture<'_, Result<GoogleToken, GoogleTokenError>>;
 }
 
-/// Requires `Metadata-Flavor`, which neither a URL nor a redirect can add. Like Google, this also
-/// refuses a request with a proxy's headers.
+/// Whether this is a request for the metadata server. It must have the header `Metadata-Flavor`, so
+/// an attacker who controls only a URL or a redirect can't get a token. Like Google's server, this
+/// also refuses a request with a proxy's headers.
 pub(crate) fn is_metadata_request<B>(target: &Target, request: &Request<B>) -> bool {
     let headers = request.headers();
     (target.scheme, target.port) == (HttpScheme::Http, 80)
@@ -93,7 +97,7 @@ pub(crate) async fn answer(account: &dyn GoogleAccount, uri: Uri) -> Response<By
     }
 }
 
-/// Empty if it is missing.
+/// Returns the value of a query parameter, or an empty string if the parameter is missing.
 fn parameter(query: &str, wanted: &str) -> String {
     let found = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == wanted);
     found.map(|(_, value)| value.into_owned()).unwrap_or_default()
@@ -112,7 +116,8 @@ fn is_cloud_scope(scope: &str) -> bool {
     CLOUD_SERVICES.contains(&name.split('.').next().unwrap_or_default())
 }
 
-/// Answers with a value or a directory. The libraries' pings ask for directories.
+/// Answers with the metadata at `path`, which is a value or a directory. Google's libraries ask for
+/// a directory to find out whether a metadata server exists.
 fn describe(account: &dyn GoogleAccount, path: &str, query: &str) -> Response<Bytes> {
     let is_recursive = parameter(query, "recursive").eq_ignore_ascii_case("true");
     let tree = metadata_tree(account);
@@ -135,7 +140,7 @@ fn describe(account: &dyn GoogleAccount, path: &str, query: &str) -> Response<By
     text_response(StatusCode::OK, text)
 }
 
-/// Unknown values are `null`.
+/// All metadata except tokens, nested like the paths of its URLs. Unknown values are `null`.
 fn metadata_tree(account: &dyn GoogleAccount) -> Value {
     let email = account.email();
     let details = json!({ "aliases": ["default"], "email": email, "scopes": [CLOUD_SCOPE] });

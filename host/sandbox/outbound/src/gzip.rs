@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use flate2::write::MultiGzDecoder;
 use http::header::{CONTENT_ENCODING, HeaderMap};
 
-/// One step takes at most this much input, and the decoder limits its output. The input needs a
-/// limit because it may take long to unpack without producing anything.
+/// Maximum input for one step of unpacking. The decoder limits the output of a step. The input
+/// needs a limit too, because crafted input can take long to unpack without producing any output.
 const STEP_BYTES: usize = 1024;
 
-/// How long unpacking may keep a thread from other guests: as long as a guest may.
+/// Unpacking yields its thread after this long, so that other guests can run.
 const TIME_SLICE: Duration = Duration::from_millis(1);
 
 pub(crate) fn is_announced(headers: &HeaderMap) -> bool {
@@ -20,7 +20,8 @@ pub(crate) fn is_announced(headers: &HeaderMap) -> bool {
     is_gzip && encodings.next().is_none()
 }
 
-/// Runs in the guest's call, so the time counts as the guest's, and its deadline applies.
+/// Unpacks a body to at most `max_bytes`. This runs within the guest's call, so the time counts as
+/// the guest's, and the call's deadline applies.
 pub(crate) async fn unpack(mut packed: &[u8], max_bytes: u64) -> Result<Vec<u8>, String> {
     let invalid = |error: io::Error| format!("the response isn't valid gzip: {error}");
     let mut decoder = MultiGzDecoder::new(Vec::new());

@@ -1,4 +1,7 @@
-//! Outgoing HTTP and TCP for handlers. This crate runs only in a worker, which the host doesn't trust.
+//! Outgoing HTTP and TCP for handlers. This crate runs only in a *worker*: the confined process
+//! that runs one tenant's handlers, and that the host doesn't trust. A *guest* is a handler's
+//! WebAssembly code. In comments that contrast the guest with "the host", the host is the native
+//! code around the guest, which includes this crate.
 //!
 //! Guests use `wasi:http` (`wasi`) or the simpler `pumphouse:handler/http` (`fetch`). Our runtimes for
 //! JavaScript, Python and Go prefer `pumphouse:requests` (`requests`), which needs fewer host calls.
@@ -9,13 +12,15 @@
 //! in the host, after it has checked the grant again and the server's addresses.
 //!
 //! The worker doesn't follow redirects: a guest that follows one sends a new request, which is
-//! checked again. The guest's `call` runs its `open_requests`, and ends them. Their `memory` is
-//! counted. The worker itself answers requests for the handler's `aws` keys and `google` tokens,
-//! and requests to SQS with the host's own `receipt_handles`. In a handler's tests, a `mock` answers
-//! all others.
+//! checked again. Requests make progress only during the guest's call, and end with it (`call`,
+//! `open_requests`). Their buffers count towards the guest's memory limit (`memory`).
+//!
+//! Some requests never reach a network. The worker itself answers requests for the handler's AWS
+//! keys (`aws`) and Google tokens (`google`), and requests to SQS about the call's own messages
+//! (`receipt_handles`). In a handler's tests, a `mock` answers all other requests.
 //!
 //! [`tcp`] has the connections of `grants.tcp`. They get their sockets and certificate authorities
-//! in the same way.
+//! from the host too.
 //!
 //! Each layer uses only the layers after it:
 //!

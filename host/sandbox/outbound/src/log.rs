@@ -1,10 +1,11 @@
-//! Where a call reports its requests.
+//! The trait through which a handler's call logs its outgoing requests and their failures.
 
 use std::time::Duration;
 
 use pumphouse_protocol::network::{LoggedRequest, ServerFailure};
 
-/// If a guest gives up after it has waited this long for an answer, the server was too slow.
+/// If a guest abandons a request after waiting at least this long, we log that the server timed
+/// out.
 pub(crate) const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The log of one call. `()` logs nothing.

@@ -1,6 +1,7 @@
 //! Estimates the memory that the host holds for a guest's requests and responses.
 //!
-//! The library hides its buffers, so each one counts as if it were full.
+//! `wasmtime-wasi-http` doesn't reveal how full its buffers are, so each one counts as if it were
+//! full. All sizes are in bytes.
 
 use std::any::Any;
 
@@ -16,22 +17,24 @@ use wasmtime_wasi_http::{FieldMap, WasiBody};
 use crate::errors::MAX_HEADER_BYTES;
 use crate::traffic::header_size;
 
-/// Maximum size of one write to a body. The library queues two of them.
+/// Maximum size of one write to a body. `wasmtime-wasi-http` queues two such writes.
 pub(crate) const BODY_CHUNK: usize = 32 * 1024;
 const BODY: usize = 2 * BODY_CHUNK;
 
-/// Headers that a guest can change. Their map keeps its capacity after headers are removed.
+/// The estimate for a map of headers that a guest can change. It exceeds the limit on headers,
+/// because the map keeps its capacity after headers are removed.
 const FIELDS: usize = 4 * MAX_HEADER_BYTES;
 /// The room for one header in a map, without its text.
 const FIELD_SLOT: usize = 128;
 
-/// A connection's buffer. Received headers, or a part of a body, keep all of it alive.
+/// The size of a connection's read buffer. Received headers and parts of a body point into that
+/// buffer, so even a small one keeps all of it allocated.
 pub(crate) const READ_BUFFER: usize = MAX_HEADER_BYTES;
 
 /// The futures and channels of a request.
 const REQUEST_OVERHEAD: usize = 4 * 1024;
 
-/// The bytes of a request that was started.
+/// Estimates the memory of a request that the guest has started.
 pub(crate) fn of_request(request: &Request<WasiBody>) -> usize {
     let (headers, uri) = (request.headers(), request.uri());
     let authority = uri.authority().map(Authority::as_str);
@@ -41,7 +44,8 @@ pub(crate) fn of_request(request: &Request<WasiBody>) -> usize {
     REQUEST_OVERHEAD + total_length(texts) + fields + body
 }
 
-/// The bytes of an entry in a guest's table. Entries of other capabilities count as zero.
+/// Estimates the memory of an entry in a guest's resource table. Entries that don't belong to HTTP
+/// count as zero.
 pub(crate) fn of_handle(entry: &dyn Any) -> usize {
     if let Some(request) = entry.downcast_ref::<HostOutgoingRequest>() {
         let body = if request.body.is_some() { BODY } else { 0 };
@@ -54,7 +58,7 @@ pub(crate) fn of_handle(entry: &dyn Any) -> usize {
         || entry.is::<HostIncomingBody>()
         || entry.is::<HostFutureTrailers>()
     {
-        // The headers or the trailers.
+        // Each of these holds received headers or trailers, which keep a read buffer allocated.
         READ_BUFFER
     } else {
         0

@@ -10,7 +10,7 @@ use wasmtime_wasi_http::Error;
 
 use crate::request_body::RequestBody;
 
-/// A mock gets each body in one piece, so the host must hold it.
+/// Maximum size of a request's body. A mock gets each body in one piece, so all of it is in memory.
 const MAX_BODY_BYTES: usize = 64 * 1024 * 1024;
 
 /// Takes the place of all servers. The grant still decides which requests are allowed.

@@ -1,4 +1,5 @@
-//! The open requests of one instance. The guest's call runs them, so they count as its time.
+//! The unfinished HTTP requests of one instance of a handler. They have no separate tasks: the task
+//! of the handler's call polls them, so their processor time counts as the handler's.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
@@ -16,7 +17,8 @@ use wasmtime::component::ResourceTable;
 
 use crate::memory;
 
-/// Limits one poll, in case a request keeps waking itself without using Tokio's budget.
+/// Maximum number of rounds in one poll. Tokio's cooperative budget usually ends the poll earlier,
+/// but a request could keep waking itself without using that budget.
 const MAX_ROUNDS: usize = 512;
 
 /// Runs an instance's requests, and counts the memory that the host holds for them.
@@ -66,10 +68,12 @@ struct Running {
 }
 
 impl Running {
-    /// Polls until all requests wait. The set wakes itself after each round, and a connection after
-    /// each chunk. Polling again here costs much less than waking the call's task.
+    /// Polls until all requests wait. `FuturesUnordered` wakes itself after each round, and a
+    /// connection wakes itself after each chunk. `WakeFlag` catches those wake-ups, because polling
+    /// again here costs much less than waking the call's task.
     fn poll(&mut self, task: &mut Context<'_>) {
-        // Without budget no request can continue, and Tokio wakes the task again.
+        // If the task has used up its Tokio budget, no request can continue. Tokio then wakes the
+        // task again later.
         if self.requests.is_empty() || coop::poll_proceed(task).is_pending() {
             return;
         }
@@ -96,7 +100,8 @@ impl Running {
 #[derive(Default)]
 struct WakeFlag {
     is_set: AtomicBool,
-    /// Empty while the task polls the requests.
+    /// The waker of the call's task. Empty while the task polls the requests, because the task then
+    /// checks `is_set` itself.
     task: AtomicWaker,
 }
 

@@ -1,7 +1,10 @@
-//! Answers a function for Lambda that deletes its own message, or changes its visibility.
+//! Answers in place of SQS when a handler that was written for AWS Lambda deletes its own message,
+//! or changes the message's visibility timeout. The request names the message by a receipt handle,
+//! which the host made up when it built the Lambda event.
 //!
-//! Such a request never reaches SQS, because only the call's outcome settles a message. A request
-//! that this module doesn't recognize is safe too: SQS refuses the host's receipt handles.
+//! Such a request never reaches SQS, because only the call's outcome decides what happens to a
+//! message. A request that this module doesn't recognize does no harm either: SQS refuses the
+//! host's made-up receipt handles.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,10 +16,10 @@ use pumphouse_contract::lambda::position_in_receipt_handle;
 use pumphouse_contract::{Fault, Outcome};
 use serde_json::{Value, json};
 
-/// Limits what the host parses. A full batch is much smaller.
+/// Larger requests aren't parsed. A request for a full batch of messages is much smaller.
 const MAX_BODY_BYTES: usize = 16 * 1024;
 
-/// SQS refuses a longer one.
+/// The longest visibility timeout that SQS accepts.
 const MAX_VISIBILITY_SECONDS: u64 = 12 * 60 * 60;
 
 const DELETION_IGNORED: &str =
@@ -30,7 +33,8 @@ pub(crate) enum Change {
 }
 
 impl Change {
-    /// Each action also exists with the suffix `Batch`. Some SDKs omit a timeout of 0.
+    /// Returns `None` for any other action of SQS, or an invalid timeout. Each action also exists
+    /// with the suffix `Batch`. A missing timeout means 0, because some SDKs omit that value.
     fn parse(action: &str, timeout: Option<&str>) -> Option<Self> {
         match action.strip_suffix("Batch").unwrap_or(action) {
             "DeleteMessage" => Some(Self::Delete),
@@ -64,8 +68,9 @@ impl MessageRequests {
         }
     }
 
-    /// Makes a message's last visibility timeout the delay of its retry. Explains why a deleted
-    /// message returns.
+    /// Adjusts the call's result. The last visibility timeout that the call set for a message
+    /// becomes the delay of its retry, unless the outcome has a delay. If the call deleted a
+    /// message and then failed, the fault's text explains why the message comes back.
     pub fn apply_to(self, result: &mut Result<Vec<Outcome>, Fault>) {
         let visibility = |position| self.visibilities.get(&position).copied();
         match result {
@@ -76,7 +81,8 @@ impl MessageRequests {
                     }
                 }
             }
-            // A fault decides only about a message that ran alone.
+            // A fault's delay applies only if the call had a single message, which is at position
+            // 0.
             Err(fault) => {
                 fault.retry_delay = visibility(0);
                 if self.has_deleted {
@@ -87,7 +93,8 @@ impl MessageRequests {
     }
 }
 
-/// Returns `None` unless this is a request to SQS whose receipt handles are all from the host.
+/// Returns the response that SQS would give, and the changes that the request asks for. `None`
+/// unless this is a request to SQS whose receipt handles are all from the host.
 pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<(Response<Bytes>, Changes)> {
     if body.len() > MAX_BODY_BYTES {
         return None;
@@ -108,7 +115,7 @@ pub(crate) fn answer(headers: &HeaderMap, body: &[u8]) -> Option<(Response<Bytes
 }
 
 fn answer_json(action: &str, body: &[u8]) -> Option<(String, Changes)> {
-    // Saves parsing the requests of other actions.
+    // Returns early for other actions, so that their bodies aren't parsed.
     Change::parse(action, None)?;
 
     let request: Value = serde_json::from_slice(body).ok()?;
@@ -125,9 +132,9 @@ fn answer_json(action: &str, body: &[u8]) -> Option<(String, Changes)> {
     Some((json!({ "Successful": successful, "Failed": [] }).to_string(), changes))
 }
 
-/// SDKs from before November 2023 send a form, and expect XML. The fields of an entry share a prefix,
-/// such as `DeleteMessageBatchRequestEntry.1.`. Actions, ids, numbers and the parts of a handle that
-/// we read have no characters that need decoding.
+/// Answers a request in the older protocol of SQS. SDKs from before November 2023 send a form, and
+/// expect XML. The fields of an entry share a prefix, such as `DeleteMessageBatchRequestEntry.1.`.
+/// The form needs no URL decoding, because the values that we read contain no special characters.
 fn answer_query(form: &str) -> Option<(String, Changes)> {
     let fields: BTreeMap<_, _> = form.split('&').filter_map(|it| it.split_once('=')).collect();
     let action = *fields.get("Action")?;

@@ -1,5 +1,6 @@
-//! The body of a request. The host makes sure that it has the length that its headers announce.
-//! Otherwise the server would take a part of one request for another.
+//! The body of an outgoing request, which a handler (the *guest*) writes. This module makes sure
+//! that the body is as long as its `content-length` announces. Otherwise the server would take a
+//! part of one request for another request.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,15 +18,16 @@ use wasmtime_wasi_http::{Error, WasiBody};
 
 use crate::traffic::Traffic;
 
-/// A body of up to this size is collected first. It is then sent together with the headers, and
-/// can be sent again.
+/// A body of up to this announced size is collected before sending. It is then sent together with
+/// the headers, and can be sent again if the connection breaks.
 const MAX_COLLECTED_BYTES: u64 = 64 * 1024;
 
-/// A body without a length is awaited this long, to see whether it is empty. After that the headers
-/// go first, because the guest may wait for the response before it writes.
+/// How long to wait for the start of a body without `content-length`, to see whether it is empty.
+/// After that, the headers are sent alone, because the guest may wait for the response before it
+/// writes.
 const MAX_WAIT_FOR_START: Duration = Duration::from_millis(200);
 
-/// When a stream last passed on a part of the body.
+/// The last time that the connection took a part of a streamed body.
 pub(crate) type Progress = Arc<Mutex<Instant>>;
 
 pub(crate) struct RequestBody {
@@ -43,8 +45,8 @@ struct Rest {
 }
 
 impl RequestBody {
-    /// Waits for a small body, or for the start of a larger one. If it needs the rest, it takes it
-    /// out of `source`.
+    /// Waits for all of a small body, or for the start of a larger one. If more of the body
+    /// follows, this moves the stream out of `source`.
     pub(crate) async fn read(
         method: &Method,
         headers: &mut HeaderMap,
@@ -52,7 +54,7 @@ impl RequestBody {
         traffic: &Arc<Traffic>,
     ) -> Result<Self, Error> {
         let mut length = Length { announced: take_length(headers)?, seen: 0 };
-        // As in other hosts, these methods have a body only if they announce one.
+        // As in other hosts of `wasi:http`, these methods have a body only with a `content-length`.
         if length.announced.is_none() && matches!(*method, Method::GET | Method::HEAD) {
             return Ok(Self { start: Bytes::new(), rest: None });
         }
@@ -86,12 +88,13 @@ impl RequestBody {
         &self.start
     }
 
-    /// `None` for a stream.
+    /// Copies the body for a second attempt. `None` if it is streamed, because a stream can't be
+    /// read twice.
     pub(crate) fn try_clone(&self) -> Option<Self> {
         self.rest.is_none().then(|| Self { start: self.start.clone(), rest: None })
     }
 
-    /// `None` unless this is a stream.
+    /// The time of the upload's last progress. `None` unless the body is streamed.
     pub(crate) fn progress(&self) -> Option<Progress> {
         self.rest.as_ref().map(|rest| rest.progress.clone())
     }
@@ -140,8 +143,8 @@ impl Length {
         self.fail_if(|announced| self.seen != announced)
     }
 
-    /// The engine aborts a body whose guest has written too much or too little, but its error doesn't
-    /// say why.
+    /// Turns the stream's error into one about the body's size, if a length was announced. Wasmtime
+    /// aborts a body whose guest has written too much or too little, but its error doesn't say why.
     fn explain(&self, error: Error) -> Error {
         if self.announced.is_some() { Error::HttpRequestBodySize(Some(self.seen)) } else { error }
     }

@@ -1,5 +1,5 @@
-//! The body of a response. The host reads only a little ahead of the guest, so its size needs no
-//! limit.
+//! The body of a response, as a handler (the *guest*) reads it. The host reads only a little ahead
+//! of the guest, so the body's size needs no limit.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -19,8 +19,9 @@ use crate::errors;
 use crate::memory::READ_BUFFER;
 use crate::open_requests::MemoryGuard;
 
-/// A response of up to this size frees its connection before the guest reads it. Otherwise calls
-/// that await all responses first could hold all of a tenant's connections, and wait for each other.
+/// How many bytes the host receives before the guest reads them. So a response of up to this size
+/// frees its connection without being read. Otherwise, calls that await all their responses before
+/// reading any could hold all of a tenant's connections, and wait for each other forever.
 const MAX_READ_AHEAD: usize = 64 * 1024;
 /// The memory that a waiting frame uses in addition to its data.
 const FRAME_OVERHEAD: usize = 128;
@@ -36,7 +37,8 @@ pub(crate) enum Source {
 }
 
 impl Source {
-    /// Also returns the future that reads the body.
+    /// Returns a source for a body that is still arriving, and the future that fills that source.
+    /// The caller must run the future.
     pub(crate) fn read_ahead(mut body: Incoming) -> (Self, impl Future<Output = ()>) {
         let (sender, receiver) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(MAX_READ_AHEAD));
@@ -46,7 +48,8 @@ impl Source {
                 let next = convert(body.frame().await);
                 let Some(Ok(frame)) = next else { return drop(sender.send((next, None))) };
 
-                // A copy, because even a small frame would keep one of the connection's buffers.
+                // Copies the data, because even a small frame would keep one of the connection's
+                // buffers allocated.
                 let frame = frame.map_data(|data| Bytes::copy_from_slice(&data));
                 let size = frame.data_ref().map_or(0, Bytes::len) + FRAME_OVERHEAD;
                 let permit = room.clone().acquire_many_owned(size.min(MAX_READ_AHEAD) as u32).await;

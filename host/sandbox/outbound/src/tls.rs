@@ -14,7 +14,8 @@ use wasmtime_wasi_http::Error;
 
 use crate::connection::Stream;
 
-/// TLS sessions that a handler remembers: eight for each server.
+/// The size of a handler's cache of TLS sessions. rustls keeps eight sessions for each server, so
+/// this is enough for eight servers.
 const MAX_SESSIONS: usize = 64;
 
 pub(crate) async fn connect(
@@ -52,13 +53,13 @@ impl Roots {
         Self { der: Vec::new(), store: Arc::new(RootCertStore::empty()) }
     }
 
-    /// Fails if there are none.
+    /// Parses certificates from DER. Fails if none of them is valid.
     pub(crate) fn parse(der: Vec<Bytes>) -> Result<Self, TextError> {
         Ok(Self { store: Arc::new(parse_roots(&der)?), der })
     }
 
-    /// Each handler needs a separate configuration. With a shared cache of sessions, it could tell
-    /// which servers other handlers call.
+    /// Creates a TLS configuration with its own cache of sessions. Each handler needs a separate
+    /// one. With a shared cache, a handler could tell which servers other handlers call.
     pub(crate) fn new_config(&self) -> Result<ClientConfig, TextError> {
         let mut config = config_builder(self.store.clone())?.with_no_client_auth();
         config.resumption = Resumption::in_memory_sessions(MAX_SESSIONS);

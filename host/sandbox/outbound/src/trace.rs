@@ -9,10 +9,12 @@ use pumphouse_contract::trace::{TRACEPARENT, TraceContext};
 
 const TRACESTATE: &str = "tracestate";
 
-/// The specification asks programs to forward at least this many characters.
+/// A longer `tracestate` isn't forwarded. W3C Trace Context asks programs to forward at least this
+/// many characters.
 const MAX_TRACESTATE_LEN: usize = 512;
 
-/// The trace that the requests of one call belong to. The default is none.
+/// The trace that the requests of one call belong to. With the default value, they belong to no
+/// trace.
 #[derive(Default)]
 pub struct CallTrace {
     /// `None` if traces are off.
@@ -22,7 +24,7 @@ pub struct CallTrace {
 }
 
 impl CallTrace {
-    /// Requests become children of `span`. Without one, they carry the message's trace context.
+    /// Requests become children of `span`. Without a span, they carry the message's trace context.
     #[must_use]
     pub fn new(message: &Message, span: Option<Arc<dyn ParentSpan>>) -> Self {
         let headers = &message.headers;

@@ -1,5 +1,6 @@
-//! Limits an unsent request's method and authority, and refuses trailers. The library already limits
-//! its scheme, path and headers.
+//! Limits the memory of a `wasi:http` request that a guest is still building. Limits the length of
+//! its method and authority, and refuses trailers. `wasmtime-wasi-http` already limits the scheme,
+//! path and headers.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::{LinkerInstance, Resource};
@@ -14,7 +15,7 @@ pub(crate) const MAX_NAME_BYTES: usize = 1024;
 type Request = Resource<OutgoingRequest>;
 type SetResult = wasmtime::Result<(Result<(), ()>,)>;
 
-/// Replaces functions of the library, so the linker must allow shadowing.
+/// Replaces functions of `wasmtime-wasi-http`, so the linker must allow shadowing.
 pub(crate) fn add_limits<T: WasiHttpView + 'static>(
     types: &mut LinkerInstance<'_, T>,
 ) -> wasmtime::Result<()> {
@@ -43,8 +44,8 @@ fn set_authority<T: WasiHttpView>(
     Ok((store.data_mut().http().set_authority(request, authority)?,))
 }
 
-/// Refuses trailers, and then aborts the body. They would wait in the host's memory, and only some
-/// requests could send them.
+/// Ends a body. If the guest passes trailers, this aborts the body and returns an error. Trailers
+/// would wait in the host's memory, and only some requests could send them anyway.
 fn finish_body<T: WasiHttpView>(
     mut store: StoreContextMut<'_, T>,
     (body, trailers): (Resource<OutgoingBody>, Option<Resource<Fields>>),

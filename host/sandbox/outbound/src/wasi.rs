@@ -1,4 +1,6 @@
-//! Connects `wasi:http` with the settings and limits of one call.
+//! Implements `wasi:http` for a handler (the *guest*), with the settings and limits of its current
+//! call. The crate `wasmtime-wasi-http`, called "the library" below, provides the interface's
+//! types. This module sends the requests, and replaces a few of the library's functions.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -27,19 +29,22 @@ use crate::receipt_handles::MessageRequests;
 use crate::trace::CallTrace;
 use crate::unsent;
 
-/// The library has no hook for new handles, so the host counts them after this many of its calls.
+/// The memory behind the guest's handles is counted again after this many calls to `wasi:http`. The
+/// library has no hook that would report each new handle.
 const CALLS_BETWEEN_COUNTS: u64 = 32;
 
 /// The interfaces, with the library's version.
 const TYPES: &str = "wasi:http/types@0.2.12";
 const OUTGOING_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
 
-/// The data in an instance's store.
+/// Gives the HTTP functions access to an instance's state. The data in its Wasmtime store
+/// implements this.
 pub trait HttpGuest: WasiHttpView + Send + 'static {
-    /// Counts a host call, and returns what it works on.
+    /// Counts a host call, and returns the call's HTTP state and the guest's handles.
     fn begin_host_call(&mut self) -> (&mut HttpState, &mut ResourceTable);
 
-    /// Runs after each new request, because a guest can start many before it yields.
+    /// Checks the guest's memory limit. Runs after each new request, because a guest can start many
+    /// before it yields.
     ///
     /// # Errors
     /// [`OpenRequests::memory`] exceeds the guest's limit.
@@ -132,7 +137,9 @@ struct Hooks {
 pub(crate) type SendResult = Result<(Response<WasiBody>, Driver), Error>;
 
 impl WasiHttpHooks for Hooks {
-    /// The library runs the returned futures in unmetered tasks, so they only wait for the result.
+    /// Starts the request within the guest's call. The returned futures only wait for the result,
+    /// because the library runs them in separate tasks, whose processor time isn't charged to the
+    /// guest.
     fn send_request(
         &mut self,
         request: Request<WasiBody>,

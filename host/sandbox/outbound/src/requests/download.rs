@@ -19,7 +19,7 @@ use crate::response_body::Next;
 /// Maximum size of the part that the guest gets together with the headers.
 const MAX_FIRST_BYTES: usize = 64 * 1024;
 
-/// Dropping it aborts the request.
+/// The body of a response that is being received. Dropping it aborts the request.
 pub(super) struct Download {
     /// Data that didn't fit into the first part, or the error that ended it.
     peeked: Option<Result<Bytes, Error>>,
@@ -33,7 +33,8 @@ impl Download {
         Self { peeked: None, body, is_complete: false, _driver: driver }
     }
 
-    /// Never waits for the server, but may yield.
+    /// Returns the bytes that have already arrived, up to `MAX_FIRST_BYTES`. Never waits for the
+    /// server, but may yield to other tasks.
     pub(super) async fn read_arrived(&mut self, requests: &OpenRequests) -> Vec<u8> {
         let mut bytes = Vec::new();
         poll_fn(|cx| {
@@ -41,7 +42,8 @@ impl Download {
                 return Poll::Ready(());
             }
 
-            // The connection may have received more than it has passed on.
+            // The connection may have received more than it has passed on, so poll it and try
+            // again.
             requests.poll(cx);
             if self.poll_fill(&mut bytes, cx).is_pending() && !coop::has_budget_remaining() {
                 return Poll::Pending;
@@ -52,7 +54,8 @@ impl Download {
         bytes
     }
 
-    /// Is ready when the body has ended or failed, or `bytes` is full.
+    /// Appends the body's data to `bytes`. Is ready when the body has ended or failed, or `bytes`
+    /// is full.
     fn poll_fill(&mut self, bytes: &mut Vec<u8>, cx: &mut Context<'_>) -> Poll<()> {
         while !self.is_complete && self.peeked.is_none() {
             match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
@@ -71,7 +74,7 @@ impl Download {
         Poll::Ready(())
     }
 
-    /// Returns `None` if the whole body was read.
+    /// Returns a stream for the rest of the body, or `None` if the whole body was read.
     pub(super) fn into_stream(self) -> Option<DynInputStream> {
         if self.is_complete {
             return None;

@@ -1,4 +1,5 @@
-//! Converts headers from and to lines of `name:value`, in which each character is one byte.
+//! Converts headers from and to the form in which `pumphouse:requests` passes them: one string with
+//! a line `name:value` for each header. Each character stands for one byte, as in Latin-1.
 
 use http::header::{
     EXPECT, HeaderMap, HeaderName, HeaderValue, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE,
@@ -8,11 +9,13 @@ use wasmtime_wasi_http::DEFAULT_FORBIDDEN_HEADERS;
 use crate::errors::MAX_HEADER_BYTES;
 use crate::traffic::header_size;
 
-/// More than `wasi:http` allows, and far less than the number at which a map panics.
+/// Maximum number of headers in a request. This is more than `wasi:http` allows, and far less than
+/// the number at which a `HeaderMap` panics.
 const MAX_HEADERS: usize = 1024;
 
-/// Errors quote neither values nor invalid names, which may be parts of a secret. They shorten valid
-/// names, because the host keeps an error in memory until the guest calls `finish`.
+/// Parses a request's headers. An error quotes neither values nor invalid names, which may be parts
+/// of a secret. A valid name is quoted but shortened, because the error stays in memory until the
+/// guest asks for the response.
 pub(super) fn parse(lines: &str) -> Result<HeaderMap, String> {
     if lines.chars().count() > MAX_HEADER_BYTES {
         return Err(format!("the headers are larger than {}KiB", MAX_HEADER_BYTES / 1024));
@@ -52,7 +55,7 @@ fn parse_value(text: &str) -> Option<HeaderValue> {
     HeaderValue::from_bytes(&bytes?).ok()
 }
 
-/// Leaves out the headers that `wasi:http` hides.
+/// Formats a response's headers. Leaves out those that `wasi:http` also hides from guests.
 pub(super) fn format(headers: &HeaderMap) -> String {
     let mut lines = String::with_capacity(header_size(headers));
     for (name, value) in headers {

@@ -1,4 +1,6 @@
-//! Implements `pumphouse:requests`: one function starts a request, and another returns its response.
+//! Implements `pumphouse:requests`, an interface for outgoing HTTP that needs fewer host calls than
+//! `wasi:http`. `start` begins a request, and returns a pollable: a handle on which the guest can
+//! wait. `finish` takes that pollable, and returns the response.
 
 mod download;
 mod headers;
@@ -20,7 +22,8 @@ use request::Content;
 
 const INTERFACE: &str = "pumphouse:requests/client@1.0.0";
 
-/// The host collects bodies of up to this size for `wasi:http` too.
+/// Maximum size of a request's body, which the guest passes in one piece. For `wasi:http`, the host
+/// holds whole bodies up to the same size.
 const MAX_BODY_BYTES: usize = 64 * 1024;
 
 /// Links `pumphouse:requests`. Its handles are those of `wasi:io`.
@@ -44,7 +47,8 @@ struct GuestResponse {
     rest: Option<Resource<DynInputStream>>,
 }
 
-/// An entry in the guest's table. Its pollable owns it, so both are always deleted together.
+/// A request in the guest's resource table. The request's pollable owns this entry, so both are
+/// always deleted together.
 struct StartedRequest {
     /// `None` until the pollable exists.
     indexes: Option<Indexes>,
@@ -77,7 +81,8 @@ impl StartedRequest {
         Ok(pollable)
     }
 
-    /// Searches the table, because the library hides what a pollable waits for.
+    /// Removes a pollable and its request from the table, and returns the request. This has to
+    /// search the table, because Wasmtime doesn't reveal which entry a pollable waits for.
     fn remove(
         table: &mut ResourceTable,
         pollable: Resource<DynPollable>,
@@ -98,7 +103,7 @@ impl StartedRequest {
         (&mut self.response).await;
         match self.response {
             MaybeDone::Done(Ok(result)) => result,
-            // The request has ended with an earlier call.
+            // The request was started in an earlier call, and was aborted when that call ended.
             _ => Err(Error::ConnectionTerminated),
         }
     }
@@ -161,7 +166,8 @@ async fn finish<T: HttpGuest>(
     Ok(Ok(GuestResponse { status: head.status.as_u16(), headers, body, rest }))
 }
 
-/// The library's conversion is private, so this passes the error through one of its responses.
+/// Converts an error to its code in `wasi:http`. The conversion in `wasmtime-wasi-http` is private,
+/// so this wraps the error in a failed response, and asks that crate for the response's result.
 fn to_code(mut view: WasiHttpCtxView<'_>, error: Error) -> wasmtime::Result<ErrorCode> {
     let failed = view.table.push(FutureIncomingResponse::Ready(Err(error)))?;
     let borrowed = Resource::new_borrow(failed.rep());

@@ -1,5 +1,6 @@
-//! Checks the arguments of `start`, and builds a request from them. The request keeps no spare
-//! capacity, because that wouldn't count towards `limits.memory`.
+//! Checks the arguments that a guest passes to `start` in `pumphouse:requests`, and builds an HTTP
+//! request from them. The request's buffers keep no spare capacity, because only their contents
+//! count towards `limits.memory`.
 
 use bytes::Bytes;
 use http::header::CONTENT_LENGTH;
@@ -11,7 +12,7 @@ use wasmtime_wasi_http::{Error, WasiBody};
 use super::headers;
 use crate::unsent::MAX_NAME_BYTES;
 
-/// The interface's `body`.
+/// A request's body, as the guest passes it. The WIT interface calls this type `body`.
 #[derive(ComponentType, Lift)]
 #[component(variant)]
 pub(super) enum Content {

@@ -1,4 +1,5 @@
-//! What the connections of one version share: its rules, and its settings for TLS.
+//! The state that the TCP connections of one version of a handler share: the rules of its
+//! `grants.tcp`, and its settings for TLS.
 
 use std::sync::{Arc, OnceLock};
 
@@ -16,7 +17,8 @@ use super::types::{FailureKind, TlsOptions};
 use crate::errors::{explain_reserved, looks_private};
 use crate::tls::{Roots, config_builder};
 
-// The guest's limit on processor time can't interrupt parsing, so the input must be small.
+// Maximum sizes of the PEM texts that a guest passes. The guest's limit on processor time can't
+// interrupt our parser, so the input must be small.
 const MAX_AUTHORITIES_KIB: usize = 512;
 const MAX_IDENTITY_KIB: usize = 64;
 
@@ -27,17 +29,19 @@ const LIMIT_ADVICE: &str = "close unused connections, or raise `max_connections`
 pub struct TcpClient {
     pub(crate) rules: Vec<TcpRule>,
     pub(crate) roots: Arc<Roots>,
-    /// Created for the first handshake without certificates of the guest.
+    /// The TLS configuration for handshakes in which the guest supplies no certificates. Created on
+    /// first use.
     pub(crate) default_tls: OnceLock<Arc<ClientConfig>>,
     pub(crate) reserved: Arc<ReservedServers>,
-    /// Limits the connections that the whole worker waits for.
+    /// Limits how many sockets the tenant's worker process may be waiting for from the host.
     pub(crate) dials: Arc<Semaphore>,
     /// False in a handler's tests.
     pub(crate) has_network: bool,
 }
 
 impl TcpClient {
-    /// Returns the rest of a sentence that begins with "the connection to HOST:PORT".
+    /// Returns the kind of a failure, and an explanation. The explanation continues a sentence that
+    /// begins with "the connection to HOST:PORT".
     pub(super) fn explain(
         &self,
         error: &DialError,
@@ -62,7 +66,7 @@ impl TcpClient {
     }
 
     fn explain_refusal(&self, refusal: Refusal, host: &str, port: u16) -> String {
-        // Don't advise a rule that wouldn't help.
+        // If no rule could allow this server, say so instead of advising a rule.
         let refusal = self.reserved.find_by_name(host, port).unwrap_or(refusal);
         let server = join_host_port(host, port);
         if !TcpRule::parse(&server).is_ok_and(|rule| rule.host.matches(host)) {
@@ -93,7 +97,8 @@ impl TcpClient {
         }
     }
 
-    /// Errors never quote the options, because those may have a private key.
+    /// Creates a TLS session with the guest's options. Errors never quote the options, because
+    /// those may contain a private key.
     pub(super) fn new_session(
         &self,
         host: &str,

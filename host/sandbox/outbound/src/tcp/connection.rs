@@ -1,4 +1,6 @@
-//! One connection, from the request for its socket until it fails or closes.
+//! One TCP connection of a handler (the *guest*), from the request for its socket until it fails or
+//! closes. The guest's process can't open sockets, so it asks the host for one, which is called
+//! *dialing*.
 
 use std::future::poll_fn;
 use std::io;
@@ -22,9 +24,9 @@ use crate::dialer::Socket;
 use crate::log::{MIN_TIMEOUT, RequestLog};
 use crate::traffic::Traffic;
 
-/// Each buffer counts as if it were full.
+/// The estimated memory of a connection without TLS. Each buffer counts as if it were full.
 const PLAIN_MEMORY: usize = 32 * 1024;
-/// For records in both directions, and for the server's certificates.
+/// The additional memory for TLS: records in both directions, and the server's certificates.
 const TLS_MEMORY: usize = 256 * 1024;
 
 const MAX_REASON_BYTES: usize = 400;
@@ -56,12 +58,14 @@ struct ConnectionData {
     host: String,
     port: u16,
     state: State,
-    /// In bytes. `None` before `start_tls`.
+    /// The estimated memory for TLS, in bytes. `None` before `start_tls`.
     tls_memory: Option<usize>,
     has_output_ended: bool,
-    /// Whether the guest has dropped it. It may still have to send data.
+    /// Whether the guest has dropped the connection. The connection stays open until it has sent
+    /// the bytes that it accepted.
     is_dropped: bool,
-    /// When this call connected or wrote, if the guest has read nothing since.
+    /// Since when the current call has been waiting for the server: the time of its first connect
+    /// or write that no read has followed.
     unanswered_since: Option<Instant>,
     /// Woken when the connection is established and has sent its output. The socket's events aren't
     /// enough, because a check of the other direction may consume them.
@@ -69,11 +73,11 @@ struct ConnectionData {
 }
 
 enum State {
-    /// Has a session if the guest has already asked for TLS.
+    /// Waits for the host's socket. Has a TLS session if the guest has already asked for TLS.
     Dialing(Dial, Option<Box<ClientConnection>>),
     Open(Stream),
     Failed(Failure),
-    /// The guest has dropped it.
+    /// The guest has dropped the connection, and nothing is left to send.
     Closed,
 }
 
@@ -101,7 +105,8 @@ impl TcpConnection {
             Err((kind, problem)) => connection.fail(kind, &problem),
         }
 
-        // Sends the request now, because it names the current call.
+        // Asks the host for the socket now. The request names the current call, so it must be sent
+        // before that call ends.
         connection.advance();
         Self(Arc::new(Mutex::new(connection)))
     }
@@ -121,7 +126,8 @@ impl TcpConnection {
         }
     }
 
-    /// Starts a handshake. The other functions report its failure.
+    /// Starts a TLS handshake. If it fails, `is_established`, `read` and `write` return the
+    /// failure.
     pub fn start_tls(&self, options: &TlsOptions) {
         self.0.lock().start_tls(options);
     }
@@ -146,7 +152,7 @@ impl TcpConnection {
         Ok(bytes)
     }
 
-    /// Returns how many bytes it has accepted.
+    /// Accepts as many bytes as it can without waiting, and returns their number.
     ///
     /// # Errors
     /// The connection has failed or is closed.
@@ -188,7 +194,8 @@ impl TcpConnection {
         }
     }
 
-    /// Forgets the previous call's writes, because the time between calls is no wait for the server.
+    /// Forgets the previous call's unanswered writes. Otherwise the idle time between calls would
+    /// count as waiting for the server, and be logged as a timeout.
     pub(super) fn begin_call(&self) {
         self.0.lock().unanswered_since = None;
     }
@@ -268,6 +275,8 @@ impl ConnectionData {
         matches!(&self.state, State::Open(stream) if stream.has_unsent_data())
     }
 
+    /// Without a direction, this is whether the connection is established and has sent its output.
+    /// A failed or closed connection is always ready.
     fn is_ready(&self, direction: Option<Direction>) -> bool {
         match &self.state {
             State::Dialing(..) => false,
@@ -276,6 +285,7 @@ impl ConnectionData {
         }
     }
 
+    /// Makes progress without blocking, and returns whether the direction is ready.
     fn check(&mut self, direction: Direction) -> bool {
         if self.is_dropped {
             return true;
@@ -386,7 +396,8 @@ impl ConnectionData {
         }
     }
 
-    /// Ignores a reset, because servers and routers end idle connections.
+    /// Logs a failure that is the server's fault. Ignores a reset, because servers and routers
+    /// routinely end idle connections.
     fn report_server(&self, kind: FailureKind) {
         let failure = match kind {
             FailureKind::Dns => ServerFailure::Lookup,
@@ -405,7 +416,8 @@ impl ConnectionData {
     }
 }
 
-/// Doesn't quote a malformed host. It may be a part of a secret URL, and only whole secrets are masked.
+/// Returns `host:port` for errors and logs, or only the port if the host is malformed. A malformed
+/// host may be a part of a secret URL, and logs mask only whole secrets.
 fn describe_server(host: &str, port: u16) -> String {
     let is_name = host.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
     if is_name || host.parse::<IpAddr>().is_ok() {

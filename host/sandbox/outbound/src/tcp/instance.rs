@@ -1,4 +1,5 @@
-//! The connections of one instance. They outlast its calls, but only a call runs them.
+//! The TCP connections of one instance of a handler. They stay open between the instance's calls,
+//! but make progress only during a call.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -52,7 +53,8 @@ impl TcpConnections {
         }
     }
 
-    /// Starts to connect. The connection reports all failures.
+    /// Starts to connect. This never fails: if the server is denied or can't be reached, the
+    /// returned connection's functions report that.
     pub fn connect(&self, dialer: &dyn TcpDialer, host: &str, port: u16) -> TcpConnection {
         let (_, host) = shorten_names("", host);
         let dial = self.dial(dialer, &host, port);
@@ -75,7 +77,8 @@ impl TcpConnections {
             return Err(client.explain(&Refusal::NoRule.into(), host, port));
         }
 
-        // A failed attempt counts too, because some clients never try again.
+        // A failed attempt counts for `allows_reuse` too, because some client libraries never try
+        // to connect again.
         self.has_connected.store(true, Relaxed);
         self.shared.is_used_by_call.store(true, Relaxed);
         if !client.has_network {
@@ -109,17 +112,20 @@ impl TcpConnections {
         .await;
     }
 
-    /// Whether the instance may get another message after this call. A fault has no `outcome`.
+    /// Whether the instance may get another message after this call. `outcome` is `None` if the
+    /// call ended in a fault.
     ///
-    /// After a failure, the next message could read this one's reply, inherit its transaction, or
-    /// find a client that never reconnects.
+    /// A call that didn't succeed may leave a connection in a bad state. The next message could
+    /// then read this message's reply, inherit its transaction, or find a client that never
+    /// reconnects.
     pub fn allows_reuse(&self, outcome: Option<&Outcome>) -> bool {
         if !self.has_connected.load(Relaxed) {
             return true;
         }
         match outcome {
             Some(Outcome::Ack) => true,
-            // A flood of invalid messages must not cost an instance each.
+            // A rejection that used no connection keeps the instance. Otherwise a flood of invalid
+            // messages would need a new instance for each.
             Some(Outcome::Reject(_)) => !self.shared.is_used_by_call.load(Relaxed),
             Some(Outcome::Defer(_)) | None => false,
         }
@@ -153,7 +159,8 @@ impl TcpConnections {
         self.shared.traffic.received()
     }
 
-    /// Explains this call's last denied connection. Many clients replace the error with their own.
+    /// Explains this call's last denied connection. Many client libraries replace our error with
+    /// their own, so the handler's author wouldn't see the advice otherwise.
     pub fn last_refusal(&self) -> Option<String> {
         self.shared.last_refusal.lock().clone()
     }

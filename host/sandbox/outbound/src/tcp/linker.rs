@@ -1,4 +1,5 @@
-//! The functions that a guest imports.
+//! Defines the functions of `pumphouse:tcp` for Wasmtime's linker. A guest, which is a handler's
+//! WebAssembly code, imports them to use TCP connections.
 
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ type Handle = Resource<TcpConnection>;
 /// The outer error traps, and the guest gets the inner one.
 type GuestResult<T> = wasmtime::Result<(Result<T, Failure>,)>;
 
-/// The data in an instance's store.
+/// Gives these functions access to an instance's state. The data in its Wasmtime store implements
+/// this.
 pub trait TcpGuest: Send + 'static {
     /// Counts a host call, and returns the guest's handles.
     fn begin_tcp_call(&mut self) -> &mut ResourceTable;
@@ -25,10 +27,10 @@ pub trait TcpGuest: Send + 'static {
     /// The instance's connections.
     fn connections(&self) -> &TcpConnections;
 
-    /// Gets the sockets of the current call.
+    /// The dialer, which asks the host for sockets on behalf of the current call.
     fn dialer(&self) -> &dyn TcpDialer;
 
-    /// Runs whenever the connections need more memory.
+    /// Checks the guest's memory limit. Runs whenever the connections need more memory.
     ///
     /// # Errors
     /// [`TcpConnections::memory`] exceeds the guest's limit.
@@ -100,7 +102,8 @@ fn read<T: TcpGuest>(
     Ok((store.data_mut().begin_tcp_call().get(&handle)?.read(max_length as usize),))
 }
 
-/// Doesn't copy the bytes, because the connection may accept only a few of them.
+/// Reads the bytes straight from the guest's memory. A copy would be wasted, because the connection
+/// may accept only a few of them.
 fn write<T: TcpGuest>(
     mut store: StoreContextMut<'_, T>,
     (handle, bytes): (Handle, WasmList<u8>),
@@ -147,7 +150,8 @@ fn subscribe<T: TcpGuest>(
     Ok((wasmtime_wasi::p2::subscribe(table, entry)?,))
 }
 
-/// An entry in the guest's table. Its pollable owns it.
+/// The event that one of the guest's pollables waits for. The pollable owns this entry in the
+/// guest's resource table.
 struct Readiness {
     connection: TcpConnection,
     direction: Direction,

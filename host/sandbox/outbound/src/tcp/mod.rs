@@ -1,8 +1,9 @@
 //! Implements `pumphouse:tcp`. See docs/adr/0100.
 //!
 //! A handler version has one [`TcpClient`], and each of its instances one [`TcpConnections`]. A
-//! `connection` gets its socket from the host, and then uses it as a `stream`. It has no task: the
-//! guest's host calls read and write the socket directly, so that work counts as the guest's time.
+//! `connection` gets its socket from the host, and then uses it as a `stream`. A connection has no
+//! background task: the guest's host calls read and write the socket directly, so that work counts
+//! as the guest's time.
 
 mod client;
 mod connection;

@@ -15,7 +15,8 @@ use crate::dialer::Socket;
 /// The size of one read from the socket. The next one waits until the guest has taken the input.
 const READ_BYTES: usize = 16 * 1024;
 const MAX_WRITE_BYTES: usize = 64 * 1024;
-/// Limits one check, because a server can send endless TLS records that have no data.
+/// Maximum number of reads in one `check_input`. A server can send endless TLS records that have no
+/// data, so reading until there is input might never end.
 const MAX_READS_PER_CHECK: usize = 4;
 
 pub(super) struct Stream {
@@ -52,8 +53,8 @@ impl Stream {
         })
     }
 
-    /// Drops buffered input, which an attacker could have injected. Plain text that is still in the
-    /// socket fails the handshake.
+    /// Switches to TLS. Drops buffered plain text, which an attacker could have injected before the
+    /// handshake. Plain text that is still in the socket makes the handshake fail.
     pub(super) fn start_tls(&mut self, session: Box<ClientConnection>) {
         self.input.clear();
         self.has_input_ended = false;
@@ -75,7 +76,8 @@ impl Stream {
         self.is_established && !self.output.is_empty()
     }
 
-    /// Returns `None` at the end of the input.
+    /// Takes up to `max_length` buffered bytes, which may be none. Returns `None` at the end of the
+    /// input.
     pub(super) fn take_input(&mut self, max_length: usize) -> Option<Vec<u8>> {
         if !self.is_established {
             Some(Vec::new())
@@ -88,7 +90,7 @@ impl Stream {
         }
     }
 
-    /// Returns how many bytes it has accepted.
+    /// Accepts as many bytes as it can without waiting, and returns their number.
     pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !self.is_ready(Some(Direction::Write)) {
             return Ok(0);
@@ -103,7 +105,8 @@ impl Stream {
         Ok(accepted)
     }
 
-    /// Asks the kernel for input. Tokio may not have noticed yet that the server has closed.
+    /// Reads straight from the kernel, bypassing Tokio's record of readiness. Tokio may not have
+    /// noticed yet that the server has closed the connection.
     pub(super) fn check_input(&mut self) -> io::Result<()> {
         for _ in 0..MAX_READS_PER_CHECK {
             if self.has_input() || !self.receive(read_directly)? {
@@ -113,13 +116,15 @@ impl Stream {
         self.send()
     }
 
-    /// Without a direction, waits only until the stream is established and has sent its output.
+    /// Sends and receives until `direction` is ready. Without a direction, waits only until the
+    /// stream is established and has sent its output.
     pub(super) fn poll_ready(
         &mut self,
         cx: &mut Context<'_>,
         direction: Option<Direction>,
     ) -> Poll<io::Result<()>> {
-        // Each poll of the socket uses Tokio's budget, which ends this loop.
+        // This loop can't run forever: each poll of the socket uses up some of the task's Tokio
+        // budget, and returns `Pending` when none is left.
         loop {
             let was_writable = self.is_writable();
             self.send()?;
@@ -155,7 +160,8 @@ impl Stream {
         !self.input.is_empty() || self.has_input_ended
     }
 
-    /// False until Tokio has seen a new socket, and after a write has found it full.
+    /// Whether Tokio considers the socket writable. False for a new socket until Tokio has had an
+    /// event for it, and after a write has found the socket full.
     fn is_writable(&self) -> bool {
         self.socket.try_io(Interest::WRITABLE, || Ok(())).is_ok()
     }
@@ -206,7 +212,8 @@ impl Stream {
             return Ok(false);
         };
         let mut received = buffer.get(..length).unwrap_or_default();
-        // Many servers close without telling TLS first, and the usual clients accept that.
+        // Many servers close without sending TLS's `close_notify`. The usual clients treat that as
+        // a normal end, and so do we.
         self.has_input_ended = received.is_empty();
 
         let Some(tls) = &mut self.tls else {

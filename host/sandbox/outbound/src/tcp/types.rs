@@ -2,7 +2,7 @@
 
 use wasmtime::component::{ComponentType, Lift, Lower};
 
-/// Lets a guest choose its language's error.
+/// The category of a failure. A guest uses it to choose the matching error of its language.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ComponentType, Lower)]
 #[component(enum)]
 #[repr(u8)]
@@ -66,7 +66,7 @@ pub struct TlsOptions {
     /// The name that the certificate must have, if it isn't the connection's host.
     #[component(name = "server-name")]
     pub server_name: Option<String>,
-    /// In PEM. They replace the host's.
+    /// The authorities to trust instead of the host's, in PEM.
     #[component(name = "certificate-authorities")]
     pub certificate_authorities: Option<String>,
     /// The client's certificates and private key, in PEM.

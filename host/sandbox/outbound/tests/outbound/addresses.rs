@@ -1,4 +1,5 @@
-//! The servers that a rule doesn't allow, although it names them.
+//! Tests the servers that a handler can't reach even if a rule of its grant matches them: private
+//! addresses, metadata services and the host's own admin address.
 
 use pumphouse_net::NetworkSettings;
 use pumphouse_protocol::network::HttpRule;
@@ -20,6 +21,7 @@ async fn a_rule_for_any_host_allows_no_private_address_and_only_its_own_port() {
     for host in ["127.0.0.1", "LOCALHOST", "0.0.0.0", "[::1]", "[::ffff:7f00:1]", "10.0.0.1"] {
         assert_eq!(handler.get(&format!("http://{host}:{port}")).await, PROHIBITED, "{host}");
     }
+    // The first two are other spellings of 127.0.0.1. The third has a port that isn't granted.
     for server in [format!("2130706433:{port}"), format!("0X7F.1:{port}"), "1.1.1.1:25".into()] {
         assert_eq!(handler.get(&format!("http://{server}")).await, "HttpRequestDenied");
     }

@@ -27,7 +27,8 @@ fn keys(id: &str) -> AwsKeys {
     }
 }
 
-/// Asks as an SDK does that has the endpoint's variables.
+/// Asks for the keys like an AWS SDK, with the URL and token from the endpoint's environment
+/// variables.
 async fn ask(handler: &Handler, endpoint: &AwsEndpoint) -> String {
     let [(_, url), (_, token)] = endpoint.variables();
     let mut request = request("GET", url, "");

@@ -1,4 +1,5 @@
-//! Sends requests as the engine does for a guest of `wasi:http`.
+//! Test helpers that send requests in the way that Wasmtime does for a handler that uses
+//! `wasi:http`.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -72,7 +73,8 @@ impl Handler {
     }
 }
 
-/// Does what the sandbox does during a call.
+/// Polls a call's requests, as the sandbox does during a real call. `started` announces a new
+/// request, which has no waker yet.
 async fn run_requests(requests: Arc<OpenRequests>, started: Arc<Notify>) {
     loop {
         let mut started = pin!(started.notified());

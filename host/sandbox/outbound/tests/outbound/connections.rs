@@ -1,4 +1,5 @@
-//! Kept connections, and the limits on connections and requests.
+//! Tests the reuse of idle HTTP connections, and the limits on connections and requests. The path
+//! of a request chooses how the test server behaves (see `server.rs`).
 
 use std::time::Duration;
 
@@ -61,6 +62,7 @@ async fn an_idle_connection_closes_before_the_server_or_a_firewall_drops_it() {
     let host = Host::default();
     let handler = Handler::new(&host, "acme/orders", &[private(&server.url(""))]);
 
+    // `/brief` announces that the server closes the connection after five idle seconds.
     for (path, seconds, connections) in [("/", 30, 1), ("/brief", 4, 2)] {
         handler.get(&server.url(path)).await;
         tokio::time::pause();
@@ -110,6 +112,7 @@ async fn only_an_idempotent_request_is_sent_again_if_a_kept_connection_closes_un
     ] {
         let server = Server::start();
         let handler = Handler::of(&server);
+        // The server answers only the first request of a connection, and closes it at the second.
         let url = server.url("/only-first");
         handler.get(&url).await;
 
@@ -210,7 +213,7 @@ async fn four_hundred_calls_keep_their_connections() {
     assert_eq!(server.accepted(), 400);
 }
 
-/// With 16 files, a tenant may have two connections in use and two idle ones.
+/// A host that may open 16 files. A tenant may then have two connections in use and two idle ones.
 fn with_few_files() -> Host {
     Host::new(NetworkSettings { max_open_files: Some(16), ..Default::default() }, |_| None)
 }

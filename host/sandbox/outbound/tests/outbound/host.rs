@@ -1,4 +1,5 @@
-//! Joins the host's network and the workers' clients in one process.
+//! A test helper that runs both halves of outgoing HTTP in one process: the host's network, which
+//! opens sockets, and the HTTP clients, which normally run in each tenant's worker process.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! Outgoing HTTP with local servers, without a guest. The sandbox's tests add one.
+//! Tests outgoing HTTP and TCP against local servers, without WebAssembly. The tests in
+//! `host/sandbox/tests` use real handlers.
 #![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a test")]
 
 mod addresses;

@@ -11,7 +11,7 @@ use crate::client::{Handler, private, public};
 use crate::host::Host;
 use crate::server::{Server, read_head};
 
-/// `user:hunter2`.
+/// The header for `user:hunter2`, in Base64.
 const CREDENTIALS: &str = "proxy-authorization: Basic dXNlcjpodW50ZXIy\r\n";
 
 /// Starts a proxy whose tunnels all lead to `server`. Returns its port and its requests.

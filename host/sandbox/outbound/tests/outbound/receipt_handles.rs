@@ -1,4 +1,7 @@
-//! Requests with which a function for Lambda deletes its message, or changes its visibility.
+//! Tests the requests to SQS with which a handler written for AWS Lambda deletes its own message,
+//! or changes its visibility timeout. The host answers these itself. It recognizes them by the
+//! receipt handles that it made up, which begin with `pumphouse-receipt`. `AQEB` stands for a real
+//! handle.
 
 use std::time::Duration;
 
@@ -42,7 +45,8 @@ async fn a_function_that_deletes_its_message_succeeds_without_reaching_sqs() {
     assert_eq!(server.requests(), 0);
 }
 
-/// What becomes of a call's result after this request.
+/// Sends this request in a call that ends with `result`. Returns the result after the host has
+/// adjusted it to the request.
 async fn result_after(
     header: Header,
     body: &'static str,
@@ -133,7 +137,8 @@ async fn requests_for_other_messages_and_services_are_sent() {
         (DELETE_BATCH, r#"{"Entries": []}"#),
         (("x-amz-target", "AmazonSQS.SendMessage"), OWN),
         (SIGNED, "Action=DeleteMessage&ReceiptHandle=AQEB"),
-        // A sender may have chosen the body of a webhook.
+        // A request that isn't signed for SQS is sent, even if its body looks like one for SQS. A
+        // message's sender may have chosen that body.
         (("authorization", "Bearer token"), OWN_FORM),
     ] {
         let server = Server::start();

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 
 const OK: &str = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
-/// More than any buffer on the way.
+/// The size of a large body, which exceeds every buffer between the client and the server.
 pub(crate) const LARGE: u64 = 70 << 20;
 
 #[derive(Clone)]

@@ -173,7 +173,7 @@ async fn a_check_sees_a_close_that_the_runtime_has_not_seen() {
     assert!(!connection.is_ready(Direction::Read));
 
     drop(server);
-    // Blocks the runtime's only thread.
+    // Blocks the runtime's only thread, so that Tokio can't notice the close.
     let is_seen = (0..60_000).any(|_| {
         std::thread::sleep(Duration::from_millis(1));
         connection.is_ready(Direction::Read)
@@ -223,7 +223,8 @@ async fn a_stalled_server_stops_writes_until_it_reads() {
 async fn accepted_bytes_arrive_after_the_guest_has_dropped_the_connection() {
     let setup = Setup::new().await;
     let (connection, mut server) = setup.connect_tls(TlsOptions::default()).await.unwrap();
-    // Takes the session tickets. Closing a socket with unread input resets it.
+    // Reading a byte also consumes the TLS session tickets that came before it. Closing a socket
+    // with unread input would reset the connection.
     server.write_all(b"x").await.unwrap();
     read(&connection, 1).await.unwrap();
 
@@ -261,7 +262,7 @@ async fn plain_text_is_never_returned_after_an_upgrade() {
     connection.start_tls(&TlsOptions::default());
     assert_eq!(connection.is_established().unwrap_err().kind, FailureKind::Tls);
 
-    // This text is still in the socket.
+    // This time the injected text is still in the socket when the handshake starts.
     let (connection, mut server) = setup.connect().await;
     server.write_all(b"injected").await.unwrap();
     connection.start_tls(&TlsOptions::default());
