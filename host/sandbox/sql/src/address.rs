@@ -1,4 +1,5 @@
-//! Opens sockets to a server, and detects when it stops responding.
+//! Opens sockets to the PostgreSQL server of a handler, and detects when that server stops
+//! responding.
 
 use std::io;
 use std::net::SocketAddr;
@@ -18,7 +19,8 @@ pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEPALIVE_RETRIES: u32 = 3;
-/// Asks whether the server offers GSSAPI. It answers without a login, and logs nothing.
+/// PostgreSQL's `GSSENCRequest`, which asks whether the server offers GSSAPI encryption. It makes a
+/// good sign of life, because the server answers it without a login, and logs nothing.
 const PROBE: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x30];
 
 pub(crate) trait Io: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
@@ -34,7 +36,8 @@ pub(crate) enum Address {
 }
 
 impl Address {
-    /// The addresses of the URL's host with this index.
+    /// Looks up the addresses of one host in a database URL, which may list several. `index` says
+    /// which.
     pub(crate) async fn resolve(config: &Config, index: usize) -> io::Result<Vec<Self>> {
         let port = port(config, index);
 
@@ -66,8 +69,9 @@ impl Address {
         Ok(Box::new(socket))
     }
 
-    /// Returns when the server ignores a new connection, or after about `max_wait`. On the existing
-    /// connection, an unresponsive server looks the same as a statement that waits for a lock.
+    /// Probes the server with new connections. Returns when a probe gets no answer, or after about
+    /// `max_wait`. The existing connection can't be used for this: there, an unresponsive server
+    /// looks the same as a statement that waits for a lock.
     pub(crate) async fn wait_until_unresponsive(&self, max_wait: Duration) {
         let start = Instant::now();
         while start.elapsed() < max_wait {

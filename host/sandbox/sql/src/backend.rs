@@ -1,4 +1,5 @@
-//! The server's process for one connection: identifies it, and terminates it.
+//! A *backend* is the process that PostgreSQL runs for one connection. This module identifies that
+//! process, and terminates it, so that a handler's statement can't keep running after its call.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ const TERMINATE_DELAYS: [Duration; 3] =
 /// The delay after each further attempt.
 const RUNAWAY_DELAY: Duration = Duration::from_secs(30);
 
-/// The server reuses process ids, so a backend's id includes its start time.
+/// Describes the session's own backend. The first column is the backend's id, which includes its
+/// start time, because the server reuses process ids.
 const IDENTIFY: &str = "
     SELECT concat(pid, '/', extract(epoch FROM backend_start)), system_identifier::text,
         session_user::text, current_database()::text, current_setting('transaction_read_only'),
@@ -31,8 +33,8 @@ const TERMINATE: &str = "
 /// The server, role and database that a URL connects to.
 #[derive(Clone)]
 pub(crate) struct Identity {
-    /// The `system_identifier`. It is the same at all of the server's addresses, and on its
-    /// standbys.
+    /// PostgreSQL's `system_identifier` of the server. It is the same at all of the server's
+    /// addresses, and on its standbys.
     pub(crate) system: String,
     pub(crate) role: String,
     pub(crate) database: String,
@@ -63,8 +65,8 @@ impl Backend {
     /// Tries for a few seconds to end the process. Returns `false` if it is still running. If the
     /// server is unreachable, the process counts as ended.
     ///
-    /// A statement can catch a cancellation, so it may take a second connection to end it. The lock
-    /// `extra_connection` allows only one such connection at a time.
+    /// A statement can catch a cancellation, so it may take a second connection to terminate the
+    /// process. The lock `extra_connection` allows only one such connection at a time.
     pub(crate) async fn try_stop(&mut self, extra_connection: &Mutex<()>) -> bool {
         self.wire.request_close().await;
         let is_unreachable = self.wire.pending > 0 && !self.server.cancel(&self.cancel_token).await;
@@ -85,7 +87,8 @@ impl Backend {
         while !self.terminate_and_wait(extra_connection, RUNAWAY_DELAY).await {}
     }
 
-    /// Returns `true` as soon as the process is gone, or the server is unreachable.
+    /// Makes one attempt to end the process, and waits up to `delay` for the result. Returns `true`
+    /// as soon as the process is gone, or the server is unreachable.
     async fn terminate_and_wait(&mut self, extra_connection: &Mutex<()>, delay: Duration) -> bool {
         if !self.server.cancel(&self.cancel_token).await {
             return true;
@@ -97,7 +100,8 @@ impl Backend {
         }
         drop(guard);
 
-        // A statement that floods the connection must not shorten the delay.
+        // `closes_within` gives up early if the statement floods the connection. Wait for the full
+        // delay anyway, so that such a statement can't make us retry in a tight loop.
         let next_attempt = Instant::now() + delay;
         let is_closed = self.wire.closes_within(delay).await;
         if !is_closed {
@@ -106,7 +110,8 @@ impl Backend {
         is_closed
     }
 
-    /// Returns whether the process still existed, if the server said so.
+    /// Terminates the process from a new connection. Returns whether the process still existed, or
+    /// `None` if the request failed.
     async fn terminate(&self) -> Option<bool> {
         let reply = self.server.query(TERMINATE, &[self.id.as_bytes()]).await?;
         Some(!reply.rows.is_empty())

@@ -1,4 +1,5 @@
-//! The handler's prepared statements on one connection.
+//! Remembers which of a handler's statements are prepared on one connection, so that later calls
+//! needn't have them parsed again.
 
 use std::collections::HashMap;
 
@@ -14,8 +15,8 @@ const MAX_PARAMETERS: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct StatementCache {
-    /// By the hash of the text, because the texts of all connections would need too much memory. A
-    /// text can be prepared with several lists of types.
+    /// The statements, by the hash of their text. Keeping the texts themselves for every connection
+    /// would need too much memory. One text can be prepared with several lists of parameter types.
     statements: HashMap<[u8; 32], Vec<Prepared>>,
     count: usize,
     /// The pool's count of schema changes when this cache was last emptied.
@@ -24,9 +25,10 @@ pub(crate) struct StatementCache {
 
 pub(crate) struct Prepared {
     pub(crate) name: String,
-    /// As the handler gave them.
+    /// The OIDs of the parameters' types, as the handler gave them.
     types: Vec<u32>,
-    /// Empty if the statement doesn't need them.
+    /// The OIDs that the server has inferred for the parameters. Empty unless encoding the
+    /// parameters depends on them.
     pub(crate) inferred_types: Vec<u32>,
 }
 
@@ -55,7 +57,8 @@ impl StatementCache {
         self.count += 1;
     }
 
-    /// Empties the cache if it is from an earlier generation.
+    /// Empties the cache if the schema may have changed since it was filled. `generation` is the
+    /// pool's current count of schema changes.
     pub(crate) fn refresh(&mut self, generation: u64, wire: &mut Wire) {
         if self.generation != generation {
             for prepared in self.statements.values().flatten() {
@@ -66,7 +69,8 @@ impl StatementCache {
     }
 }
 
-/// A statement without parameters usually has its values in the text, and is never seen again.
+/// Whether a statement is small, and likely to be used again. A statement without parameters
+/// usually has its values in the text, so that text is never seen again.
 fn is_worth_keeping(statement: &Statement) -> bool {
     statement.text.len() <= MAX_TEXT_BYTES
         && (1..=MAX_PARAMETERS).contains(&statement.parameters.len())

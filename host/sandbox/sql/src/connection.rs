@@ -1,4 +1,9 @@
-//! One session of a handler's role, and its reset after each call.
+//! One PostgreSQL session of a handler. It runs the handler's statements, and is reset after each
+//! call, so that the next call inherits nothing.
+//!
+//! The handler's SQL is untrusted. It can change settings and replace prepared statements, so the
+//! host's own statements must not rely on either. Requests are collected in a *batch*, which takes
+//! one round trip. A *mark* is a row that records that a message was handled (see `marks.rs`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,17 +29,19 @@ use crate::roles::{RoleGuard, Roles};
 use crate::statement::{Kind, mentions};
 use crate::wire::{HostStatement, MAX_REPLY_BYTES, ONCE, Wire};
 
-/// Settings at login override those of the role, and `RESET ALL` returns to them.
+/// The settings that each session gets at login. They override the role's own defaults, and
+/// `RESET ALL` returns to them.
 const SETTINGS: &str = "-c DateStyle=ISO -c IntervalStyle=postgres -c TimeZone=UTC \
     -c extra_float_digits=3 -c bytea_output=hex -c standard_conforming_strings=on \
     -c client_min_messages=error -c client_connection_check_interval=1s \
     -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=10 -c tcp_keepalives_count=3";
-/// The server accepts at most 24 days.
+/// The upper bound for the timeouts in `set_options`. The server accepts at most 24 days.
 const MAX_IDLE_TIME: Duration = Duration::from_hours(20 * 24);
 
 const BEGIN: HostStatement = ("pumphouse_begin", "BEGIN");
-/// The message is acknowledged next, so the commit must be durable. If `$1` is true, this also
-/// undoes the handler's `SET ROLE`, so that the host can write the mark.
+/// Runs before each commit. It turns `synchronous_commit` on if it is off, because the message is
+/// acknowledged next, so the commit must be durable. If `$1` is true, this also undoes the
+/// handler's `SET ROLE`, so that the host can write the mark.
 const BEFORE_COMMIT: HostStatement = (
     "pumphouse_before_commit",
     "SELECT
@@ -42,11 +49,13 @@ const BEFORE_COMMIT: HostStatement = (
             THEN pg_catalog.set_config('synchronous_commit', 'on', true) END,
         CASE WHEN $1 THEN pg_catalog.set_config('role', NULL, true) END",
 );
-/// The same for a handler's own commits. It lasts until the reset.
+/// Turns `synchronous_commit` on for a handler that commits its own transactions. The setting lasts
+/// until the session is reset.
 const MAKE_COMMITS_DURABLE: &str = "
     SELECT pg_catalog.set_config('synchronous_commit', 'on', false)
     WHERE pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.=) 'off'";
-/// A transaction gets its id when it first changes or locks a row.
+/// Whether the open transaction has changed or locked a row. PostgreSQL gives a transaction its id
+/// only then.
 const HAS_CHANGES: &str = "SELECT pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL";
 /// With `START_RESET`, this does what `DISCARD ALL` does, but keeps prepared statements and plans.
 const RESET: [HostStatement; 5] = [
@@ -56,9 +65,10 @@ const RESET: [HostStatement; 5] = [
     ("pumphouse_discard_temp", "DISCARD TEMP"),
     ("pumphouse_discard_sequences", "DISCARD SEQUENCES"),
 ];
-/// The reset is committed, so it must not run a statement that the handler has replaced. This one
-/// comes first, and divides by zero if SQL has prepared anything. The server then skips the rest.
-/// It is the session's unnamed statement, the only one that SQL can't replace.
+/// The first statement of a reset. The rest of the reset uses prepared statements, and its effects
+/// are committed. So it must not run if the handler has replaced one of them with `PREPARE`. This
+/// statement divides by zero if `PREPARE` was used at all, and the server then skips the rest. It
+/// is itself the session's unnamed statement, the only one that SQL can't replace.
 ///
 /// Returns the number of prepared statements, which shows whether the handler has removed one.
 const START_RESET: &str = "
@@ -76,10 +86,11 @@ pub(crate) struct DatabaseConnection {
     pub(crate) opened_at: Instant,
     /// `None` until a mark is needed.
     pub(crate) marks: Option<Arc<MarkStatements>>,
-    /// The longest wait for a reply. It allows for a lock that a frozen host holds.
+    /// The longest wait for a reply. It is long enough to outlast a lock held by another Pumphouse
+    /// host that has frozen, because the server ends that host's idle transaction first.
     pub(crate) max_wait: Duration,
-    /// In this transaction, the handler may have changed tables, settings or prepared statements.
-    /// So the prepared statements aren't used.
+    /// Whether the handler may have changed tables, settings or prepared statements since the last
+    /// reset. If so, the prepared statements can't be trusted, and aren't used.
     pub(crate) is_modified: bool,
     cache: StatementCache,
     is_reset_requested: bool,
@@ -184,12 +195,14 @@ impl DatabaseConnection {
         Ok((self.prepare_and_query(statement, cache_name).await?, false))
     }
 
-    /// Doesn't use the cache. A stale statement would fail the handler's transaction, and the host
-    /// can't repeat that.
+    /// Runs a statement of a handler that manages its own transactions. This doesn't use the cache:
+    /// a statement that no longer fits the schema would fail the handler's transaction, and the
+    /// host can't repeat a call that may already have committed something.
     async fn query_manual(&mut self, statement: &Statement) -> Result<Reply, WireError> {
         let reply = self.prepare_and_query(statement, None).await?;
 
-        // Not after every `SET`, because `SET TRANSACTION` must come before the first query.
+        // Makes commits durable again only if the statement may have undone that. Doing it after
+        // every `SET` would break `SET TRANSACTION`, which must come before the first query.
         let may_have_changed_durability = matches!(&*reply.tag, "RESET" | "DISCARD ALL")
             || mentions(statement.text.as_bytes(), "synchronous_commit");
         if may_have_changed_durability && reply.error.is_none() {
@@ -205,7 +218,8 @@ impl DatabaseConnection {
         Ok(self.run(MAX_REPLY_BYTES).await?.value(0) != [0])
     }
 
-    /// With a name, the statement is added to the cache.
+    /// Prepares and runs a statement of the handler. With a `cache_name`, the statement is also
+    /// added to the cache.
     async fn prepare_and_query(
         &mut self,
         statement: &Statement,
@@ -244,14 +258,15 @@ impl DatabaseConnection {
         Ok(reply)
     }
 
-    /// Commits. The reset is sent with it, but its reply is read later.
+    /// Commits, and sends the session's reset in the same round trip. `reset` reads the reset's
+    /// reply later.
     pub(crate) async fn commit(&mut self) -> Result<Reply, WireError> {
         self.execute(BEFORE_COMMIT, &[&[0]]);
         self.send_commit().await
     }
 
-    /// Like [`commit`](Self::commit), after the statements that `add_last` adds. Those run with the
-    /// role of the login.
+    /// Like [`commit`](Self::commit), after the statements that `add_last` adds. Those statements
+    /// run with the role that logged in, even if the handler has used `SET ROLE`.
     pub(crate) async fn commit_after(
         &mut self,
         add_last: impl FnOnce(&mut Self),
@@ -271,6 +286,7 @@ impl DatabaseConnection {
 
     /// Rolls back, and removes the session's state. Returns whether another call can use it.
     pub(crate) async fn reset(&mut self) -> bool {
+        // Any other unread reply belongs to an abandoned statement, which may still be running.
         if self.backend.wire.pending != usize::from(self.is_reset_requested) {
             return false;
         }
@@ -295,6 +311,7 @@ impl DatabaseConnection {
     fn request_reset(&mut self) {
         let wire = self.wire();
         wire.deallocate(ONCE);
+        // The unnamed statement is `START_RESET`. Its parameter is a new seed for `random()`.
         wire.execute("", &[&rand::random::<f64>().to_be_bytes()]);
         for (name, _) in RESET {
             wire.execute(name, &[]);

@@ -1,4 +1,8 @@
-//! Begins transactions.
+//! Begins the transaction of a handler's call, and retries if that fails for a passing reason.
+//!
+//! If the subscription deduplicates, the transaction first inserts a *mark* for each message: a row
+//! that records, once committed, that the message was handled. An existing mark means that the
+//! message is a duplicate, and an uncommitted one makes the insertion wait.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -36,7 +40,8 @@ enum Insert {
 /// What the insertion of marks has found.
 #[derive(Default)]
 struct Found {
-    /// After [`Insert::OrFind`]: the mark that stops the message. Then the transaction has ended.
+    /// After [`Insert::OrFind`]: the existing mark that shows that the message was already handled.
+    /// If there is one, the transaction has ended.
     stored: Option<StoredMark>,
     /// After [`Insert::OnlyNew`]: whether each mark was inserted.
     is_new: Vec<bool>,
@@ -116,7 +121,8 @@ impl PostgresDatabase {
             let start = *first_attempt.get_or_insert_with(Instant::now);
             let watcher = LockWatcher::new(&pooled);
             let error = match watcher.run(begin(&mut pooled, marks, insert), |_| {}).await {
-                // The session was reset, so the handler didn't cause that. A failover did.
+                // The session has become read-only. Its settings were reset after the last call, so
+                // the cause is a failover, not the handler.
                 Ok(_) if pooled.backend.wire.became_read_only && !pooled.backend.is_read_only => {
                     WireError::ReadOnly
                 }
@@ -127,7 +133,9 @@ impl PostgresDatabase {
             let has_time = start.elapsed() < pooled.max_wait;
             let text = format!("{}: {error}", pooled.location);
             match error {
-                // Above `read committed`, only a new transaction can see a mark that it waited for.
+                // Waiting for another transaction's mark ended in a conflict or a timeout. At
+                // isolation levels above `read committed`, only a new transaction can see that
+                // mark.
                 WireError::Refused(error)
                     if has_time
                         && (error.is_conflict() || TIMEOUTS.contains(&&*error.error.code)) =>
@@ -135,7 +143,8 @@ impl PostgresDatabase {
                     drop(pooled);
                     sleep(RETRY_DELAY).await;
                 }
-                // A frozen host can lock the mark for longer than the deadline.
+                // The insertion is waiting for a lock, so this is no outage. Another host that has
+                // frozen can keep the mark locked for longer than the call's deadline.
                 WireError::MarksTimeout(_) if has_time && self.lock_wait().is_some() => {
                     pooled.discard();
                 }
@@ -143,8 +152,8 @@ impl PostgresDatabase {
                     self.0.expire_connections();
                     return Err(self.0.report_outage(DatabaseUnavailable::Other(text)));
                 }
-                // The server may have restarted while the connection was idle, or the marks table
-                // may be gone.
+                // The server may have restarted while the connection was idle, or the table of
+                // marks may be gone. Another connection may succeed.
                 _ if has_time && !pooled.is_new => pooled.discard(),
                 _ => {
                     pooled.discard();
@@ -185,7 +194,8 @@ async fn begin_with_marks(
 
     let stored = statements.insert(pooled, mark).await?;
     if stored.is_some() {
-        // Commits the mark's new `kept_until`.
+        // The insertion has extended the existing mark's `kept_until`, which delays its removal.
+        // Commit that.
         pooled.commit().await?;
     }
     Ok(Found { stored, is_new: Vec::new() })

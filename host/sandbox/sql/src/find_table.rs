@@ -1,7 +1,9 @@
-//! Finds or creates the table `pumphouse_marks`.
+//! Finds or creates the table `pumphouse_marks` in a handler's database. Its rows, the *marks*,
+//! record which messages were handled, so that duplicates are skipped.
 //!
-//! The table's comment lists the handlers that use it. Every role can read comments, so a handler
-//! that gets a new role doesn't start again with an empty table.
+//! The table's SQL comment lists the handlers that use it. Every role can read comments. So if a
+//! handler gets a new role, the host still finds its old table, and doesn't silently start again
+//! with an empty one.
 
 use std::sync::atomic::Ordering;
 
@@ -17,9 +19,12 @@ const SESSION: &str = "
     SELECT pg_catalog.current_schemas(false),
         pg_catalog.quote_ident(COALESCE(pg_catalog.current_schema(), 'public')),
         pg_catalog.quote_ident(current_user)";
-/// Returns the table that lists the handler `$2`, or else the first in the search path `$1`, or else
-/// one that the role may write to. A table that another handler may own isn't trusted: its triggers
-/// would run with this role.
+/// Finds the handler's table. Prefers a table whose comment lists the handler `$2`, then the first
+/// one in the search path `$1`, then one that the role may write to.
+///
+/// Returns the table's schema, owner and comment, whether it is trusted, and whether we should add
+/// the handler to its comment. A table that another handler may own isn't trusted, because its
+/// triggers would run with this handler's role.
 const FIND: &str = "
     SELECT quote_ident(nspname), quote_ident(rolname), description, is_trusted,
         NOT lists_handler AND pg_has_role(session_user, relowner, 'USAGE')
@@ -60,7 +65,8 @@ pub(crate) async fn find_or_create(pooled: &mut PooledConnection) -> Result<Mark
     Ok(table)
 }
 
-/// `own` is the table that the role would create.
+/// Returns the handler's existing table, if any. Fails if that table isn't trusted. `own` is the
+/// table that the role would create, for the advice in that error.
 async fn find(
     connection: &mut DatabaseConnection,
     handler: &str,

@@ -1,10 +1,11 @@
-//! The databases of handlers. The SQL is hostile, and so is everything that it can make the server
-//! send. ADR 52 has the reasons for this design.
+//! Runs the SQL of handlers on PostgreSQL. This crate treats the SQL as hostile, and also
+//! everything that the SQL can make the server send. ADR 52 has the reasons for this design.
 //!
 //! From the bottom up: `address` opens sockets, `login` adds TLS and the password, and `wire`
 //! speaks the protocol. `connection` is one session, which `pool` lends to a `transaction`.
-//! `database` begins transactions, and uses `marks` to detect duplicates. `roles` and `statement`
-//! decide what is refused.
+//! `database` begins transactions, and detects duplicate messages with `marks`: rows that record
+//! which messages were handled. `roles` and `statement` decide which roles and statements are
+//! refused.
 
 mod address;
 mod backend;
@@ -40,14 +41,16 @@ use crate::pool::{Pool, Shared};
 use crate::roles::Roles;
 use crate::store_url::StoreUrl;
 
-/// Terminating a backend takes just over a second. A service manager kills the host ten seconds after
-/// its shutdown timeout.
+/// How long a stopping host waits for handlers' statements to end. Terminating a statement's
+/// process on the server takes just over a second. The wait must stay well below ten seconds,
+/// because a service manager kills the host that long after its shutdown timeout.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Opens the databases of one host's handlers, on PostgreSQL 14 or later.
 ///
 /// `store_url` reads the URL of the host's own store, if that is in PostgreSQL. Roles that could
-/// reach the store are refused. So is its server, unless the grant allows it.
+/// reach the store are refused. Any database on the store's server is refused too, unless the
+/// handler's grant allows that.
 #[must_use]
 pub fn databases(store_url: Option<ReadUrl>) -> Arc<dyn Databases> {
     let shared = Shared {

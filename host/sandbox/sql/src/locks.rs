@@ -1,4 +1,5 @@
-//! Finds out whether a slow statement waits for a lock. Only another connection can ask that.
+//! Finds out whether a handler's slow statement waits for a lock, so that the host can report that.
+//! The statement's own connection is busy, so a second connection asks the server.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,13 @@ use crate::pool::{LockWaits, Pool, PooledConnection};
 
 const MIN_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_INTERVAL: Duration = Duration::from_secs(2);
-/// Longer than the interval, so that the status is steady while one call follows another.
+/// How long the handler's status shows a wait for a lock after it was last seen. This is longer
+/// than the interval between checks, so that the status doesn't flicker from call to call.
 const SHOWN_FOR: Duration = Duration::from_secs(5);
 
-/// Returns `BACKEND=HOLDER` for each of the role's backends that waits. It may be queued behind
-/// others, so the holder is the process at the end of that chain.
+/// Returns `BACKEND=HOLDER` for each of the role's backends (server processes) that waits for a
+/// lock. A backend may be queued behind other waiters, so `HOLDER` is the id of the process at the
+/// end of that chain.
 const FIND_WAITS: &str = "
     SELECT string_agg(concat(pid, '/', extract(epoch FROM backend_start), '=', (
         WITH RECURSIVE blockers (blocker) AS (
@@ -69,6 +72,8 @@ impl LockWatcher {
         output
     }
 
+    /// Returns the lock wait of this connection, if it has one. Reuses the server's last answer if
+    /// that is younger than `max_age`.
     async fn find_wait(&self, max_age: Duration) -> Option<LockWait> {
         let LockWaits { answer, last } = &self.pool.lock_waits;
         let mut answer = answer.lock().await;

@@ -1,4 +1,5 @@
-//! Logs in to a server. tokio-postgres does the authentication, on a stream that it only borrows.
+//! Logs in to a handler's PostgreSQL server. We speak the protocol ourselves (see `wire.rs`), but
+//! let tokio-postgres do the authentication. It only borrows our stream for that.
 
 use std::convert::Infallible;
 use std::future::{Ready, ready};
@@ -25,7 +26,8 @@ use crate::login_backoff::{Login, LoginBackoff};
 use crate::reply::{Reply, WireError};
 use crate::wire::Wire;
 
-/// A role can give itself settings that make the server send huge warnings at each login.
+/// The most that the server may send during a login. A handler can give its role settings that make
+/// the server send huge warnings at each login.
 const MAX_LOGIN_BYTES: usize = 1 << 20;
 
 /// One server of a URL, with everything that is needed to connect to it again.
@@ -39,7 +41,8 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Calls `attempt` with each server of the URL, until it succeeds. Each has a time limit.
+    /// Calls `attempt` with each server of the URL, until it succeeds. Each attempt has a time
+    /// limit.
     pub(crate) async fn try_each<T, F: Future<Output = Result<T, TextError>>>(
         config: &Config,
         tls: &MakeRustlsConnect,
@@ -81,7 +84,8 @@ impl Server {
         self.backoff.admit(&login)?;
         let (mut stream, binding) = self.open().await?;
 
-        // With these settings, tokio-postgres asks `Borrowed` for a stream, and negotiates nothing.
+        // With these settings, tokio-postgres skips its own request for TLS, and immediately asks
+        // `Borrowed` for a stream. That stream is already encrypted if the URL requires it.
         let mut config = self.config.clone();
         config.ssl_mode(SslMode::Require).ssl_negotiation(SslNegotiation::Direct);
         let token = config
@@ -100,7 +104,8 @@ impl Server {
         Ok((Wire::new(stream), token))
     }
 
-    /// Runs one of the host's statements on a new connection, and closes that.
+    /// Runs one of the host's statements on a new connection, and then closes the connection.
+    /// `None` if anything fails.
     pub(crate) async fn query(&self, text: &str, values: &[&[u8]]) -> Option<Reply> {
         let (mut wire, _) = self.log_in().await.ok()?;
         wire.execute_in_catalog(text, values);
@@ -149,7 +154,8 @@ impl Server {
     }
 }
 
-/// Looks to tokio-postgres like the result of a TLS handshake.
+/// Lends our stream to tokio-postgres, by posing as its TLS connector and as the stream that the
+/// handshake returns.
 struct Borrowed<'a> {
     stream: &'a mut Stream,
     binding: Mutex<Option<ChannelBinding>>,

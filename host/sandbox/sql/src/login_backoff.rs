@@ -1,5 +1,6 @@
 //! Delays logins with a password that the server has refused. A handler can change its role's
-//! password, and many failed logins can get the host's address blocked.
+//! password, and so make every later login fail. Many failed logins could get the host's IP address
+//! blocked.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -44,7 +45,8 @@ struct Refusal {
 }
 
 impl LoginBackoff {
-    /// Repeats the server's error until the next attempt is due.
+    /// Decides whether a login may be tried now. After a refusal, returns the server's last error
+    /// until the next attempt is due.
     pub(crate) fn admit(&self, login: &Login) -> Result<(), TextError> {
         let mut refusals = self.0.lock();
         refusals.retain(|_, refusal| refusal.retry_at.elapsed() < FORGET_AFTER);

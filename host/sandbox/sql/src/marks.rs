@@ -1,8 +1,13 @@
-//! Writes, finds and removes the marks in the handler's database.
+//! Writes, finds and removes the marks in a handler's database. A *mark* is a row that records that
+//! a message was handled, and commits together with the handler's own changes. It has the message's
+//! deduplication key, a hash of its id, and the outgoing messages that the call published. Its
+//! *scope* is `tenant/subscription/handler`.
 //!
-//! A key has one row, which is also the lock against duplicates. If a new message takes over an
-//! expired row, the old mark moves to a separate row that only its own message finds. That row is
-//! removed no later than the key's, so a new key needs no second lookup.
+//! A key has one row, and a duplicate waits for that row's lock. After its `ttl`, a mark expires:
+//! it then stops only its own message, and no longer others with the same key. If a new message
+//! takes over an expired row, the old mark moves to a separate row that only its own message finds.
+//! That row is removed no later than the key's row. So if a key has no row, there is no need to
+//! look for a moved mark.
 //!
 //! The prepared statements schema-qualify every name, because the server resolves their names again
 //! when the handler changes its `search_path`.
@@ -37,14 +42,16 @@ const MAX_TTL: Duration = Duration::from_hours(100 * 365 * 24);
 const HAS_KEY: &str = "scope OPERATOR(pg_catalog.=) $1::pg_catalog.text
     AND key OPERATOR(pg_catalog.=) $2::pg_catalog.text";
 
-/// However short the `ttl` is, a message that returns after a crash must find its unsent messages.
+/// How long an expired mark is kept. However short the `ttl` is, a message that returns after a
+/// crash must still find its mark, which may have outgoing messages that weren't sent yet.
 const KEPT_AFTER_EXPIRY: Duration = Duration::from_hours(1);
 const MAX_PURGE_DELAY: Duration = Duration::from_mins(5);
 const MIN_PURGE_DELAY: Duration = Duration::from_secs(1);
-/// Keeps each statement short.
+/// Maximum number of marks that one statement removes, so that it finishes quickly.
 const MAX_PURGED_ROWS: u64 = 1_000;
-/// How long after their expiry another subscription may remove marks. Their own may only be paused,
-/// so this is the longest that SQS or Pub/Sub keeps a message.
+/// How long after their expiry one subscription may remove the marks of another. The other
+/// subscription may only be paused, and its messages may still return. So this is the longest time
+/// for which SQS or Pub/Sub keeps a message.
 const ABANDONED_AFTER: Duration = Duration::from_hours(31 * 24);
 
 /// A mark as the table has it.
@@ -58,7 +65,8 @@ pub(crate) struct MarkRow {
 
 impl MarkRow {
     pub(crate) fn new(Mark { scope, key, id, ttl }: Mark) -> Self {
-        // Index keys have a size limit, and `text` can't contain zero bytes.
+        // Long or unusual keys are stored as a hash, because index keys have a size limit, and
+        // `text` can't contain zero bytes.
         let is_plain = key.len() <= MAX_PLAIN_KEY_BYTES
             && key.bytes().all(|byte| byte.is_ascii_graphic())
             && !key.starts_with(HASH_PREFIX);
@@ -71,13 +79,14 @@ impl MarkRow {
         }
     }
 
-    /// Whether the call has used up a part of the `ttl` that matters. The commit then starts the
+    /// Whether the call has used up more than 1% of the mark's `ttl`. If so, the commit starts the
     /// `ttl` again. Doing that for every call would cost a statement and an entry in the index.
     pub(crate) fn needs_renewal(&self) -> bool {
         self.created_at.elapsed() > self.ttl / 100
     }
 
-    /// The key of the row that keeps a replaced mark. No other key contains a space.
+    /// The key of the row to which an expired mark moves when another message takes over its key.
+    /// It can't collide with an ordinary key, because those contain no space.
     fn replaced_key(&self, id: IdHash) -> String {
         format!("{} {}", self.key, id.0)
     }
@@ -93,7 +102,9 @@ fn to_interval(duration: Duration) -> [u8; 16] {
 }
 
 impl MarkStatements {
-    /// Inserts the mark. If an earlier one stops the message, returns it and delays its removal.
+    /// Inserts the mark, and returns `None` if the handler should be called. If an existing mark
+    /// shows that this message or a duplicate was handled, returns that mark and delays its
+    /// removal.
     pub(crate) async fn insert(
         &self,
         connection: &mut DatabaseConnection,
@@ -123,6 +134,8 @@ impl MarkStatements {
         Box::pin(self.replace(connection, found.id, mark)).await.map(|()| None)
     }
 
+    /// Returns this message's own mark, if that has moved to a separate row, and delays its
+    /// removal.
     async fn find_replaced(
         &self,
         connection: &mut DatabaseConnection,
@@ -164,8 +177,8 @@ impl MarkStatements {
         connection.run(MAX_REPLY_BYTES).await.map(drop)
     }
 
-    /// Inserts the marks whose keys have no row, and returns for each mark whether it is among them.
-    /// The marks have the same scope and `ttl`.
+    /// Inserts the marks whose keys have no row, and returns for each mark whether it was inserted.
+    /// All marks must have the same scope and `ttl`.
     pub(crate) async fn insert_new(
         &self,
         connection: &mut DatabaseConnection,
@@ -195,7 +208,8 @@ impl MarkStatements {
         Ok(marks.iter().map(|mark| inserted.remove(mark.key.as_bytes())).collect())
     }
 
-    /// Stores the messages in their marks, and commits.
+    /// Stores the encoded outgoing messages in the mark that they are paired with, and
+    /// commits.
     pub(crate) async fn commit(
         &self,
         connection: &mut DatabaseConnection,
@@ -214,7 +228,7 @@ impl MarkStatements {
     }
 }
 
-/// The binary form of an array, from those of its elements.
+/// Encodes an array in PostgreSQL's binary format. The elements must already be in that format.
 fn to_array(
     element_type: u32,
     elements: impl ExactSizeIterator<Item = impl AsRef<[u8]>>,
@@ -242,8 +256,9 @@ fn to_stored(reply: &Reply) -> StoredMark {
     StoredMark { id, messages: Bytes::copy_from_slice(reply.value(1)) }
 }
 
-/// Limits a request that uses the table outside a call. A handler that owns the table can make the
-/// request run any code, for example with a trigger. Dropping the connection ends that code.
+/// Sets a time limit for a request that uses the table of marks outside a call. A handler that owns
+/// the table can make the request run any code, for example with a trigger. Dropping the connection
+/// ends that code.
 pub(crate) async fn with_timeout<T>(
     deadline: Duration,
     request: impl Future<Output = Result<T, WireError>>,
@@ -270,12 +285,12 @@ pub(crate) async fn prepare(
     Ok(statements)
 }
 
-/// Called after a commit. A while later, removes the marks of the same subscription that had expired
-/// [`KEPT_AFTER_EXPIRY`] before that commit.
+/// Schedules the removal of old marks. Call it after a commit. A while later, a task removes the
+/// subscription's marks that had been expired for [`KEPT_AFTER_EXPIRY`] at the time of that commit.
 ///
-/// A subscription commits nothing while it is paused or waits for an outage, so its marks stay.
-/// Afterwards, the delay lets the broker deliver the messages whose marks still have something to
-/// publish.
+/// A commit triggers this, rather than a timer, so that marks stay while their subscription is
+/// paused or waits out an outage. When it resumes, the delay gives the broker time to redeliver the
+/// messages whose marks still have something to publish.
 ///
 /// A subscription that was renamed or removed never commits again, so this also removes the marks of
 /// one other subscription that expired long ago.
@@ -311,7 +326,7 @@ async fn purge(pool: &Weak<Pool>, scope: &str, min_age: impl Fn() -> Duration) {
     }
 }
 
-/// Returns a scope of the same tenant that has abandoned marks.
+/// Returns a scope of the same tenant with marks that expired more than `ABANDONED_AFTER` ago.
 async fn find_abandoned(pool: &Weak<Pool>, scope: &str) -> Option<String> {
     let mut pooled = acquire(pool).await?;
     let found =
@@ -329,7 +344,8 @@ fn log_failure<T>(pool: &Pool, result: Result<T, WireError>) -> Option<T> {
     result.inspect_err(|error| tracing::warn!(%handler, %error, "old marks not removed")).ok()
 }
 
-/// The recursion jumps from scope to scope in the index, instead of reading all marks.
+/// Runs the query for `find_abandoned`. Its recursion jumps from scope to scope in the index,
+/// instead of reading all marks.
 async fn select_abandoned(
     connection: &mut PooledConnection,
     scope: &str,

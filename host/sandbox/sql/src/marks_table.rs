@@ -1,4 +1,5 @@
-//! The SQL for a table `pumphouse_marks`. Nothing here uses a connection.
+//! Builds the SQL for a table `pumphouse_marks`. Its rows, the *marks*, record which messages a
+//! handler has handled, and keep the outgoing messages of those calls. `marks.rs` runs the SQL.
 
 use postgres_protocol::escape::escape_literal;
 use pumphouse_contract::ports::SqlError;
@@ -6,8 +7,10 @@ use pumphouse_contract::ports::SqlError;
 use crate::reply::{ServerError, WireError};
 use crate::wire::HostStatement;
 
-/// Leaves room for the encoding of a call's 10 MiB of messages.
+/// Maximum size of the outgoing messages in one mark. A call may publish 10 MiB, and the rest is
+/// room for their encoding.
 pub(crate) const MAX_MESSAGES_BYTES: usize = 32 << 20;
+/// The time at which a new mark expires. `$3` is its `ttl`.
 pub(crate) const EXPIRY: &str =
     "pg_catalog.clock_timestamp() OPERATOR(pg_catalog.+) $3::pg_catalog.interval";
 
@@ -17,7 +20,7 @@ const UNDEFINED_COLUMN: &str = "42703";
 /// A table of marks, and the role that uses it. Both names are quoted.
 #[derive(Clone)]
 pub(crate) struct MarksTable {
-    /// With its schema.
+    /// The table's name, qualified with its schema.
     pub(crate) name: String,
     pub(crate) role: String,
 }
@@ -54,7 +57,9 @@ impl MarksTable {
         format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {} TO {}", self.name, self.role)
     }
 
-    /// Any role can list the handler in a comment, so the error must not simply advise the grant.
+    /// The error for a table whose comment lists the handler, but whose owner isn't trusted. Any
+    /// role can write such a comment, so this may be an attack. The error therefore says when it is
+    /// safe to grant access, instead of simply advising that.
     pub(crate) fn refuse(&self, owner: &str, handler: &str, own: &Self) -> WireError {
         let Self { name, role } = self;
         let message = format!(
@@ -82,7 +87,10 @@ pub(crate) fn advise(mut error: WireError, code: &str, sql: impl FnOnce() -> Str
 /// The statements for the table that a connection has found.
 pub(crate) struct MarkStatements {
     pub(crate) table: MarksTable,
+    /// Inserts a mark, or delays the removal of the key's existing mark. Returns the row's id hash
+    /// and messages, whether it is new, and whether it has expired.
     insert: String,
+    /// Saves the outgoing messages `$5` in a mark. If `$6` is true, also restarts the mark's `ttl`.
     store: String,
 }
 
@@ -95,7 +103,8 @@ impl MarkStatements {
              RETURNING id_hash, pg_catalog.substr(messages, 1, {MAX_MESSAGES_BYTES}),
                 kept_until IS NULL, expires_at OPERATOR(pg_catalog.<=) pg_catalog.clock_timestamp()"
         );
-        // An `UPDATE` would search the index, which makes serializable transactions conflict.
+        // The row exists, but a plain `UPDATE` would search the index, which makes serializable
+        // transactions conflict with each other.
         let store = format!(
             "INSERT INTO {name} AS mark (scope, key, expires_at, id_hash, messages)
              VALUES ($1, $2, {EXPIRY}, $4, $5)

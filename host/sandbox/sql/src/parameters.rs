@@ -1,14 +1,16 @@
 //! Encodes the parameters of a handler's statement.
 //!
-//! Most are text, and pass unchanged. But handlers also have text and JSON as bytes, so the encoding
-//! of bytes depends on the type that the server infers.
+//! Most parameters are text, and pass unchanged. A parameter given as bytes may be meant for a
+//! `bytea`, but may also be text or JSON, such as a message's body. So its encoding depends on the
+//! type that the server infers for it.
 
 use std::borrow::Cow;
 
 use pumphouse_contract::ports::Parameter;
 
 const BYTEA: u32 = 17;
-/// The OID of `unknown`. The server infers such a type, and we take it to mean bytes.
+/// The OID of the type `unknown`, with which a handler marks a parameter as bytes. The server
+/// infers the real type of such a parameter.
 const UNTYPED_BYTES: u32 = 705;
 /// Types from this OID on belong to users and extensions.
 const FIRST_CUSTOM_TYPE: u32 = 16_384;

@@ -1,7 +1,7 @@
-//! The connections of one handler.
+//! The pool of one handler's database connections.
 //!
-//! Each connection that isn't idle has a permit, also while it is being closed. A new one is opened
-//! only if none is idle. So the server never has more than `max_connections` of them.
+//! Each connection that isn't idle holds a permit, even while it is being closed. A new connection
+//! is opened only if none is idle. So the pool never has more than `max_connections` on the server.
 
 use std::collections::HashSet;
 use std::ops::{Deref, DerefMut};
@@ -22,12 +22,14 @@ use crate::connection::DatabaseConnection;
 use crate::login_backoff::LoginBackoff;
 use crate::roles::{RoleGuard, Roles};
 
-/// What all pools of a host share, also those that a reload has replaced.
+/// The state that all pools of a host share, including pools that a reload of the configuration has
+/// replaced.
 pub(crate) struct Shared {
     pub(crate) roles: Roles,
-    /// Lets a stopping host wait until each connection is idle or its backend has exited.
+    /// Lets a stopping host wait until each connection is idle or its process on the server has
+    /// exited.
     pub(crate) in_use: TaskTracker,
-    /// Each with its handler's name.
+    /// The statements that the host has failed to stop so far, each with its handler's name.
     pub(crate) runaway_statements: Mutex<Vec<(String, RunawayStatement)>>,
 }
 
@@ -35,7 +37,8 @@ pub(crate) struct Pool {
     pub(crate) grant: DatabaseGrant,
     /// Increases when prepared statements may no longer fit the schema.
     pub(crate) cache_generation: AtomicU64,
-    /// The scopes whose old marks will be removed soon.
+    /// The scopes for which `marks::schedule_purge` has already scheduled the removal of old
+    /// deduplication records (marks).
     pub(crate) scheduled_purges: Mutex<HashSet<Arc<str>>>,
     shared: Arc<Shared>,
     /// Reserves the role for this handler, even while no connection is open.
@@ -47,7 +50,8 @@ pub(crate) struct Pool {
     /// Tells the waiting calls that the server is unavailable, so they don't each wait for a
     /// timeout.
     failures: watch::Sender<DatabaseUnavailable>,
-    /// Allows one connection without a permit, which terminates a statement or asks about locks.
+    /// Guards the one connection that may exist in addition to `max_connections`. It terminates a
+    /// statement, or asks about locks.
     pub(crate) extra_connection: tokio::sync::Mutex<()>,
     pub(crate) lock_waits: LockWaits,
     login_backoff: Arc<LoginBackoff>,
@@ -60,6 +64,7 @@ pub(crate) struct Pool {
 pub(crate) struct LockWaits {
     /// The server's last list of waits. All slow statements share it.
     pub(crate) answer: tokio::sync::Mutex<Option<(Instant, String)>>,
+    /// The last wait that any statement was found in, and when.
     pub(crate) last: Mutex<Option<(Instant, LockWait)>>,
 }
 
@@ -104,7 +109,8 @@ impl Pool {
         }
     }
 
-    /// After a failover, all open connections may lead to a dead or read-only server.
+    /// Stops reusing the connections that are open now. After a failover, they may all lead to a
+    /// dead or read-only server.
     pub(crate) fn expire_connections(&self) {
         *self.last_outage.lock() = Some(Instant::now());
     }
@@ -121,8 +127,9 @@ impl Pool {
         own.map(|(_, statement)| *statement)
     }
 
-    /// Ends the backend, however long that takes. If the first attempts fail, the handler gets no
-    /// connections in the meantime, so it can't start more runaway statements.
+    /// Ends a connection's process on the server, however long that takes. If the first attempts
+    /// fail, its statement counts as a *runaway*. The handler then gets no connections until it has
+    /// ended, and so can't start more such statements.
     async fn stop(&self, mut backend: Backend) {
         if backend.try_stop(&self.extra_connection).await {
             return;
@@ -163,7 +170,8 @@ impl Pool {
         Ok(connection)
     }
 
-    /// Only new connections notice that the role's privileges have changed.
+    /// Whether a connection is too old, or from before an outage. The age is limited because the
+    /// host checks the role's privileges only when it connects, and they may have changed.
     fn is_expired(&self, connection: &DatabaseConnection) -> bool {
         connection.opened_at.elapsed() > MAX_CONNECTION_AGE
             || self.last_outage.lock().is_some_and(|outage| connection.opened_at <= outage)
@@ -174,7 +182,8 @@ impl Pool {
 pub(crate) struct PooledConnection {
     parts: Option<(Box<DatabaseConnection>, OwnedSemaphorePermit, TaskTrackerToken)>,
     pub(crate) pool: Arc<Pool>,
-    /// The sandbox may drop it on a thread outside the runtime.
+    /// Runs the cleanup in `drop`. The sandbox may drop the connection on a thread outside the
+    /// runtime.
     runtime: Handle,
     /// The connection was opened for this use.
     pub(crate) is_new: bool,

@@ -1,4 +1,5 @@
-//! What the server answers to a batch.
+//! Collects PostgreSQL's reply to a *batch*: the requests that we send together, up to a `Sync`
+//! message. Also defines the errors of a batch.
 
 use std::io;
 use std::time::Duration;
@@ -54,7 +55,8 @@ pub(crate) enum WireError {
 #[derive(Debug)]
 pub(crate) struct ServerError {
     pub(crate) error: Box<SqlError>,
-    /// It comes from a `RAISE`, so its code says nothing about the server.
+    /// Whether the error comes from a `RAISE`. A handler can raise any code, so the code then says
+    /// nothing about the state of the server.
     pub(crate) was_raised: bool,
 }
 
@@ -92,7 +94,7 @@ impl Reply {
         self.column(column).next_back().unwrap_or_default()
     }
 
-    /// The same for each row.
+    /// A column's value in each row. A value is empty if it is `NULL` or missing.
     pub(crate) fn column(&self, column: usize) -> impl DoubleEndedIterator<Item = &[u8]> {
         self.rows.iter().map(move |row| {
             let range = row.ranges().nth(column).ok().flatten().flatten();
@@ -110,7 +112,7 @@ impl Reply {
         count.unwrap_or(self.rows.len() as u64)
     }
 
-    /// Fails if a text isn't UTF-8.
+    /// Converts the reply for the handler. Fails if a value isn't UTF-8.
     pub(crate) fn to_query_result(&self) -> io::Result<QueryResult> {
         let columns = match &self.columns {
             Some(columns) => columns
@@ -144,7 +146,7 @@ fn to_texts(row: &DataRowBody) -> io::Result<Vec<Option<String>>> {
 }
 
 impl ServerError {
-    /// Fails if the error ends the session.
+    /// Parses the server's error. Returns `Err` if the error is fatal, which ends the session.
     fn parse(body: &ErrorResponseBody) -> io::Result<Self> {
         let mut error = Box::<SqlError>::default();
         let (mut is_fatal, mut was_raised) = (false, false);
@@ -170,8 +172,9 @@ impl ServerError {
 
     /// Describes an error that the handler's SQL may have caused, for logs and dead letters.
     ///
-    /// Many messages quote a value, and only the sandbox can tell whether that is a secret. So this
-    /// has the message only for constraints, transactions, conflicts and the server's resources.
+    /// Many of PostgreSQL's messages quote a value, and only the sandbox can tell whether that
+    /// value is a secret. So this includes the message only for errors about constraints,
+    /// transactions, conflicts and the server's resources. Other errors get only their code.
     pub(crate) fn without_values(&self) -> String {
         let code = &self.error.code;
         let is_safe = ["23", "25", "40", "53"].iter().any(|class| code.starts_with(class));

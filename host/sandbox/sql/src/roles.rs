@@ -1,4 +1,6 @@
-//! Decides whether a handler may use a role and its server.
+//! Decides whether a handler may use a PostgreSQL role and its server. It refuses roles with
+//! dangerous privileges, and roles that another handler uses. It also protects the *store*, the
+//! database in which the host keeps its own data.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -18,7 +20,8 @@ const FIND_DANGER: &str = include_str!("roles.sql");
 const FIND_NAMES: &str = "
     SELECT FROM pg_roles WHERE rolname = $1::text
     UNION ALL SELECT FROM pg_database WHERE datname = $2::text";
-/// A silent store delays a new connection, so it isn't asked for each one.
+/// How long to wait before asking again for the identity of a store that has never answered. Each
+/// attempt delays a handler's new connection, so it isn't made for every connection.
 const RETRY_DELAY: Duration = Duration::from_secs(30);
 
 const IS_STORE_SERVER: &str = "refused the server, because it also has `host.store`, and a handler can \
@@ -41,15 +44,17 @@ struct KnownStore {
     valid_until: Option<Instant>,
 }
 
-/// The host's store, on the server of a handler.
+/// The role and database of the host's store, when the store is or may be on the same server as a
+/// handler's database.
 struct StoreOnServer {
     role: String,
     database: String,
-    /// False if the server only has a role or a database that the store's URL names.
+    /// False if this is a guess: the store hasn't answered, but the handler's server has a role or
+    /// a database with a name from the store's URL.
     is_certain: bool,
 }
 
-/// While it exists, no other handler can use the role.
+/// Reserves a role for one handler. While the guard exists, no other handler can use the role.
 pub(crate) struct RoleGuard {
     handler: String,
     identity: Identity,
@@ -101,7 +106,7 @@ impl Roles {
         guard.ok_or_else(|| refuse_role("is used by another handler".to_owned()))
     }
 
-    /// Returns `None` if another handler uses the role.
+    /// Reserves the role for the handler. Returns `None` if another handler uses the role.
     fn reserve(&self, handler: &str, identity: &Identity) -> Option<Arc<RoleGuard>> {
         let mut in_use = self.in_use.lock();
         in_use.retain(|guard| guard.strong_count() > 0);
@@ -183,7 +188,7 @@ async fn query(
     reply.map_err(|error| DatabaseUnavailable::Other(error.to_string()))
 }
 
-/// The role and the database.
+/// Returns the role and the database that the URL names.
 async fn names_in_url(read_url: ReadUrl) -> Option<(String, String)> {
     let (url, _) = read_settings(read_url).await.ok()?;
     let role = url.config.get_user()?;

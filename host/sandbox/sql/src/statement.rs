@@ -1,7 +1,10 @@
-//! Looks at a handler's statement before the server gets it.
+//! Classifies a handler's statement before the server gets it, and refuses statements that would
+//! escape the host's control. For example, a handler must not end the transaction that the host
+//! began for its call, unless its grant has manual transactions.
 //!
-//! The first words are enough: the server accepts only one statement in each request, and lets no
-//! function or `DO` block end a transaction that began with `BEGIN`, or prepare one.
+//! Looking at the first words is enough. The server accepts only one statement in each request. It
+//! also lets no function or `DO` block end a transaction that began with `BEGIN`, or prepare it for
+//! two-phase commit.
 
 use pumphouse_contract::ports::{SqlError, Statement, TransactionMode};
 
@@ -29,10 +32,11 @@ pub(crate) enum Kind {
     Control,
     Commit,
     Rollback,
+    /// Anything else. It may change the schema or the session's settings.
     Other,
 }
 
-/// Fails if the statement must not be sent.
+/// Returns the statement's kind. Fails if the statement must not be sent.
 pub(crate) fn classify(
     statement: &Statement,
     mode: TransactionMode,
@@ -71,14 +75,16 @@ fn classify_manual(first: &str, mut words: Words<'_>) -> Result<Kind, Box<SqlErr
         ("prepare", "transaction") | ("commit" | "rollback", "prepared") => {
             refuse(FEATURE_NOT_SUPPORTED, CANNOT_PREPARE)
         }
-        // These work only outside a transaction, which is why a role may have CREATEDB.
+        // A handler's role may have CREATEDB, because these statements can't run inside the host's
+        // transaction. With manual transactions they could, so they are refused here.
         ("create" | "drop", "database") => {
             refuse(FEATURE_NOT_SUPPORTED, "a handler can't create or drop databases")
         }
         ("listen", _) => {
             refuse(FEATURE_NOT_SUPPORTED, "LISTEN isn't supported; a handler gets no notifications")
         }
-        // As with `SET`, a refused write is then the handler's fault, and no sign of a failover.
+        // `BEGIN READ ONLY` counts as a change of settings, like `SET`. If the server then refuses
+        // a write, the host blames the handler, and doesn't suspect a failover.
         ("begin" | "start", _) if may_be_read_only => Ok(Kind::Other),
         ("begin" | "start", _) => Ok(Kind::Control),
         ("rollback", _) if names_savepoint => Ok(Kind::Control),

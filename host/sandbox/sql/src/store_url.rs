@@ -1,4 +1,6 @@
-//! Tells the sandbox where the host's store is, so that `grants.tcp` isn't a way around `roles`.
+//! Tells the sandbox which servers have the host's own database (its store), so that `grants.tcp`
+//! can't reach them. Otherwise a handler could open a raw connection, and bypass the checks in
+//! `roles`.
 
 use std::fmt;
 

@@ -1,5 +1,9 @@
-//! The transaction of one call. With manual transactions, the handler begins and ends its own on the
-//! call's connection (ADR 74).
+//! The database transaction of one handler call. By default, the host begins it before the call,
+//! and commits it if the handler acks. With *manual* transactions, the handler begins and ends its
+//! own transactions on the call's connection (ADR 74).
+//!
+//! An *interruption* is a failure that isn't the handler's fault, such as a deadlock or an outage,
+//! so calling the handler again may help.
 
 use std::iter::repeat;
 use std::sync::Arc;
@@ -34,7 +38,8 @@ const COMMIT_AFTER_FAILURE: &str =
 
 pub(crate) struct PostgresTransaction {
     mode: TransactionMode,
-    /// One for each message, if the subscription deduplicates.
+    /// The rows that record the call's messages as handled, one for each message. Empty unless the
+    /// subscription deduplicates.
     marks: Vec<MarkRow>,
     state: Mutex<TransactionState>,
     /// Lets one statement run at a time.
@@ -44,11 +49,12 @@ pub(crate) struct PostgresTransaction {
 
 #[derive(Default)]
 struct TransactionState {
-    /// `None` while a statement runs. The statement's future owns the connection, and drops it when
-    /// cancelled.
+    /// The call's connection. `None` after the transaction has ended, and while a statement runs.
+    /// The statement's future owns the connection, and drops it when cancelled.
     pooled: Option<PooledConnection>,
-    /// The connection was lost in a manual transaction, which the handler hasn't ended yet. A driver
-    /// would skip its commit if the status were `Idle`, and the program would get no error.
+    /// Whether the connection was lost during a manual transaction that the handler hasn't ended
+    /// yet. The status is then `Failed`. If it were `Idle`, the handler's database driver would
+    /// skip its commit, and the handler would never see an error.
     is_transaction_lost: bool,
     interruption: Option<Interruption>,
     lock_wait: Option<LockWait>,
@@ -100,7 +106,8 @@ impl Transaction for PostgresTransaction {
 
     fn commit(&self, messages: Vec<Bytes>) -> BoxFuture<'_, Result<(), CommitError>> {
         Box::pin(async move {
-            // A statement that is still running has the connection, so this fails immediately.
+            // A statement that is still running has taken the connection, so the commit then fails
+            // instead of waiting for it.
             let pooled = self.state.lock().pooled.take();
             self.rolled_back.cancel();
 
@@ -181,13 +188,14 @@ impl PostgresTransaction {
                 } else {
                     to_interruption(&pooled, &error)
                 };
-                // That code only repeats that an earlier statement failed.
+                // `IN_FAILED_TRANSACTION` only says that an earlier statement failed, so keep that
+                // statement's error.
                 if error.error.code != IN_FAILED_TRANSACTION {
                     self.record_failure(failure, interruption);
                 }
                 Err(error.error)
             }
-            // The server reports that as a success.
+            // The server answers `COMMIT` in a failed transaction with `ROLLBACK`, and no error.
             None if kind == Kind::Commit && reply.tag == "ROLLBACK" => {
                 Err(Box::new(SqlError::new(IN_FAILED_TRANSACTION, COMMIT_AFTER_FAILURE)))
             }
@@ -209,7 +217,8 @@ impl PostgresTransaction {
             self.state.lock().is_transaction_lost = false;
         }
 
-        // The server has rolled back. An error would hide the one that the program is handling.
+        // The server rolled back when the connection closed, so report success. Another error would
+        // hide the one that the handler is dealing with.
         if kind == Kind::Rollback {
             return Ok(QueryResult { command: "ROLLBACK".to_owned(), ..QueryResult::default() });
         }
@@ -233,8 +242,9 @@ impl PostgresTransaction {
             Some(statements) if !changed.is_empty() => {
                 statements.commit(&mut pooled, &changed).await
             }
-            // Drivers begin a transaction even to read, and many programs never end that one. A
-            // rollback would drop its `NOTIFY`.
+            // The handler has left a transaction open. That is fine if it changed no rows: drivers
+            // begin a transaction even to read, and many programs never end it. We commit it,
+            // because a rollback would drop any `NOTIFY` in it.
             _ if self.is_manual() => match pooled.has_changes().await {
                 Ok(true) => return Err(CommitError::Refused(LEFT_OPEN.to_owned())),
                 Ok(false) => pooled.commit().await,
@@ -319,13 +329,17 @@ fn to_result(reply: &Reply) -> Result<QueryResult, Box<SqlError>> {
     })
 }
 
-/// Called when the server refuses a statement that was prepared earlier. Its types are fixed, so a
-/// change of the schema may be the cause. Returns whether that is likely.
+/// Returns whether a change of the schema is the likely reason why the server refused a cached
+/// statement. A prepared statement's types are fixed, so it may no longer fit. If that is even
+/// possible, this invalidates the caches of the whole pool.
 fn handle_stale(pooled: &mut PooledConnection, error: &ServerError) -> bool {
     let code = error.error.code.as_str();
+    // The classes are "feature not supported", "invalid statement name" and "syntax error or access
+    // rule violation". 42501 is a missing privilege.
     let is_likely = code != "42501" && ["0A", "26", "42"].iter().any(|it| code.starts_with(it));
 
-    // A value that doesn't fit its parameter is usually just a wrong value.
+    // Class 22 means that a value doesn't fit its parameter. Usually the value is just wrong, but
+    // the column's type may have changed.
     if is_likely || code.starts_with("22") {
         pooled.pool.cache_generation.fetch_add(1, Ordering::Relaxed);
         pooled.is_modified = true;
@@ -333,7 +347,8 @@ fn handle_stale(pooled: &mut PooledConnection, error: &ServerError) -> bool {
     is_likely
 }
 
-/// `None` if the handler is to blame.
+/// Returns the interruption that the server's error stands for, or `None` if the handler is to
+/// blame.
 fn to_interruption(pooled: &PooledConnection, error: &ServerError) -> Option<Interruption> {
     if error.is_conflict() {
         return Some(Interruption::Conflict(error.without_values()));
@@ -341,11 +356,13 @@ fn to_interruption(pooled: &PooledConnection, error: &ServerError) -> Option<Int
 
     match error.error.code.as_str() {
         _ if error.was_raised => None,
+        // The disk is full, or has an I/O error.
         "53100" | "58030" => {
             pooled.pool.expire_connections();
             Some(Interruption::Disk(format!("{}: {}", pooled.location, error.without_values())))
         }
-        // The transaction is read-only, and neither the URL nor the handler asked for that.
+        // The transaction is read-only, and neither the URL nor the handler asked for that. So the
+        // server has probably become a standby in a failover.
         "25006" if !pooled.backend.is_read_only && !pooled.is_modified => {
             Some(outage(pooled, &error.without_values()))
         }

@@ -1,4 +1,6 @@
-//! PostgreSQL's extended protocol. Requests are collected in batches, and each batch has one reply.
+//! Speaks PostgreSQL's extended query protocol on a handler's connection. Most functions only add a
+//! request to the current *batch*. `end_batch` ends it, and `exchange` sends it and reads its
+//! reply.
 
 use std::io;
 use std::sync::Weak;
@@ -31,8 +33,8 @@ const BUFFER_SIZE: usize = 16 << 10;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED_BYTES: u64 = 4 << 20;
 
-/// A name and a text. `COMMIT` and `ROLLBACK` must never be among the prepared statements: a handler
-/// could run them with `EXECUTE`.
+/// The name and the SQL of a statement that the host prepares for its own use. `COMMIT` and
+/// `ROLLBACK` must never be among the prepared statements: a handler could run them with `EXECUTE`.
 pub(crate) type HostStatement<'a> = (&'a str, &'a str);
 
 pub(crate) struct Wire {
@@ -43,11 +45,12 @@ pub(crate) struct Wire {
     is_malformed: bool,
     /// The number of batches whose replies weren't read to the end.
     pub(crate) pending: usize,
-    /// As of the last reply. Never `PerCall`.
+    /// The transaction's status in the last reply. Never `PerCall`, which the server doesn't know.
     pub(crate) status: TransactionStatus,
     /// Since the login, `default_transaction_read_only` has changed to `on`.
     pub(crate) became_read_only: bool,
-    /// Counts the input while a handler's statement runs.
+    /// Charges received bytes to the memory of the handler's call, while one of its statements
+    /// runs.
     pub(crate) memory: Option<Weak<dyn CallMemory>>,
 }
 
@@ -114,7 +117,8 @@ impl Wire {
         self.execute_once(text, values);
     }
 
-    /// A single format applies to all values.
+    /// Binds values to a prepared statement. If `formats` has only one entry, it applies to all
+    /// values.
     fn bind<'a>(
         &mut self,
         name: &str,
@@ -132,7 +136,8 @@ impl Wire {
         self.is_malformed |= bound.is_err();
     }
 
-    /// After an error, the server skips the rest of the batch.
+    /// Ends the current batch. If one of its requests fails, the server skips the rest up to this
+    /// point.
     pub(crate) fn end_batch(&mut self) {
         frontend::sync(&mut self.output);
         self.pending += 1;
@@ -200,7 +205,8 @@ impl Wire {
         self.stream.flush().await
     }
 
-    /// Checks the size of each message before it is buffered.
+    /// Reads the next message, and subtracts its size from `bytes_left`. Checks the size in the
+    /// message's header first, so a message that is too large is never buffered.
     async fn receive(&mut self, bytes_left: &mut usize) -> Result<Message, WireError> {
         loop {
             if let Some(header) = Header::parse(&self.input)? {
@@ -231,7 +237,8 @@ impl Wire {
     /// Asks the server to end the session after the running statement.
     pub(crate) async fn request_close(&mut self) {
         self.input = BytesMut::new();
-        // A batch that wasn't sent completely must not be completed now.
+        // If a batch was only partly sent, drop the rest and send nothing. More bytes could
+        // complete the batch, and the server would run it.
         if std::mem::take(&mut self.output).is_empty() {
             frontend::terminate(&mut self.output);
             let _ = timeout(CLOSE_TIMEOUT, self.send()).await;
