@@ -1,11 +1,12 @@
 //! Metrics and logs of a running host.
 //!
-//! The trace context of messages is in [`pumphouse_contract::trace`], because the pump reads it.
-//! The crate `pumphouse_otel` exports spans.
+//! The trace context of messages is in [`pumphouse_contract::trace`], because the code that handles
+//! messages reads it. The crate `pumphouse_otel` exports spans.
 //!
 //! # Example
 //!
-//! A pump records its events with an observer, and a scrape shows them:
+//! Each subscription's pump, which receives its messages and calls its handlers, reports events to
+//! an observer. A scrape shows them:
 //!
 //! ```
 //! use pumphouse_contract::ports::Event;

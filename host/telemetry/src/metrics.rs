@@ -1,7 +1,7 @@
 //! The metrics of a host.
 //!
 //! Each metric is defined where it gets its value: in `events/` if it counts the events of a
-//! pump, or in `sampled.rs` if it is read from the host's status at each scrape.
+//! subscription, or in `sampled.rs` if it is read from the host's status at each scrape.
 //!
 //! Names that start with `messaging_` follow OpenTelemetry's messaging conventions, which are still
 //! in development. Labels contain only names from the configuration or fixed words, never a
@@ -58,14 +58,15 @@ impl Metrics {
     }
 
     /// Returns an observer that records a subscription's events. Recording takes a few atomic
-    /// additions, without locks or allocations. Only the first failure of each kind needs both, to
-    /// create its histogram.
+    /// additions, without locks or allocations. The exception is the first failure of each kind,
+    /// which creates its histogram.
     ///
     /// The counters start at 0 immediately, so that alerts notice the first event. The same labels
     /// return the same counters, even after a reload.
     ///
-    /// If the broker moves a message after `native_limit` deliveries, a deferral of the last one
-    /// counts as a dead letter, because no broker reports the move (S-7).
+    /// `native_limit` is the number of deliveries after which the broker's own policy moves a
+    /// message to a dead-letter queue. No broker reports that move, so deferring the last allowed
+    /// delivery counts as a dead letter (S-7).
     #[must_use]
     pub fn subscription(
         &self,
@@ -75,8 +76,9 @@ impl Metrics {
         Arc::new(Recorder::for_subscription(&self.families, subscription, native_limit))
     }
 
-    /// Returns an observer for one handler of a subscription whose own observer has the handler
-    /// `tenant/*`. It has no series for receiving and settling.
+    /// Returns an observer for one handler of a subscription that has several. It has no series for
+    /// receiving and acknowledging. Those belong to the subscription's own observer, whose label
+    /// for the handler is `tenant/*`.
     #[must_use]
     pub fn binding(
         &self,
@@ -86,8 +88,8 @@ impl Metrics {
         Arc::new(Recorder::for_binding(&self.families, labels, native_limit))
     }
 
-    /// Sets the depth of the queue to which the broker's own policy moves a subscription's
-    /// messages.
+    /// Sets the depth (number and age of messages) of the queue to which the broker's own
+    /// dead-letter policy moves a subscription's messages.
     pub fn set_native_depth(&self, subscription: &str, depth: Depth) {
         self.sampler.lock().depths.insert((subscription.to_owned(), NATIVE), depth);
     }

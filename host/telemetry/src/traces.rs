@@ -1,4 +1,5 @@
-//! Whether the environment asks for traces. A program without an exporter needs to know that too.
+//! Tells whether the environment variables ask for traces. This isn't in `pumphouse_otel`, because
+//! a program that was built without that exporter needs the answer too.
 
 /// Reads an environment variable. As OpenTelemetry demands, an empty one counts as unset.
 #[must_use]

@@ -208,8 +208,7 @@ impl MarkStatements {
         Ok(marks.iter().map(|mark| inserted.remove(mark.key.as_bytes())).collect())
     }
 
-    /// Stores the encoded outgoing messages in the mark that they are paired with, and
-    /// commits.
+    /// Stores the encoded outgoing messages in the mark that they are paired with, and commits.
     pub(crate) async fn commit(
         &self,
         connection: &mut DatabaseConnection,

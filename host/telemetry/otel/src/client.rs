@@ -1,4 +1,4 @@
-//! The HTTP client that talks to the collector.
+//! The HTTP client that sends spans to an OpenTelemetry collector.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::warning::WarningLimiter;
 
 const MAX_RESPONSE_BYTES: u64 = 64 * 1024;
 
-/// Blocks, which is fine: it runs on the exporter's thread.
+/// A blocking HTTP client. Blocking is fine, because it runs on the exporter's own thread.
 #[derive(Debug)]
 pub(crate) struct Client {
     agent: Agent,
@@ -23,7 +23,8 @@ impl Client {
         let mut config = Agent::config_builder()
             .timeout_global(Some(settings.timeout))
             .http_status_as_error(false)
-            // Another server, or the proxy of a plain request, could read a key in the headers.
+            // The headers may contain an API key. So follow no redirect to another server, and use
+            // a proxy only with HTTPS, where it can't read the headers.
             .max_redirects(0)
             .proxy(None);
 

@@ -88,7 +88,8 @@ impl Exporter {
     }
 }
 
-/// Later values replace earlier ones.
+/// Describes this service to the collector. Later values replace earlier ones, so the environment
+/// variables override our defaults.
 fn resource() -> Resource {
     let name = read_variable("OTEL_SERVICE_NAME");
     Resource::builder_empty()

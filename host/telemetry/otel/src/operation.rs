@@ -1,5 +1,6 @@
-//! The children of a delivery's span. A handler controls what they describe, so methods and
-//! statements appear only as words from fixed lists.
+//! The spans for a handler's HTTP requests, SQL statements and outgoing messages. They are children
+//! of the span for the message's delivery. A handler could put secrets into a method or a
+//! statement, so spans name those only with words from fixed lists.
 
 use opentelemetry::KeyValue;
 use opentelemetry::trace::{Span as _, SpanBuilder, SpanKind};
@@ -10,7 +11,7 @@ use pumphouse_contract::ports::{ChildSpan, Operation, OperationResult, Sink};
 
 use crate::span::{MAX_TEXT_BYTES, context_of, link_to, set_error};
 
-/// The conventions' value for anything that isn't in a list.
+/// The value that OpenTelemetry's conventions use for anything that isn't in a list.
 const OTHER: &str = "_OTHER";
 
 const METHODS: [&str; 10] =

@@ -1,4 +1,5 @@
-//! The span of a delivery. The names follow OpenTelemetry's conventions for messaging.
+//! Records the span `process` for each delivery of a message. The names follow OpenTelemetry's
+//! conventions for messaging.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -18,13 +19,14 @@ use pumphouse_contract::{Decision, Message, TraceContext};
 use crate::operation::{OperationSpan, describe};
 use crate::span::{MAX_TEXT_BYTES, as_parent, context_of, link_to, set_error, to_span_context};
 
-/// The conventions for messaging are still in development.
+/// Names the version of the conventions that we follow, because those for messaging still change.
 const SCHEMA_URL: &str = "https://opentelemetry.io/schemas/1.44.0";
 
 pub(crate) const TENANT: &str = "pumphouse.tenant";
 const VERSION: &str = "pumphouse.handler.version";
 
-/// The limit for each of requests, statements and messages.
+/// Maximum number of child spans of one delivery. HTTP requests, SQL statements and outgoing
+/// messages each have this limit.
 const MAX_CHILDREN: i64 = 100;
 
 /// Returns a tracer for a host that records its spans with this provider.
@@ -47,7 +49,8 @@ impl Tracer for HostTracer {
             }
             SpanSubject::Batch(_) => (None, false),
         };
-        // A redrive may come days after the original trace has ended.
+        // A dead letter may be given back to its handler days after the original trace has ended.
+        // So its span starts a new trace, and only links to the original one.
         let parent = if is_redriven { None } else { creation };
 
         let mut span = SpanBuilder::from_name(format!("process {}", delivery.source))
@@ -167,7 +170,8 @@ impl ProcessSpan for Delivery {
     }
 }
 
-/// The same values as in the metrics. A batch has none.
+/// The outcome's name, as in the metrics. `None` for a batch, because each of its messages has its
+/// own outcome.
 fn outcome(result: DeliveryResult<'_>) -> Option<&'static str> {
     use DeliveryResult::{Batch, Called, NotCalled};
 
@@ -213,7 +217,8 @@ impl Children {
             Operation::Request { .. } => &self.requests,
             Operation::Statement(_) => &self.statements,
             Operation::Send { .. } => &self.messages,
-            // The pump limits how often a delivery commits.
+            // Commits need no limit here. The host starts them, not the handler, and limits how
+            // often it retries.
             Operation::Commit => return true,
         };
         count.fetch_add(1, Ordering::Relaxed) < MAX_CHILDREN

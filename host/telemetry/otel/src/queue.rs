@@ -1,4 +1,5 @@
-//! Shares the queue of finished spans between tenants.
+//! Shares the queue of finished spans, which wait to be exported, fairly between tenants. Otherwise
+//! one busy tenant could fill it, and the spans of all other tenants would be dropped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,11 +16,13 @@ use parking_lot::Mutex;
 use crate::process::TENANT;
 use crate::warning::WarningLimiter;
 
-/// A tenant may occupy this many times the space that is still free. So one tenant can fill three
-/// quarters of the queue, and those that have few spans in it still find room.
+/// A tenant's new span is dropped if the tenant already uses at least this many times as many
+/// places as are still free. So a single tenant stops at three places used for each free one, which
+/// is three quarters of the queue. Tenants with few spans in the queue still find room.
 const MAX_USED_PER_FREE: usize = 3;
 
-/// The library's queue, which drops the spans of the busiest tenants first.
+/// Wraps the queue of OpenTelemetry's `BatchSpanProcessor`. When that queue gets full, this wrapper
+/// drops the new spans of the tenants that already have the most in it.
 #[derive(Debug)]
 pub(crate) struct FairQueue {
     batches: BatchSpanProcessor,
@@ -68,7 +71,7 @@ impl SpanProcessor for FairQueue {
     }
 }
 
-/// Counts the spans that leave the queue.
+/// Wraps the exporter, and frees each span's place in `Usage` when the span leaves the queue.
 #[derive(Debug)]
 struct CountingExporter<E> {
     exporter: E,
@@ -91,13 +94,13 @@ impl<E: SpanExporter> SpanExporter for CountingExporter<E> {
 #[derive(Debug, Default)]
 struct Usage {
     free: usize,
-    /// Has only tenants with spans in the queue.
+    /// The number of queued spans of each tenant that has any.
     by_tenant: HashMap<StringValue, usize>,
     dropped: u64,
 }
 
 struct QueueFull {
-    /// The number of spans of all tenants since the start.
+    /// How many spans were dropped since the start, for all tenants together.
     dropped: u64,
 }
 
@@ -139,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    /// Records the tenants of spans. It hangs while the test has the lock.
+    /// An exporter that records the tenant of each span. The test blocks it by holding its lock.
     #[derive(Debug, Clone, Default)]
     struct Tenants(Arc<Mutex<Vec<String>>>);
 

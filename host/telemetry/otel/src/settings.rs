@@ -1,5 +1,6 @@
-//! Checks OpenTelemetry's variables. The libraries read most of them again, but would replace an
-//! unsupported value with a default that the operator didn't ask for.
+//! Reads and checks the `OTEL_…` environment variables. OpenTelemetry's crates read most of them
+//! again. But they would silently replace an unsupported value with a default, so we refuse such
+//! values first.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use ureq::http::Uri;
 const DEFAULT_ENDPOINT: &str = "http://localhost:4318";
 const DEFAULT_TIMEOUT_MS: u32 = 10_000;
 const DEFAULT_QUEUE_SIZE: u32 = 2_048;
-/// The library allocates the whole queue at the start.
+/// The largest value of a numeric variable. It limits the queue's size, because OpenTelemetry
+/// allocates the whole queue at the start.
 const MAX_NUMBER: u32 = 1_000_000;
 
 const SAMPLERS: [&str; 6] = [
@@ -75,7 +77,7 @@ impl Settings {
         otlp("COMPRESSION").allow(&["none"], "use `none`")?;
         otlp("CLIENT_CERTIFICATE").allow(&[], "use OTEL_EXPORTER_OTLP_HEADERS to authenticate")?;
         check_sampler(&get("OTEL_TRACES_SAMPLER"), &get("OTEL_TRACES_SAMPLER_ARG"))?;
-        // With 0, the library's thread would spin.
+        // These are read only to check them. With 0, the exporter's thread would spin.
         get("OTEL_BSP_SCHEDULE_DELAY").number()?;
         get("OTEL_BSP_MAX_EXPORT_BATCH_SIZE").number()?;
 

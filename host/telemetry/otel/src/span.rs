@@ -1,4 +1,4 @@
-//! What the span of a delivery and its children have in common.
+//! Helpers for the span of a message's delivery and for its child spans.
 
 use opentelemetry::trace::{
     Link, Span as _, SpanContext, Status, TraceContextExt, TraceFlags, TraceState,
@@ -7,16 +7,17 @@ use opentelemetry::{Context, KeyValue};
 use opentelemetry_sdk::trace::Span;
 use pumphouse_contract::TraceContext;
 
-/// For texts that a sender or a handler chooses.
+/// Maximum length of an attribute whose text comes from a message's sender or from a handler.
 pub(crate) const MAX_TEXT_BYTES: usize = 256;
 
-/// The status gets no description, because the text of an error may quote the message.
+/// Marks the span as failed. The status gets no description, because the text of an error may quote
+/// the contents of the queue's message.
 pub(crate) fn set_error(span: &mut Span, kind: String) {
     span.set_attribute(KeyValue::new("error.type", kind));
     span.set_status(Status::error(""));
 }
 
-/// Returns `None` if the provider has been shut down.
+/// Returns the span's trace context, or `None` if the tracer's provider has been shut down.
 pub(crate) fn context_of(span: &Span) -> Option<TraceContext> {
     let context = span.span_context();
     let trace_id = u128::from_be_bytes(context.trace_id().to_bytes());

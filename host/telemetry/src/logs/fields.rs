@@ -16,7 +16,8 @@ impl Fields {
         self.0.iter().find(|(other, _)| *other == name)?.1.as_str()
     }
 
-    /// If a name occurs more than once, the innermost value wins.
+    /// Adds the fields of an enclosing span, except names that are already present. So if a name
+    /// occurs more than once, the innermost value wins.
     pub(super) fn add_missing(&mut self, outer: &Self) {
         for (name, value) in &outer.0 {
             if self.0.iter().all(|(other, _)| other != name) {

@@ -41,7 +41,8 @@ pub(super) fn json_line(timestamp: &str, event: &Event<'_>, Fields(fields): Fiel
     format!("{}\n", escape_invisible(&json))
 }
 
-/// Avoids the keys that have a fixed meaning in each line.
+/// The JSON key for a field. Appends `_` if the name would collide with one of the line's fixed
+/// keys.
 fn key(field: &str) -> &str {
     match field {
         "timestamp" => "timestamp_",

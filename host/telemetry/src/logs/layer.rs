@@ -1,5 +1,6 @@
-//! Writes each event as one line. The default formatter repeats the fields of spans, and doesn't
-//! escape line breaks and control sequences in `Display` values.
+//! Writes each log event as one line. We don't use the formatter of `tracing_subscriber`, because
+//! it repeats the fields of spans, and doesn't escape line breaks and control sequences in
+//! `Display` values.
 
 use tracing::Event;
 use tracing::span::{Attributes, Id, Record};
@@ -25,7 +26,8 @@ pub(super) enum Style {
     Json,
     /// For a host's log that people read.
     Full { colors: bool },
-    /// Without the time and the fields of spans. Of a handler's line, it shows only the text.
+    /// For a command that a person runs. Omits the time and the fields of spans. A line that a
+    /// handler has printed appears without any fields.
     Brief,
 }
 

@@ -19,7 +19,8 @@ pub(super) fn write_line(mut writer: impl Write, mut line: String) {
     let _ = writer.write_all(line.as_bytes());
 }
 
-/// Shortens the message of a panic, which the runtime writes directly to standard error.
+/// Installs a panic hook that shortens very long messages. Rust writes those directly to standard
+/// error, so they would otherwise bypass the limit.
 pub(crate) fn limit_panics() {
     let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -30,7 +31,8 @@ pub(crate) fn limit_panics() {
     }));
 }
 
-/// Shortens the longest texts of a flat object until it fits, so that all fields stay.
+/// Shortens the longest strings in a line of JSON until the line fits, so that it stays valid and
+/// keeps all fields. `None` if the line isn't a JSON object, or can't be made to fit.
 fn shorten_json(line: &str) -> Option<String> {
     let mut object: Value = serde_json::from_str(line).ok()?;
 

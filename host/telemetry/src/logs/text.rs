@@ -17,7 +17,8 @@ pub(super) fn full_line(time: &str, event: &Event<'_>, fields: &Fields, colors: 
         format!("{time} {level:>5}")
     };
 
-    // The names of our modules appear only in lines for debugging.
+    // Show the target for other crates' events. For our own modules, show it only at the levels for
+    // debugging.
     let target = fields.text("log.target").unwrap_or(event.metadata().target());
     if level > Level::INFO || !target.starts_with("pumphouse_") {
         format!("{start} {}: {fields}\n", Escaped(target))
@@ -54,8 +55,8 @@ impl fmt::Display for Fields {
                 Value::String(text) => text,
                 other => &other.to_string(),
             };
-            // Records from the `log` crate have their origin in fields. The whole digest next to a
-            // `version` is for programs, which read JSON.
+            // Skip the fields in which the `log` crate records an event's origin. Also skip a
+            // handler's full `digest`: people read the short `version`, and programs read JSON.
             if value.is_empty() || name.starts_with("log.") || *name == "digest" {
                 continue;
             }
@@ -94,8 +95,9 @@ impl fmt::Display for Escaped<'_> {
     }
 }
 
-/// Escapes the characters that can control a terminal, but that JSON's writers leave as they are.
-/// JSON keeps its meaning. Line breaks and colors stay, so untrusted plain text needs [`Escaped`].
+/// Escapes the non-ASCII characters that can control a terminal, and DEL. JSON serializers leave
+/// these unescaped. Valid JSON keeps its meaning. Line breaks and color codes stay as they are, so
+/// untrusted plain text needs [`Escaped`] instead.
 #[must_use]
 pub fn escape_invisible(text: &str) -> Cow<'_, str> {
     let needs_escape = |c: char| c > '~' && is_unsafe(c);
@@ -120,7 +122,8 @@ struct Quoted<'a>(&'a str);
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |part: &str| self.0.matches(part).count();
-        // Parsers of logfmt know only double quotes, and would take `name=value` for a field.
+        // Parsers of logfmt know only double quotes. Within single quotes, they would take
+        // `name=value` for a separate field, so such a text always gets double quotes.
         let could_forge_field = count("=") > count(" = ");
         let quote = if count("\"") > count("'") && !could_forge_field { '\'' } else { '"' };
 

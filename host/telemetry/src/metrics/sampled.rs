@@ -20,7 +20,7 @@ pub struct HostStatus {
     pub handlers: Vec<HandlerStatus>,
     /// All tenants, with the usage of their handlers.
     pub tenants: Vec<TenantStatus>,
-    /// The confinement of the workers, if it is known.
+    /// How the kernel confines the processes that run handlers (the workers), if that is known.
     pub isolation: Option<IsolationStatus>,
     /// The embedded queues whose messages no subscription reads.
     pub unread_queues: Vec<UnreadQueue>,
@@ -356,7 +356,8 @@ fn sample_subscriptions(statuses: &[SubscriptionStatus], scrape: &mut Scrape) {
     );
 }
 
-/// Includes outcomes that haven't occurred yet, so that alerts notice the first fault.
+/// The number of calls with each outcome. Includes outcomes that haven't occurred yet, because an
+/// alert notices the first fault only if the counter was 0 before.
 fn call_outcomes(usage: &Usage) -> [(&'static str, u64); 5] {
     [
         ("ack", usage.acks),
@@ -367,7 +368,8 @@ fn call_outcomes(usage: &Usage) -> [(&'static str, u64); 5] {
     ]
 }
 
-/// Structs with their labels. Each method reads the samples of one metric from them.
+/// A list of structs, such as statuses, each with the labels of its series. The methods read one
+/// metric's samples from the structs.
 struct Rows<'a, T>(Vec<(Labels, &'a T)>);
 
 impl<'a, T> Rows<'a, T> {

@@ -1,7 +1,8 @@
-//! The usage of tenants and handlers, in a limited number of series.
+//! Turns the usage of tenants and handlers into a limited number of metric series, however many
+//! handlers the host has.
 //!
-//! The first handlers and tenants that are called get a label, and keep it so that no counter
-//! decreases or disappears. The others share the label [`OTHER`]. A tenant's series therefore
+//! The first handlers and tenants that are called get a label with their name, and keep it so that
+//! no counter decreases or disappears. Later ones share the label [`OTHER`]. So a tenant's series
 //! always add up to its total.
 
 use std::cmp::Reverse;
@@ -144,8 +145,8 @@ impl TenantSeries {
             remainder = remainder.combine(&series.total, u64::saturating_sub);
         }
 
-        // The remainder may shrink, because a tenant and its handlers aren't read at exactly the
-        // same time.
+        // Never let the counters decrease. The remainder can briefly shrink, because a tenant and
+        // its handlers aren't read at exactly the same time.
         self.other_usage = remainder.combine(&self.other_usage, u64::max);
         self.other_usage.memory_recent_peak = other_peak;
         self.load = Load::default();
@@ -175,8 +176,9 @@ impl Load {
     }
 }
 
-/// Ignores the tenant's processor time, because a worker uses some to check a deployment. Idle
-/// tenants would otherwise take all labels.
+/// Whether a tenant has done anything that deserves a label. The tenant's total processor time
+/// doesn't count, because merely checking a deployment uses some. Idle tenants would otherwise take
+/// all labels.
 fn was_active(tenant: &TenantStatus) -> bool {
     tenant.usage.calls > 0
         || tenant.usage.dropped > 0

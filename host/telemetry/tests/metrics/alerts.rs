@@ -1,4 +1,4 @@
-//! Compares the alert rules in the repository (S-7) with the metrics of a host.
+//! Checks the alert rules in `docs/alerts` against the metrics that a host really has (S-7).
 
 use std::path::Path;
 
@@ -116,8 +116,8 @@ fn the_runbook_has_one_entry_for_each_alert() {
     assert_eq!(headings, names, "the runbook needs the alerts' names as headings, in their order");
 }
 
-/// S-7: alerts on the depth, age and rate of every rejection destination, and on faults of the host
-/// that lose or duplicate messages.
+/// There must be alerts on the depth, age and rate of dead letters, and on faults of the host that
+/// lose or duplicate messages. That is rule S-7 in `docs/how-it-works/rules.md`.
 #[test]
 fn s_7_rejections_and_failures_have_alerts() {
     let alerts = alerts();

@@ -47,7 +47,8 @@ fn healthy_host() -> String {
     })
 }
 
-/// Its subscription has several handlers, so the queries must join series with different labels.
+/// The metrics of a host for which every alert should fire. Its subscription has several handlers,
+/// so the queries must join series with different labels.
 fn host_with_every_problem() -> String {
     let metrics = Metrics::new();
     let (subscription, binding) =
@@ -123,12 +124,14 @@ fn no_alert_fires_for_a_healthy_host() {
     assert_queries("healthy", &healthy_host(), vec![(FIRING.into(), vec![])]);
 }
 
+/// The prefix refers to rule S-7 in `docs/how-it-works/rules.md`.
 #[test]
 #[ignore = "needs promtool"]
 fn s_7_each_alert_fires_for_its_problem() {
     let rules = std::fs::read_to_string(format!("{FOLDER}/pumphouse.rules.yml")).unwrap();
     let names = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: "));
     let labels = names.map(|name| format!("{{alertname={name:?}}}"));
+    // `PumphouseGone` fires when there are no metrics at all, so it needs an empty scrape.
     let (gone, others) = labels.partition(|labels| labels.contains("PumphouseGone"));
     assert_queries("problems", &host_with_every_problem(), vec![(FIRING.into(), others)]);
     assert_queries("gone", "", vec![(FIRING.into(), gone)]);

@@ -1,4 +1,4 @@
-//! Parses metrics like a scraper.
+//! Test helpers that parse metrics like a scraper, and build sample statuses.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(crate) const ORDERS: Subscription<'static> = Subscription {
     source: "orders-queue",
 };
 
-/// The same subscription, if it has several handlers.
+/// The labels for `ORDERS` as a whole, when it has several handlers.
 pub(crate) const ALL_HANDLERS: Subscription<'static> = Subscription { handler: "acme/*", ..ORDERS };
 
 /// The samples of one scrape.

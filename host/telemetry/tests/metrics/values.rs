@@ -221,7 +221,8 @@ fn a_batch_counts_each_of_its_messages() {
     assert_eq!(scrape.value("messaging_client_consumed_messages_total", ""), Some(17.0));
 }
 
-/// Native handlers aren't measured. Zeros would suggest that they use nothing.
+/// Handlers that are compiled into the host, instead of WebAssembly, aren't measured. Zeros would
+/// suggest that they use nothing.
 #[test]
 fn unmeasured_usage_is_not_recorded() {
     let metrics = Metrics::new();
@@ -352,6 +353,8 @@ fn counters_continue_after_a_reload() {
     assert_eq!(scrape.value("pumphouse_dedup_hits_total", ""), Some(2.0));
 }
 
+/// The native limit is the number of deliveries after which the broker itself moves a message to a
+/// dead-letter queue. The prefix refers to rule S-7 in `docs/how-it-works/rules.md`.
 #[test]
 fn s_7_a_deferral_at_the_native_limit_counts_as_a_dead_letter() {
     let metrics = Metrics::new();
@@ -383,8 +386,8 @@ fn label_values_are_escaped() {
     assert!(text.contains(r#"subscription="or\"ders\\\nforged 1""#), "{text}");
 }
 
-/// Usage appears with the names of the tenant and handler, and limits with their configuration
-/// keys.
+/// Usage is labelled with the names of the tenant and handler. An exceeded limit is labelled with
+/// its key in the configuration.
 #[test]
 fn usage_is_shown_by_tenant_and_handler() {
     let scrape = Scrape::parse(&encode_all_metrics());

@@ -113,6 +113,8 @@ impl CallMetrics {
                     self.faults.inc([kind.label()]);
                 }
             }
+            // The call ended without a decision and will be repeated, for example after a database
+            // conflict. It isn't the handler's fault, so only its cost counts.
             Event::CallInterrupted { took, usage } => {
                 self.record_usage(usage);
                 self.call_duration.observe(took, Some(FaultKind::Host.label()));
@@ -121,6 +123,8 @@ impl CallMetrics {
                 self.batch_size.observe(messages as u64);
                 self.failed_batches.inc_by(has_failed.into());
             }
+            // Counts only why a call was stopped: its tenant lacked memory or connections.
+            // `CallInterrupted` or `CallEnded` follows, and records the call itself.
             Event::CallAborted => _ = self.aborted.inc(),
             Event::Duplicate => _ = self.dedup_hits.inc(),
             Event::KeyMissing => _ = self.missing_keys.inc(),

@@ -2,7 +2,8 @@
 
 use crate::metrics::series::{Families, Scope, Timer};
 
-/// The label `destination` for the broker's own dead-letter policy.
+/// The value of the label `destination` for messages that the broker's own dead-letter policy
+/// moves.
 pub(crate) const NATIVE: &str = "native";
 
 /// The labels of a subscription's metrics.
@@ -12,7 +13,7 @@ pub struct Subscription<'a> {
     pub name: &'a str,
     /// The tenant of its handler.
     pub tenant: &'a str,
-    /// Its handler: `tenant/name`, or `tenant/*` for its handlers as a whole.
+    /// Its handler: `tenant/name`, or `tenant/*` for the series that all its handlers share.
     pub handler: &'a str,
     /// OpenTelemetry's `messaging.system` for its source.
     pub system: &'a str,

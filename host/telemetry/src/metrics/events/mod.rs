@@ -1,8 +1,9 @@
 //! The metrics that count the events of a subscription.
 //!
-//! A subscription with a single handler has one observer. Otherwise each handler has one, and the
-//! subscription has one with the label `handler="TENANT/*"`. An observer omits the groups of
-//! metrics that its events never change.
+//! Events are reported to *observers*. A subscription with a single handler has one observer.
+//! Otherwise each handler has one (it is then called a *binding*), and the subscription has another
+//! with the label `handler="TENANT/*"`. An observer omits the groups of metrics that its events
+//! never change.
 
 mod calls;
 mod labels;
@@ -44,7 +45,8 @@ impl Recorder {
             "pumphouse_unmatched_messages_total",
             "Deliveries that matched the condition of no handler, acknowledged or rejected",
         );
-        // Only a handler's deferral counts as a move by the broker.
+        // No `native_limit` here. Each handler's own observer counts the deferrals after which the
+        // broker moves a message to its dead-letter queue.
         let outcomes = OutcomeMetrics::new(&scope, labels, None);
         Self { source, calls: None, outcomes, unmatched: Some(unmatched) }
     }

@@ -97,6 +97,8 @@ impl OutcomeMetrics {
             Decision::Reject(reason, _) => ["reject", reason.label(), redelivered],
         });
 
+        // After `native_limit` deliveries, the broker moves the message to its own dead-letter
+        // queue without telling us. So deferring the last delivery counts as a dead letter.
         let is_last = self.native_limit.is_some_and(|limit| count.0.saturating_add(1) >= limit);
         if is_last && matches!(decision, Decision::Release { .. }) {
             self.dead_letters.inc(native_route());
@@ -143,14 +145,15 @@ fn delivery_outcomes() -> Vec<[&'static str; 3]> {
     outcomes
 }
 
-/// The combinations of `destination` and `reason`. Only unacceptable messages go to the
-/// invalid-message destination (C-10).
+/// The possible combinations of the labels `destination` and `reason`. Only messages that are
+/// rejected as `unacceptable` go to the invalid-message destination (C-10).
 fn rejection_routes() -> impl Iterator<Item = [&'static str; 2]> {
     let dead_letter = Reason::ALL.map(|reason| [Destination::DeadLetter.label(), reason.label()]);
     let invalid = [Destination::InvalidMessage.label(), Reason::Unacceptable.label()];
     dead_letter.into_iter().chain([invalid])
 }
 
+/// The labels for a message that the broker's own ("native") dead-letter policy moves.
 fn native_route() -> [&'static str; 2] {
     [NATIVE, Reason::DeliveryError.label()]
 }
