@@ -26,7 +26,7 @@ const DEAD_LETTER_SIZE_LIMITS: [&str; 2] = ["104857600", "8388608"];
 /// A made-up group. Kafka's list silently omits the groups that we may not describe. Asking for
 /// this group's commits fails instead, which reveals the missing permission.
 const PROBE_GROUP: &str = "any-other-group";
-/// How often to check whether a new topic exists. The servers learn about it one after another.
+/// How many times to look for a new topic. The servers learn about it one after another.
 const CREATION_CHECKS: u32 = 50;
 const CREATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 

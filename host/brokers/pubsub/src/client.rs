@@ -30,7 +30,7 @@ const DEFAULT_ENDPOINT: &str = "https://pubsub.googleapis.com";
 const EMULATOR_VARIABLE: &str = "PUBSUB_EMULATOR_HOST";
 
 /// The environment variables that Google's library uses without trimming them. We check them first,
-/// so that stray whitespace gets a clear error.
+/// so that a stray line break gets a clear error.
 pub(crate) const UNTRIMMED_VARIABLES: [&str; 3] =
     [credentials::KEY_FILE, "GOOGLE_CLOUD_QUOTA_PROJECT", "GCE_METADATA_HOST"];
 

@@ -33,8 +33,8 @@ impl AccessKeys {
         Ok(Access { key: self.key.resolve()?, secret: self.secret.resolve()? })
     }
 
-    /// Gives the client rotated keys until it's dropped. Keeps the current keys while a file can't
-    /// be read.
+    /// Reads the keys at intervals, and gives the client any new ones. Runs until the client is
+    /// dropped. Keeps the current keys while a file can't be read.
     pub(crate) async fn refresh(self, client: Weak<Rocketmq>, mut current: Access) {
         let mut warned = false;
         loop {

@@ -31,7 +31,7 @@ const RESERVED_TOPICS: [&str; 7] = [
     "CHECKPOINT_TOPIC",
 ];
 
-/// RocketMQ as a [`Broker`], with the settings that the configuration has no keys for.
+/// Apache RocketMQ as a [`Broker`].
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct RocketmqBroker;
@@ -44,8 +44,8 @@ impl Broker for RocketmqBroker {
             sink_keys: &["topic"],
             reader_noun: "group",
             ordering_advice: "set `source.rocketmq.kind = \"fifo\"`",
-            // A group's lag omits deferred messages, because a pop on a normal topic advances the
-            // offset.
+            // A group's lag would be too low as the number of waiting messages. Receiving from a
+            // normal topic advances the group's offset, so the lag omits deferred messages.
             reports_depth: false,
             // The client logs every failed request as two errors, about a dozen per second while a
             // broker is unavailable. Use `RUST_LOG=info,rocketmq=info` to see them.
@@ -116,8 +116,8 @@ impl Broker for RocketmqBroker {
             table.error("topic", Problem::wrong_value(message));
         }
 
-        // A destination has the kind of its source, but the broker creates `%DLQ%` topics as normal
-        // ones.
+        // A dead-letter topic has the kind of its source, normal or FIFO. The exception is a
+        // `%DLQ%` topic, which the broker always creates as a normal one.
         let kind = match source.and_then(|source| source.endpoint.settings.get::<SourceSpec>()) {
             Some(source) if !topic.starts_with(DLQ_PREFIX) => source.kind,
             _ => Kind::Normal,
@@ -202,7 +202,7 @@ fn read_topic(table: &Table<'_>, namespace: Option<&str>) -> Option<String> {
     topic.inspect(|topic| check_length(table, "topic", namespace, topic, MAX_TOPIC_LEN))
 }
 
-/// The broker counts the namespace as part of a name.
+/// Reports a name that is too long. The broker counts the namespace as part of the name.
 fn check_length(table: &Table<'_>, key: &str, namespace: Option<&str>, name: &str, max: usize) {
     let name = full_name(namespace, name);
     if name.len() > max {

@@ -15,9 +15,9 @@ use crate::Rocketmq;
 
 pub(crate) const SUCCESS: i32 = 0;
 
-/// The client's name for the field that says how far a failed request got, and its values for
-/// requests that weren't sent.
+/// The field of a client's error that says how far the request got.
 const PHASE_FIELD: &str = "phase";
+/// The values of that field which mean that nothing was sent.
 const UNSENT_PHASES: [&str; 2] = ["connect", "before_write"];
 
 /// A failed call, with the broker's response code.
@@ -40,8 +40,8 @@ pub(crate) fn from_client(error: ClientError) -> CallError {
     CallError { kind: code.map_or(ErrorKind::Unavailable, classify), text, status: code }
 }
 
-/// Classifies a response code (`ResponseCode`, `RemotingSysResponseCode`). Internal errors and
-/// temporary ones are `Unavailable`.
+/// Classifies a code from RocketMQ's `ResponseCode` or `RemotingSysResponseCode`. Internal errors
+/// and temporary ones are `Unavailable`.
 pub(crate) fn classify(code: i32) -> ErrorKind {
     match code {
         // SYSTEM_BUSY, FLOW_CONTROL, POLLING_FULL
@@ -64,8 +64,9 @@ fn call_client<T>(
     with_timeout(timeout, call.map_err(from_client))
 }
 
-/// Sends a request and returns the response, even if it has an error code. The client's own receive
-/// methods report every failure in the same way, and lose messages that can't be decoded.
+/// Sends a request and returns the response, even if it has an error code. We don't use the
+/// client's own methods for receiving, because they report every failure in the same way, and lose
+/// messages that can't be decoded.
 pub(crate) async fn send_raw(
     rocketmq: &Rocketmq,
     address: &CheetahString,
@@ -87,7 +88,8 @@ pub(crate) async fn send(
     if response.code() == SUCCESS { Ok(response) } else { Err(from_response(&response)) }
 }
 
-/// Asks the name server for a topic's route. `None` if it has none.
+/// Asks the name server for a topic's route, which lists the brokers and queues that have the
+/// topic. `None` if the topic has no route.
 pub(crate) async fn fetch_route(
     rocketmq: &Rocketmq,
     topic: &str,

@@ -4,14 +4,15 @@ use pumphouse_contract::ports::{Capabilities, Counter, Ordering};
 
 use crate::Kind;
 
-/// Maximum number of messages in one pop.
+/// Maximum number of messages in one *pop*, RocketMQ's request that receives and leases messages.
 pub(crate) const MAX_RECEIVE_BATCH: usize = 32;
 
-/// Maximum number of concurrent settlements. Each is a separate request, because RocketMQ answers
-/// each one.
+/// Maximum number of concurrent acks and releases. Each is a separate request, so that each gets
+/// its own answer from RocketMQ.
 pub(crate) const MAX_SETTLE_BATCH: usize = 32;
 
-/// Short, because a pop can't be cancelled and a shutdown waits for it.
+/// How long a pop may wait for messages. This is short, because a pop can't be cancelled and a
+/// shutdown waits for it.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(3);
 
 /// The maximum delay of the broker's timer: three days (`timerMaxDelaySec`).
@@ -28,7 +29,8 @@ pub const fn capabilities(kind: Kind) -> Capabilities {
         receive_batch: MAX_RECEIVE_BATCH,
         settle_batch: match kind {
             Kind::Normal => MAX_SETTLE_BATCH,
-            // A batch saves no request, and its queues stay blocked while it lingers.
+            // Settle each message immediately. A batch would save no request, and a FIFO queue
+            // stays blocked while its message waits for the batch to fill.
             Kind::Fifo => 1,
         },
         max_wait: MAX_WAIT,

@@ -18,18 +18,20 @@ use crate::settings::full_name;
 use crate::signer::Signer;
 use crate::{Access, RocketmqSettings, Timeouts, Tls};
 
-/// The client's own threads only do I/O. Messages are decoded and handled on the host's threads.
+/// The number of the client's own threads. Few are enough, because they only do I/O. Messages are
+/// decoded and handled on the host's threads.
 const THREADS: usize = 2;
 
 /// How long the client may take to shut down. Afterwards, the rest of it is dropped.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Maximum number of idle handles. There are more handles only while more requests than this run
-/// concurrently.
+/// Maximum number of idle handles to keep. If more requests run concurrently, their extra handles
+/// are shut down afterwards.
 const MAX_IDLE_HANDLES: usize = 256;
 
-/// Each connection has its own runtime, with one client. Its handles share the connections to each
-/// server.
+/// The number under which the runtime registers our client. It can be constant, because each
+/// `Rocketmq` has its own runtime with one client. All handles with this number share the client's
+/// connections to the servers.
 const CLIENT_DOMAIN: u64 = 1;
 
 /// Why the client can't be started.
@@ -39,8 +41,9 @@ pub struct RocketmqError(String);
 
 /// The connection to RocketMQ. Clones share it.
 ///
-/// A handle of the client allows only one request at a time, even while it polls. Each request
-/// therefore uses a separate handle, so that it doesn't wait for a poll.
+/// Requests go through *handles* of the client library. A handle allows only one request at a time,
+/// even if that is a long poll. Each request therefore takes a separate handle from a pool, so that
+/// it doesn't wait for a poll.
 #[derive(Clone)]
 pub struct Rocketmq {
     client: Arc<Client>,
@@ -222,7 +225,7 @@ fn client_config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
     let mut config = ClientConfig::builder()
         .namesrv_addr(settings.name_servers.join(";"))
         .instance_name(format!("pumphouse-{}", std::process::id()))
-        // RocketMQ 5 no longer wants clients to use the broker's second port.
+        // Don't use the broker's second port, the "VIP channel", which is obsolete in RocketMQ 5.
         .enable_vip_channel(false)
         .enable_trace(false)
         .build()?;
@@ -232,7 +235,7 @@ fn client_config(settings: &RocketmqSettings) -> ClientResult<ClientConfig> {
     Ok(config)
 }
 
-/// The client reads the files again for each new connection.
+/// Turns TLS on. The client reads the files again for each new connection, so they can be rotated.
 fn configure_tls(config: &mut ClientConfig, tls: &Tls) {
     config.set_use_tls(true);
     config.set_tls_client_auth_server(true);

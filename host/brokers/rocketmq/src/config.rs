@@ -32,7 +32,8 @@ pub(crate) fn to_source(connection: &Arc<ConnectionConfig>, spec: SourceSpec) ->
         ..publisher.clone()
     };
 
-    // The push consumers of a group leave messages in these topics.
+    // If the group had push consumers before, they may have left retries and dead letters in these
+    // topics.
     let group_topics = [RETRY_PREFIX, DLQ_PREFIX].map(|prefix| format!("{prefix}{}", spec.group));
     SourceConfig {
         publisher: Some(publisher),

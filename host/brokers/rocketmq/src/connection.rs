@@ -36,7 +36,8 @@ impl Rocketmq {
     }
 
     /// Repeats the checks of [`source`](Self::source), without creating or logging anything.
-    /// Returns the most deliveries that the group allows its other clients (F-2).
+    /// Returns the delivery limit that follows from the group's `retryMaxTimes`. Only the group's
+    /// other clients obey that limit, but the host compares it with `max_deliveries` (F-2).
     ///
     /// # Errors
     /// The same as [`source`](Self::source).
@@ -64,8 +65,9 @@ impl Connection for Rocketmq {
         Box::pin(async { Ok(self.sink(sink.settings::<SinkSpec>()?.clone()).await?) })
     }
 
-    /// Checks the topic with its kind, but reads it as a normal one. If a FIFO topic is read in
-    /// order, one dead letter hides all others in its queue.
+    /// Opens a topic to read its dead letters. Checks the topic with its configured kind, but reads
+    /// it as a normal topic. If a FIFO topic were read in order, one leased dead letter would hide
+    /// all later ones in its queue.
     fn open_reader<'a>(
         &'a self,
         reader: &'a SourceConfig,

@@ -11,7 +11,7 @@ use crate::wire::outgoing::encode;
 use crate::wire::response::{Header, PopResponse};
 use crate::wire::{decompress, receipt};
 
-/// A broker's response to a pop.
+/// A broker's response to a pop, RocketMQ's request for messages.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RawResponse<'a> {
     /// The first offset of each queue.

@@ -1,4 +1,5 @@
-//! A broker's list of consumer groups. It can be large, so the checks of all subscriptions share it.
+//! Caches each broker's list of consumer groups. The list can be large, so the checks of all
+//! subscriptions share it.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -8,10 +9,12 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::time::Instant;
 
-/// Less than the time between two checks of a subscription.
+/// How long a list is used. This is less than the time between two checks of a subscription, so
+/// each round of checks reads a new list.
 const MAX_AGE: Duration = Duration::from_secs(10);
 
-/// The entry of each group in `forbiddenTable`: the forbidden permissions by topic, or `Null`.
+/// Each group's name, with its entry in the broker's `forbiddenTable`. The entry has the
+/// permissions that the group is denied, by topic. It is `Null` if there are none.
 pub(crate) type GroupList = HashMap<String, Value>;
 
 pub(crate) fn parse(response: &Value) -> GroupList {
@@ -26,7 +29,7 @@ pub(crate) fn parse(response: &Value) -> GroupList {
 pub(crate) struct GroupListCache(Mutex<HashMap<CheetahString, (Instant, GroupList)>>);
 
 impl GroupListCache {
-    /// `None` unless a recent list has the group.
+    /// The group's entry in `forbiddenTable`. `None` unless a recent list has the group.
     pub(crate) fn get(&self, broker: &CheetahString, group: &str) -> Option<Value> {
         let lists = self.0.lock();
         let (_, list) = lists.get(broker).filter(|(read_at, _)| read_at.elapsed() < MAX_AGE)?;

@@ -1,8 +1,10 @@
-//! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol.
+//! Reads and writes normal and FIFO topics of Apache RocketMQ 5, with its POP protocol. A *pop* is
+//! a request that receives messages, and hides them from other readers for an *invisible time*.
 //!
 //! [`Rocketmq`] is the connection. It creates the `Source` for a topic and a consumer group, and
-//! the `Sink` for a topic. [`Provision`] says whether it creates or checks them first. The pump
-//! retries settlements and publishes, this crate doesn't. [`Timeouts`] limit all calls.
+//! the `Sink` for a topic. [`Provision`] says whether it creates or checks them first. This crate
+//! doesn't retry acks, releases or publishes, because the pump does that. [`Timeouts`] limit all
+//! calls.
 //!
 //! A host uses it through [`RocketmqBroker`]:
 //!

@@ -4,7 +4,7 @@
 pub(crate) const KEYS: &str = "KEYS";
 /// Subscriptions can filter by tag.
 pub(crate) const TAGS: &str = "TAGS";
-/// The message group.
+/// The message group, which is RocketMQ's ordering key.
 pub(crate) const GROUP: &str = "__SHARDINGKEY";
 /// The broker delivers the message after this many milliseconds.
 pub(crate) const DELAY_MILLIS: &str = "TIMER_DELAY_MS";
@@ -12,7 +12,8 @@ pub(crate) const DELAY_MILLIS: &str = "TIMER_DELAY_MS";
 pub(crate) const ID: &str = "UNIQ_KEY";
 /// The `traceparent` of RocketMQ's own clients.
 pub(crate) const TRACE_CONTEXT: &str = "TRACE_CONTEXT";
-/// Our header for a message's flag, unless that is 0. Only applications interpret this number.
+/// The header in which we show a message's `flag`, unless the flag is 0. The flag is a number that
+/// only applications interpret.
 pub(crate) const FLAG: &str = "rocketmq-flag";
 
 /// The reserved properties that a sender sets for its receiver. A redrive restores them.
@@ -20,9 +21,11 @@ pub(crate) const FROM_SENDER: [&str; 5] =
     ["BUYER_ID", "CORRELATION_ID", "REPLY_TO_CLIENT", "TTL", TRACE_CONTEXT];
 
 /// Properties with which RocketMQ and its clients route, delay, count and trace a message. They
-/// aren't headers of a received message. If an original from another broker has a header with
-/// such a name, its copy can't have it as a property, because RocketMQ would act on it. For
-/// example, it would delay the copy.
+/// aren't headers of a received message.
+///
+/// A message from another broker may have a header with such a name. Its dead letter can't have
+/// that header as a property, because RocketMQ would act on it, for example by delaying the dead
+/// letter.
 pub(crate) const SYSTEM: [&str; 59] = [
     GROUP,
     ID,
@@ -85,9 +88,9 @@ pub(crate) const SYSTEM: [&str; 59] = [
     "__STARTDELIVERTIME",
 ];
 
-/// Other properties that RocketMQ reserves. Senders' clients and the broker's own dead-lettering
-/// set them, so they are headers of a received message (C-11, C-15). A copy can't have them as
-/// properties, because RocketMQ would act on them.
+/// Other properties that RocketMQ reserves. They carry information from the sender's client or from
+/// the broker's own dead-lettering, so a received message has them as headers (C-11, C-15). A dead
+/// letter that we send can't have them as properties, because RocketMQ would act on them.
 const RESERVED: [&str; 15] = [
     "BUYER_ID",
     "CORRELATION_ID",
@@ -123,8 +126,8 @@ pub(crate) fn is_reserved(property: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Compares with the list in RocketMQ's own client. Keys and tags are on it, but are headers
-    /// here.
+    /// Compares with the list of reserved names in RocketMQ's own client. `KEYS` and `TAGS` are on
+    /// that list, but we treat them as ordinary headers.
     #[test]
     fn reserved_names_match_the_official_client() {
         let reserved = &*rocketmq_model::common::message::STRING_HASH_SET;

@@ -22,7 +22,7 @@ struct Consumer<'a> {
 }
 
 impl<'a> Consumer<'a> {
-    /// `None` if the endpoint is on another broker.
+    /// `None` if the endpoint isn't on RocketMQ.
     fn new(path: &str, key: &str, endpoint: &'a Endpoint) -> Option<Self> {
         let spec: &SourceSpec = endpoint.settings.get()?;
         Some(Self {
@@ -67,7 +67,8 @@ pub(crate) fn check(subscriptions: &[SubscriptionView<'_>], report: &Report<'_>)
     check_kinds_of_grants(subscriptions, report);
 }
 
-/// Tells each source which topics of its group the configuration doesn't use.
+/// Tells each source which of its group's `%RETRY%` and `%DLQ%` topics the configuration doesn't
+/// use. The source later warns if they have messages.
 pub(crate) fn find_unread_topics(subscriptions: &mut [SubscriptionView<'_>]) {
     let mut used: HashMap<String, HashSet<Vec<String>>> = HashMap::new();
     for consumer in consumers_by_cluster(subscriptions).iter().flatten() {
@@ -87,7 +88,8 @@ pub(crate) fn find_unread_topics(subscriptions: &mut [SubscriptionView<'_>]) {
     }
 }
 
-/// Connections that have a name server in common lead to the same cluster.
+/// Groups the consumers by cluster. Connections that have a name server in common lead to the same
+/// cluster.
 fn consumers_by_cluster<'a>(subscriptions: &'a [SubscriptionView<'_>]) -> Vec<Vec<Consumer<'a>>> {
     let mut clusters: Vec<Vec<Consumer<'_>>> = Vec::new();
     for SubscriptionView { path, source, sinks, .. } in subscriptions {
@@ -151,8 +153,8 @@ fn check_kinds_of_grants(subscriptions: &[SubscriptionView<'_>], report: &Report
     }
 }
 
-/// A group has one position in a topic. A member moves it past all messages that don't have the
-/// member's tags.
+/// Refuses consumers that share a topic and a group, but not their tags. A group has one position
+/// in a topic, and each member moves it past all messages without that member's tags.
 fn check_tags(consumers: &[Consumer<'_>], report: &Report<'_>) {
     let mut seen = HashMap::new();
     for consumer @ Consumer { key, topic, group, .. } in consumers {
@@ -167,8 +169,8 @@ fn check_tags(consumers: &[Consumer<'_>], report: &Report<'_>) {
     }
 }
 
-/// The broker joins the names of group and topic with `_`, so different pairs can get the same
-/// retry topic.
+/// Refuses consumers that would share a retry topic. The broker names that topic by joining the
+/// group and the topic with `_`, so different pairs can get the same name.
 fn check_retry_topics(consumers: &[Consumer<'_>], report: &Report<'_>) {
     let mut seen = HashMap::new();
     for consumer @ Consumer { key, topic, group, .. } in consumers {

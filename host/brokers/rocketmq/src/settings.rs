@@ -9,10 +9,12 @@ use pumphouse_broker_common::{Provision, Timeouts};
 /// The consumer group that reads dead letters.
 pub const DEAD_LETTER_GROUP: &str = "pumphouse-dead-letters";
 
-/// With the name of a group, the topic from which its push consumers get their retries.
+/// This prefix and a group's name form the topic from which the group's push consumers get their
+/// retries.
 pub(crate) const RETRY_PREFIX: &str = "%RETRY%";
 
-/// With the name of a group, the topic that gets a message after a push consumer's last retry.
+/// This prefix and a group's name form the topic that gets a message after a push consumer's last
+/// retry.
 pub(crate) const DLQ_PREFIX: &str = "%DLQ%";
 
 /// Splits a topic that belongs to a consumer group into its prefix and the group.
@@ -38,7 +40,7 @@ pub(crate) fn split_tags(tags: &str) -> BTreeSet<&str> {
 pub struct RocketmqSettings {
     /// The name servers, each as `host:port`. At least one.
     pub name_servers: Vec<String>,
-    /// The namespace of topics and groups. RocketMQ calls them `namespace%name`.
+    /// The namespace of topics and groups. Their full names are then `namespace%name`.
     pub namespace: Option<String>,
     /// Signs the requests. `None` if the brokers don't require it.
     pub access: Option<Access>,
@@ -83,7 +85,7 @@ pub enum Kind {
     /// The messages have no order.
     #[default]
     Normal,
-    /// The messages of a group stay in order.
+    /// Messages with the same message group, which is their ordering key, stay in order.
     Fifo,
 }
 
@@ -115,7 +117,7 @@ pub struct SourceSpec {
     pub unread_topics: Vec<String>,
     /// The number of queues on each broker, if the topic is created.
     pub queues: u32,
-    /// What to do before reading.
+    /// Whether to create or check the topic and the group before reading.
     pub provision: Provision,
 }
 
@@ -148,7 +150,7 @@ pub struct SinkSpec {
     pub kind: Kind,
     /// The number of queues on each broker, if the topic is created.
     pub queues: u32,
-    /// What to do at the start. Publishing never creates the topic.
+    /// Whether to create or check the topic at the start. Publishing never creates it.
     pub provision: Provision,
 }
 

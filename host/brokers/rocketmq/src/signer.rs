@@ -41,7 +41,8 @@ impl RPCHook for Signer {
     }
 }
 
-/// A variable that was filled from a file often ends with a line break.
+/// Creates the hook that signs requests. Trims the keys, because an environment variable that was
+/// filled from a file often ends with a line break.
 fn signing_hook(access: &Access) -> AclClientRPCHook {
     let trim = |text: &str| text.trim_end_matches(['\r', '\n']).to_owned();
     AclClientRPCHook::new(SessionCredentials::with_keys(trim(&access.key), trim(&access.secret)))

@@ -55,8 +55,9 @@ impl TopicSink {
         let mut wire = encode(message, self.kind, &id).map_err(|text| {
             CallError::new(ErrorKind::Refused, text).into_publish_error(&self.name, is_copy)
         })?;
-        // The broker only limits the body. Less metadata helps only if headers had to be appended
-        // to the body.
+        // If the broker refuses a dead letter, the caller may try again with less metadata. The
+        // broker limits only the body, so that helps only if headers had to be appended to the
+        // body.
         let can_shrink = is_copy && wire.body.len() > body_length;
         wire.properties.push((ID.to_owned(), id.clone()));
         let wire = compress_if_large(wire).await.map_err(|text| {
@@ -89,13 +90,15 @@ impl TopicSink {
     }
 
     fn build_request(&self, wire: WireMessage, queue: &Queue) -> RemotingCommand {
-        // The protocol uses single letters: a producer group, b topic, e queue, f flags, g time,
-        // h the sender's flag, i properties, n broker.
+        // The protocol names its fields with single letters: `a` is the producer group, `b` the
+        // topic, `e` the queue, `f` the system flags, `g` the time, `h` the sender's flag, `i` the
+        // properties and `n` the broker.
         let header = SendMessageRequestHeaderV2 {
             a: PRODUCER_GROUP.into(),
             b: self.topic.clone(),
-            // The template for creating a missing topic. It's the topic itself, so it's missing
-            // too, and the broker creates nothing (C-13).
+            // The topic that a broker uses as the template for creating a missing topic. We name
+            // the topic itself. If that is missing, so is the template, and the broker creates
+            // nothing (C-13).
             c: self.topic.clone(),
             d: 0,
             e: queue.number,

@@ -56,8 +56,8 @@ impl<'a> Admin<'a> {
     ) -> Result<Option<Vec<BrokerNode>>, ProvisionError> {
         let route = fetch_route(self.rocketmq, topic, self.timeout).await;
         let Some(route) = route.map_err(|error| self.error(GET_ROUTE, error))? else {
-            // Without brokers, the name server knows no topics, so the topic may exist. This call
-            // then fails.
+            // A name server without brokers knows no topics, so a missing route proves nothing. In
+            // that case, `list_masters` fails with a retryable error.
             self.list_masters().await?;
             return Ok(None);
         };
@@ -170,8 +170,9 @@ impl<'a> Admin<'a> {
         self.read("GET_SUBSCRIPTIONGROUP_CONFIG", broker, request).await
     }
 
-    /// Searches the list of all groups, which creates nothing. Returns the permissions that the
-    /// group is forbidden, by topic.
+    /// Looks the group up in the broker's list of all groups. Unlike `find_group`, this never
+    /// creates the group. Returns the permissions that the group is denied, by topic, or `None` if
+    /// the group isn't listed.
     pub(super) async fn find_in_group_list(
         &self,
         broker: &BrokerNode,
@@ -193,7 +194,7 @@ impl<'a> Admin<'a> {
     ) -> Result<(), ProvisionError> {
         let code = RequestCode::UpdateAndCreateSubscriptionGroup;
         let request = RemotingCommand::create_remoting_command(code);
-        // POP ignores `consumeMessageOrderly`, but other clients of the group follow it.
+        // The host's pops ignore `consumeMessageOrderly`, but other clients of the group follow it.
         let settings = json!({
             "groupName": name,
             "consumeEnable": true,
@@ -217,8 +218,8 @@ impl<'a> Admin<'a> {
         Ok(groups.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect())
     }
 
-    /// Sends a request that consists of these fields. `None` if the broker doesn't have what it
-    /// asks for.
+    /// Sends a request that consists of these fields. `None` if the broker doesn't have the
+    /// requested item.
     pub(super) async fn query(
         &self,
         (code, call): Call,

@@ -12,14 +12,15 @@ use crate::capabilities::MAX_DELAY;
 
 const GET_CONFIG: Call = (RequestCode::GetBrokerConfig, "GET_BROKER_CONFIG");
 
-/// A shorter retention doesn't outlast an outage overnight.
+/// With a shorter retention, an outage overnight would lose messages.
 const MIN_RETENTION_HOURS: u32 = 24;
 
 /// Lines of `name=value`, which can contain secrets. `None` if the broker doesn't show them.
 pub(super) struct BrokerConfig(Option<String>);
 
 impl BrokerConfig {
-    /// Never fails, because a topic can be used without the permission to ask.
+    /// Asks the broker for its settings. Never fails, because the host can use a topic even if it
+    /// may not read those settings.
     pub(super) async fn read(admin: &Admin<'_>, broker: &BrokerNode) -> Self {
         let response = admin.query(GET_CONFIG, broker, &[]).await.ok().flatten();
         Self(response.and_then(|it| Some(String::from_utf8_lossy(it.body()?).into_owned())))
@@ -56,7 +57,8 @@ impl BrokerConfig {
             findings.warn(broker, &text);
         }
 
-        // Operators use this to take one broker out of service, so it isn't refused.
+        // A missing permission only causes a warning, because operators use `brokerPermission` to
+        // take one broker out of service.
         let (bit, action) = match permission {
             Permission::Read => (READABLE, "read"),
             Permission::Write => (WRITABLE, "written to"),
@@ -72,7 +74,7 @@ impl BrokerConfig {
         }
     }
 
-    /// The broker ends leases and delays with its timer.
+    /// Checks the broker's timer, which it needs to end leases and delays.
     fn check_timer(&self, broker: &BrokerNode, findings: &mut Findings) {
         if self.get("timerWheelEnable") == Some(false) {
             findings.refuse(broker, "timerWheelEnable is false, so it refuses POP: set it to true");

@@ -14,14 +14,16 @@ const GET_CONNECTED: Call =
 const GET_RECENT: Call =
     (RequestCode::QuerySubscriptionByConsumer, "QUERY_SUBSCRIPTION_BY_CONSUMER");
 
-/// Refuses a group if a connected client has other tags. The names include the namespace.
+/// Refuses a group if a connected client has other tags, and warns about any other client. The
+/// names in `spec` include the namespace.
 pub(super) async fn check(
     admin: &Admin<'_>,
     broker: &BrokerNode,
     spec: &SourceSpec,
     findings: &mut Findings,
 ) {
-    // The source works without the permission to ask.
+    // A failure is only a warning, because the source works without the permission for these
+    // requests.
     if compare_tags(admin, broker, spec, findings).await.is_err() {
         let text = format!(
             "the clients of group {} are unknown, and one with other tags would skip messages: allow GET on the group",
@@ -57,8 +59,9 @@ async fn compare_tags(
         return Ok(());
     }
 
-    // A POP client doesn't register, but the broker remembers the last pop for ten minutes. That
-    // pop may have been this host's, before its tags changed.
+    // A client that uses POP, as hosts do, isn't listed as connected. But the broker remembers the
+    // tags of the group's last pop for ten minutes. Only warn about those, because that pop may
+    // have been this host's, before its tags changed.
     let fields = [("group", group), ("topic", topic)];
     let recent = find_tags(admin, GET_RECENT, broker, &fields, "/subscriptionData").await?;
     if let Some(other_tags) = recent.filter(differ) {
@@ -70,7 +73,8 @@ async fn compare_tags(
     Ok(())
 }
 
-/// The tags of the subscription at this place in the response.
+/// Sends a request, and returns the tags of the subscription at the JSON `pointer` in the response.
+/// `None` if there is no such subscription.
 async fn find_tags(
     admin: &Admin<'_>,
     call: Call,

@@ -39,7 +39,7 @@ fn on_broker(broker: &BrokerNode, text: &str) -> String {
     format!("broker {}: {text}", broker.name)
 }
 
-/// Keeps the lower of two limits. `None` is unknown.
+/// Sets `limit` to the lower of the two limits. `None` means unknown, so a known limit replaces it.
 pub(super) fn lower<T: Ord>(limit: &mut Option<T>, other: Option<T>) {
     *limit = limit.take().into_iter().chain(other).min();
 }

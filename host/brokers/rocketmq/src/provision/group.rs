@@ -14,13 +14,15 @@ use crate::{Kind, ProvisionError, SourceSpec};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Creator {
     Host,
-    /// With `autoCreateSubscriptionGroup`, it creates each group that a client asks for.
+    /// The broker may. With `autoCreateSubscriptionGroup`, it creates each group that a client asks
+    /// for.
     Broker,
     /// For checks, which must change nothing.
     Nobody,
 }
 
-/// The names in `spec` include the namespace.
+/// Checks the group on one broker, and creates it if `creator` allows that. The names in `spec`
+/// include the namespace.
 pub(super) async fn ensure(
     admin: &Admin<'_>,
     (broker, config): &(BrokerNode, BrokerConfig),
@@ -47,7 +49,8 @@ pub(super) async fn ensure(
     Ok(())
 }
 
-/// Returns whether the broker's list has the group. `None` if the host may not read that list.
+/// Returns whether the broker's list has the group, or `None` if the host may not read that list.
+/// Refuses a group that is forbidden to read the topic.
 async fn check_list(
     admin: &Admin<'_>,
     broker: &BrokerNode,
@@ -69,7 +72,8 @@ async fn check_list(
     }
 
     let Some(forbidden) = entry? else { return Ok(Some(false)) };
-    // The broker enforces this only for pulls.
+    // The broker enforces `forbiddenTable` only for pulls, and not for our pops. So the host
+    // enforces it here.
     if forbidden.get(topic).and_then(Value::as_u64).is_some_and(|bits| bits & READABLE != 0) {
         let text = format!(
             "forbiddenTable keeps group {group} from reading it: make it readable, or use another group"

@@ -20,7 +20,8 @@ use self::topic::Permission;
 use crate::settings::RETRY_PREFIX;
 use crate::{Provision, ProvisionError, Rocketmq, SinkSpec, SourceSpec, Start};
 
-/// Provisions a topic and the group that reads it. Their settings are unknown under `Assume`.
+/// Creates or checks a topic and the group that reads it. With `Provision::Assume`, their settings
+/// stay unknown. For `start = "latest"`, moves a new group to the topic's end.
 pub(crate) async fn source(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
@@ -71,7 +72,8 @@ async fn ensure_source(
     Ok(info)
 }
 
-/// POP doesn't deliver what the group's push consumers have left behind.
+/// Warns if a group's `%RETRY%` or `%DLQ%` topic has messages. Earlier push consumers left them
+/// there, and the host doesn't receive them unless the configuration names that topic.
 async fn check_unread_topic(rocketmq: &Rocketmq, topic: &str) -> Option<Warning> {
     let remedy = match topic.starts_with(RETRY_PREFIX) {
         true => "add a subscription with the same group for it",
@@ -116,8 +118,8 @@ pub(crate) async fn other_group(
     Ok(None)
 }
 
-/// Returns the masters that have the topic, and their differences from `spec`. The name includes
-/// the namespace.
+/// Creates or checks a topic, whose name in `spec` includes the namespace. Returns the master
+/// brokers that have the topic, with their settings, and what the checks have found.
 async fn ensure_topic(
     admin: &Admin<'_>,
     spec: &SinkSpec,
@@ -140,7 +142,8 @@ async fn ensure_topic(
                     findings.warn(&broker, &format!("topic {}: {text}", spec.topic));
                 }
             }
-            // The host creates only topics that have no route.
+            // The route lists this broker, but the broker lacks the topic. The host doesn't repair
+            // that, because it creates only topics that have no route.
             None => {
                 findings.refuse(&broker, &format!("topic {} does not exist: create it", spec.topic))
             }

@@ -32,16 +32,16 @@ pub(super) async fn start_at_latest(
 ) -> Result<(), ProvisionError> {
     let queues = list_queues(admin, topic).await?;
 
-    // Read the ends first. They are then older than the start of any other host with the same new
-    // group.
+    // Read the ends before the positions. If another host starts with the same new group, our ends
+    // are then older than its start, so we can't skip messages that it expects to get.
     let ends = try_join_all(queues.iter().map(|queue| queue.bound(GET_MAX))).await?;
     let positions = try_join_all(queues.iter().map(|queue| queue.position(group))).await?;
     if queues.is_empty() || positions.iter().any(Option::is_some) {
         return Ok(());
     }
 
-    // One at a time: if a broker gets a group's first positions concurrently, it can confirm all
-    // and keep only one (`ConsumerOffsetManager.commitOffset` in RocketMQ 5.5).
+    // Set the positions one at a time. If a broker gets a group's first positions concurrently, it
+    // can confirm all and keep only one (`ConsumerOffsetManager.commitOffset` in RocketMQ 5.5).
     for (queue, end) in queues.iter().zip(ends) {
         queue.set_position(group, end).await?;
     }
@@ -49,7 +49,8 @@ pub(super) async fn start_at_latest(
     Ok(())
 }
 
-/// The number of messages includes those with other tags, and omits those that wait for a retry.
+/// Where the group would start, and how many messages wait. That number includes messages with
+/// other tags, and omits those that wait for a retry.
 pub(crate) async fn read_position(
     rocketmq: &Rocketmq,
     spec: &SourceSpec,
@@ -65,7 +66,7 @@ pub(crate) async fn read_position(
     Ok(Position { start, waiting: Some(waiting), ..Position::default() })
 }
 
-/// Also returns whether the group has a position in any queue.
+/// Returns how many messages the group hasn't read, and whether it has a position in any queue.
 async fn count_unread(
     admin: &Admin<'_>,
     topic: &str,
@@ -94,7 +95,7 @@ impl Rocketmq {
     }
 }
 
-/// Empty if the topic doesn't exist.
+/// The topic's readable queues on all brokers. Empty if the topic doesn't exist.
 async fn list_queues<'a>(
     admin: &'a Admin<'a>,
     topic: &'a str,
@@ -110,7 +111,8 @@ async fn list_queues<'a>(
 }
 
 impl Queue<'_> {
-    /// The offset of the oldest message, or of the next one that is sent.
+    /// With `GET_MIN`, the offset of the oldest message. With `GET_MAX`, the offset that the next
+    /// message will get.
     async fn bound(&self, call: Call) -> Result<u64, ProvisionError> {
         let fields = [("topic", self.topic), ("queueId", &self.id)];
         Ok(self.read_offset(call, &fields).await?.unwrap_or_default())

@@ -1,9 +1,10 @@
-//! Settings of topics.
+//! Compares a topic's settings with what the host needs.
 
 use serde_json::Value;
 
 use crate::Kind;
 
+/// This and `WRITABLE` are bits of RocketMQ's permissions, such as a topic's `perm`.
 pub(super) const READABLE: u64 = 4;
 pub(super) const WRITABLE: u64 = 2;
 
@@ -79,7 +80,8 @@ fn compare_type(settings: &Value, kind: Kind, permission: Permission) -> Option<
         _ => actual,
     };
     let advice = match used_as {
-        // Dead letters have their source's kind, so changing that would give up its order.
+        // Don't advise a change of `kind` here. A dead-letter topic gets its kind from its source,
+        // so the source would lose its order.
         NORMAL if permission == Permission::Write => format!("set its {MESSAGE_TYPE}"),
         NORMAL | FIFO => format!("set kind = \"{}\"", used_as.to_lowercase()),
         _ => format!("set its {MESSAGE_TYPE}"),

@@ -51,8 +51,8 @@ impl FailedBrokers {
     }
 }
 
-/// Checks whether a broker that failed accepts connections again. Doesn't use the client, because
-/// after five failed connections it wouldn't try another for 30 seconds.
+/// Checks with a plain TCP connection whether a broker that failed is reachable again. It avoids
+/// the client library, which stops trying for 30 seconds after five failed connections.
 ///
 /// # Errors
 /// The broker at `host:port` doesn't accept a connection within 2 seconds.
@@ -121,7 +121,7 @@ mod tests {
         assert!(!failed_brokers.is_avoided(a));
     }
 
-    /// One of them may be back.
+    /// Trying is better than failing, because one of the brokers may be back.
     #[tokio::test(start_paused = true)]
     async fn all_brokers_are_used_if_all_have_failed() {
         let mut failed_brokers = FailedBrokers::default();

@@ -1,8 +1,9 @@
 //! Finds the brokers of a topic through the name server, and avoids those that have failed.
 //!
-//! Sources and sinks cache routes differently. A source ([`read`]) keeps a route that the name
-//! server has lost, because it still has to settle its messages. A sink ([`write`](mod@write))
-//! reports a deleted topic immediately (C-13).
+//! A topic's *route* lists its brokers and queues. Sources and sinks cache routes differently. A
+//! source ([`read`]) keeps a route that the name server has lost, because it still has to
+//! acknowledge or release its messages. A sink ([`write`](mod@write)) reports a deleted topic
+//! immediately (C-13).
 
 mod failed;
 pub(crate) mod read;
@@ -19,5 +20,5 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// How long a call waits for a new route if it has an old one.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The id of a master. Replicas have higher ids.
+/// The id of a master broker. Replicas have higher ids.
 pub(crate) const MASTER_ID: u64 = 0;

@@ -14,6 +14,7 @@ use crate::Rocketmq;
 use crate::calls::{CallError, fetch_route};
 use crate::routing::failed::{FailedBrokers, probe};
 
+/// The bit of a queue's permissions that allows reading.
 const READABLE: u32 = 4;
 
 /// One server of a cluster. RocketMQ calls each of them a broker.
@@ -41,7 +42,8 @@ struct Cache {
     brokers: Arc<[BrokerNode]>,
     /// When to ask the name server again. `None` if it was never asked.
     refresh_at: Option<Instant>,
-    /// Whether a broker has failed since the last response.
+    /// Whether the next call must ask the name server again, for example because a broker has
+    /// failed.
     is_stale: bool,
     failed_brokers: FailedBrokers,
 }
@@ -87,7 +89,8 @@ impl ReadRoute {
         find(&self.current().await?).ok_or_else(unknown)
     }
 
-    /// Checks whether a broker that failed accepts connections again. Doesn't check other brokers.
+    /// If this broker has failed, checks whether it accepts connections again. Otherwise does
+    /// nothing.
     ///
     /// # Errors
     /// The broker doesn't accept a connection.
@@ -141,7 +144,7 @@ impl ReadRoute {
     }
 
     fn refresh_in_background(self: &Arc<Self>) {
-        // Later calls must not ask too.
+        // Postpone the next refresh first, so that the following calls don't each start one too.
         self.cache.lock().refresh_at = Some(Instant::now() + RETRY_DELAY);
         let route = Arc::clone(self);
         tokio::spawn(async move { route.refresh(route.rocketmq.timeouts.admin).await });
@@ -164,8 +167,8 @@ impl ReadRoute {
         cache.is_stale = false;
         match response {
             Ok(brokers) if !brokers.is_empty() => cache.brokers = brokers.into(),
-            // The name server forgets a broker when their connection ends. The broker may come back
-            // at the same address.
+            // Keep the old route. The name server forgets a broker when their connection ends, but
+            // the broker may come back at the same address.
             Ok(_) if !cache.brokers.is_empty() => {}
             Ok(_) => return Err(self.missing_error()),
             Err(error) => return Err(error),
@@ -184,7 +187,8 @@ impl ReadRoute {
     }
 }
 
-/// The masters that have readable queues. Replicas can't serve a pop, because it also writes.
+/// The master brokers that have readable queues. Replicas can't serve a pop, because receiving with
+/// POP also writes to the broker.
 fn readable_masters(route: &TopicRouteData) -> Vec<BrokerNode> {
     let queues = route.queue_datas.iter();
     let readable: Vec<_> =

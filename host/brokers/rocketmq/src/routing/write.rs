@@ -16,6 +16,7 @@ use crate::Rocketmq;
 use crate::calls::{CallError, fetch_brokers, fetch_route};
 use crate::routing::failed::{FailedBrokers, probe};
 
+/// The bit of a queue's permissions that allows writing.
 const WRITABLE: u32 = 2;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,7 +93,8 @@ impl WriteRoute {
         self.cache.lock().failed_brokers.remove(&queue.broker);
     }
 
-    /// Checks whether a broker that failed accepts connections again. Doesn't check other brokers.
+    /// If the queue's broker has failed, checks whether it accepts connections again. Otherwise
+    /// does nothing.
     pub(crate) async fn probe(&self, queue: &Queue) -> Result<(), CallError> {
         let failed = self.cache.lock().failed_brokers.contains(&queue.broker);
         if failed { probe(&queue.address).await } else { Ok(()) }
@@ -147,8 +149,8 @@ impl WriteRoute {
         }
     }
 
-    /// Explains why a topic has no route. It may exist on a broker that is down, because the name
-    /// server forgets the topics of such a broker.
+    /// Returns the error for a topic without a route. The topic isn't necessarily missing: it may
+    /// exist on a broker that is down, because the name server forgets the topics of such a broker.
     async fn explain_missing_route(&self, timeout: Duration, previous: &[Queue]) -> CallError {
         let brokers = match fetch_brokers(&self.rocketmq, timeout).await {
             Ok(brokers) => brokers,

@@ -1,7 +1,8 @@
-//! Repeats pops of a FIFO topic whose response was lost.
+//! Repeats pops (requests for messages) on a FIFO topic if their response was lost.
 //!
-//! The queue is blocked until the lease of the lost messages ends. But a pop with the same attempt
-//! id gets those messages immediately, with their counts unchanged.
+//! The broker has leased the messages in the lost response, which blocks their queue until the
+//! lease ends. But each pop has an *attempt id*. A pop that repeats the id gets those messages
+//! immediately, with their delivery counts unchanged.
 
 use std::iter::repeat_n;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::routing::read::BrokerNode;
 
-/// All queues of a broker.
+/// The queue number that asks for all queues of a broker.
 pub(crate) const ALL_QUEUES: i32 = -1;
 
 /// How long after its wait the broker may still work on a pop.
@@ -30,21 +31,20 @@ pub(crate) struct LostAttempts(Mutex<Vec<Attempt>>);
 struct Attempt {
     id: CheetahString,
     broker: CheetahString,
-    /// The queues that may hold the lost messages. They are asked one by one: a queue whose
-    /// messages were received must not be asked again with this id, because it would deliver them
-    /// twice.
+    /// The queues that may have the lost messages. They are asked one by one, because a queue that
+    /// has returned its messages must not be asked again with this id. It would deliver them twice.
     queues: Vec<i32>,
-    /// The broker has finished with the pop, so its id can be used again.
+    /// When the broker has surely finished with the pop, so that its id can be used again.
     retry_at: Instant,
-    /// The lease of the lost messages has ended.
+    /// When the lease of the lost messages ends. After that, repeating the pop is pointless.
     expires_at: Instant,
 }
 
-/// A pop in progress. Dropping it before its response counts as a lost response.
+/// A pop in progress. If it is dropped before `finish`, its response counts as lost.
 pub(crate) struct PopGuard<'a> {
     lost: &'a LostAttempts,
     attempt: Attempt,
-    /// One queue if the pop is repeated, otherwise [`ALL_QUEUES`].
+    /// The queue to ask: a single one if the pop is a repetition, otherwise [`ALL_QUEUES`].
     pub(crate) queue: i32,
 }
 
@@ -78,6 +78,8 @@ impl PopGuard<'_> {
         self.attempt.id.clone()
     }
 
+    /// Records that the broker has answered. If queues remain to be asked, `drop` puts the attempt
+    /// back for them.
     pub(crate) fn finish(mut self, has_messages: bool) {
         let queues = &mut self.attempt.queues;
         if self.queue == ALL_QUEUES {

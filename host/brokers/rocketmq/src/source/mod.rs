@@ -1,4 +1,5 @@
-//! Receives and settles the messages of a topic.
+//! Receives, acknowledges and releases the messages of a topic. A *pop* is RocketMQ's request that
+//! receives and leases messages.
 
 mod attempts;
 mod pop;
@@ -34,7 +35,8 @@ const MAX_WAIT_PER_BROKER: Duration = Duration::from_secs(1);
 /// Pause after a broker ended a wait early, to avoid polling it in a tight loop.
 const EMPTY_POLL_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long received messages wait while those with other tags are acknowledged.
+/// How long a receive waits for the acks of messages with unwanted tags, before it returns the
+/// wanted messages.
 const SKIP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads a topic as a consumer group, from all brokers that have it.
@@ -87,9 +89,9 @@ impl PopSource {
     pub(crate) fn new(rocketmq: &Rocketmq, spec: &SourceSpec) -> Self {
         let (topic, group) = (rocketmq.namespaced(&spec.topic), rocketmq.namespaced(&spec.group));
         let route = Arc::new(ReadRoute::new(rocketmq, topic.clone().into()));
-        // Only an ordered pop is safe on a group's retry topic. After an unordered one, the broker
-        // can't parse the name. It never redelivers the message, and the error also stops
-        // redeliveries for other groups.
+        // Pop from a group's `%RETRY%` topic as from a FIFO topic. After an unordered pop, the
+        // broker fails to parse that topic's name. It then never redelivers the message, and the
+        // error also stops redeliveries for other groups.
         let kind = if topic.starts_with(RETRY_PREFIX) { Kind::Fifo } else { spec.kind };
         let popper = Popper {
             rocketmq: rocketmq.clone(),
@@ -130,6 +132,7 @@ impl PopSource {
         Ok(self.skip_other_tags(deliveries).await)
     }
 
+    /// Acknowledges the messages with a tag that the source doesn't read, and returns the others.
     /// The broker compares only the hashes of tags, so it also delivers `BB` to a group that reads
     /// `Aa`.
     async fn skip_other_tags(&self, deliveries: Vec<Delivery>) -> Vec<Delivery> {
@@ -169,8 +172,8 @@ impl PopSource {
         self.poll_round_robin(&brokers, deadline, request, results).await
     }
 
-    /// Pops from all brokers without waiting. Asks at most `request.max` of them concurrently, so
-    /// that each can return a message.
+    /// Pops from the brokers without waiting, until some return messages. Asks at most
+    /// `request.max` brokers concurrently, so that each may return at least one message.
     async fn pop_all(&self, brokers: &[BrokerNode], request: ReceiveRequest) -> PopResults {
         let mut results = PopResults::default();
         for chunk in brokers.chunks(request.max) {
@@ -265,9 +268,9 @@ impl Source for PopSource {
         Box::pin(self.settler.settle(batch))
     }
 
-    /// Lets a pop in progress finish its wait, and gives it one more second. If it were dropped
-    /// earlier, it could still lease messages. If there is no response by then, its messages come
-    /// back when their lease ends, with a higher count.
+    /// Lets a pop in progress finish its wait, and gives it one more second. If we dropped the pop
+    /// earlier, the broker could still lease messages to it. If there is no response by then, any
+    /// such messages come back when their lease ends, with a higher count.
     fn interrupt(&self) {
         self.shutdown.begin();
     }

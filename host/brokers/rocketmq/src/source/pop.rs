@@ -1,4 +1,4 @@
-//! Receives messages from one broker.
+//! Receives messages from one broker. RocketMQ calls that request a *pop*.
 
 use std::time::Duration;
 
@@ -104,11 +104,12 @@ impl Popper {
             max_msg_nums: u32::try_from(request.max).unwrap_or(u32::MAX),
             invisible_time: millis(request.lease),
             poll_time: millis(request.wait),
-            // The broker replaces 0 by its own time. If we sent ours and the clocks differed by
-            // half a second, pops could return nothing.
+            // The time of the request. The broker replaces 0 by its own time. If we sent ours and
+            // the clocks differed by half a second, pops could return nothing.
             born_time: 0,
-            // A queue that the group has never read starts with its oldest message. The other mode
-            // doesn't reliably skip old messages, so `start = "latest"` stores the offsets instead.
+            // With 0, a queue that the group has never read starts with its oldest message.
+            // RocketMQ's mode for the newest message doesn't reliably skip old ones. So for
+            // `start = "latest"`, provisioning stores the group's offsets instead.
             init_mode: 0,
             exp_type: Some(CheetahString::from_static_str("TAG")),
             exp: Some(self.tags.clone()),

@@ -20,7 +20,7 @@ use crate::routing::read::ReadRoute;
 use crate::wire::receipt::Receipt;
 use crate::{Kind, Rocketmq};
 
-/// The store no longer has a message at that offset.
+/// The response code if the broker no longer has a message at that offset.
 const NO_MESSAGE: i32 = 208;
 
 const SERVICE_NOT_AVAILABLE: i32 = 14;
@@ -32,9 +32,9 @@ const RELEASE_UNCONFIRMED: &str =
 
 /// Settles the deliveries of one topic and group.
 ///
-/// An acknowledgement can be repeated. On a normal topic, a release can't: for each one, the broker
-/// stores another copy of the message and delivers it, even if the receipt is no longer valid. So
-/// each lease gets at most one release.
+/// An acknowledgement can be repeated. On a normal topic, a release can't: for each release, the
+/// broker stores another copy of the message and delivers it, even if the receipt is no longer
+/// valid. So each lease gets at most one release.
 pub(crate) struct Settler {
     pub(crate) rocketmq: Rocketmq,
     /// The names of the topic and the group include the namespace.
@@ -50,15 +50,15 @@ pub(crate) struct Settler {
 struct RequestError {
     failure: SettleFailure,
     text: String,
-    /// Whether the broker may have done it anyway.
+    /// Whether the broker may have carried out the request anyway.
     may_have_succeeded: bool,
 }
 
 impl From<CallError> for RequestError {
     fn from(error: CallError) -> Self {
         let failure = settle_failure(&error);
-        // If the broker refuses a request, it did nothing. After an internal error, it may have
-        // done it.
+        // If the broker refuses a request, nothing has happened. After an internal error or without
+        // a response, the request may have taken effect.
         let had_no_effect = error.status.is_some_and(|code| {
             error.kind != ErrorKind::Unavailable
                 || [SERVICE_NOT_AVAILABLE, NO_MESSAGE].contains(&code)
@@ -114,7 +114,8 @@ impl Settler {
         if self.kind == Kind::Fifo {
             return self.send(receipt, action).await;
         }
-        // If this call is cancelled, the receipt stays in `unconfirmed`.
+        // Record the receipt before sending. If this future is cancelled, the receipt stays in
+        // `unconfirmed`, so that a retry can't send a second release.
         if !self.unconfirmed.add(receipt.checkpoint) {
             return Err(RequestError::gone(RELEASE_UNCONFIRMED));
         }
@@ -202,7 +203,8 @@ fn settle_failure(error: &CallError) -> SettleFailure {
 /// Failed releases are rare and are retried within seconds, so few have to be remembered.
 const MAX_UNCONFIRMED: usize = 1_024;
 
-/// The receipts of releases that were sent. Forgets the oldest ones if there are too many.
+/// The receipts of releases that were sent but not confirmed. Forgets the oldest ones if there are
+/// too many.
 #[derive(Default)]
 pub(crate) struct UnconfirmedReleases(Mutex<VecDeque<String>>);
 
@@ -254,8 +256,8 @@ mod tests {
         }
     }
 
-    /// If the broker refuses a release, it can be repeated. After other errors, the broker may have
-    /// done it.
+    /// If the broker refuses a release, the release can be repeated. After other errors, it may
+    /// have taken effect.
     #[test]
     fn a_release_may_have_succeeded_unless_the_broker_refused_it() {
         for (code, may_have_succeeded) in [

@@ -14,8 +14,9 @@ const RESPONSE_MARGIN: Duration = Duration::from_secs(1);
 
 /// Shortens the timeouts of requests once the host is shutting down.
 ///
-/// The client doesn't notice when the server closes a connection, so a request on it waits until
-/// its timeout. That limit allows for slow brokers and is too long for a shutdown.
+/// The client doesn't notice when the server closes a connection, so a request on that connection
+/// waits until its timeout. The normal timeout allows for slow brokers, and is too long for a
+/// shutdown.
 #[derive(Debug, Default)]
 pub(crate) struct ShutdownDeadline(CancellationToken);
 
@@ -30,8 +31,8 @@ impl ShutdownDeadline {
 
     /// Waits for a request that should be answered by `due`. During a shutdown, gives up a second
     /// after `due`, or a second from now if `due` has passed. If a response with messages comes
-    /// later, their leases end and they are delivered again. No message is lost, but each gets one
-    /// more delivery.
+    /// later, the broker delivers them again when their leases end. No message is lost, but each
+    /// uses up a delivery.
     pub(crate) async fn limit<T>(
         &self,
         due: Instant,
@@ -58,7 +59,7 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    /// How long `bound` waits for a request that is never answered and is due in 3 s. The shutdown
+    /// How long `limit` waits for a request that is due in 3 s and is never answered. The shutdown
     /// starts after `shutdown_after`.
     async fn measure_wait(shutdown_after: Duration) -> Duration {
         let (shutdown, start) = (ShutdownDeadline::default(), Instant::now());
@@ -84,7 +85,7 @@ mod tests {
         }
     }
 
-    /// The caller has to limit the request.
+    /// Before a shutdown, only the request's own timeout applies.
     #[tokio::test(start_paused = true)]
     async fn there_is_no_deadline_before_shutdown() {
         let shutdown = ShutdownDeadline::default();

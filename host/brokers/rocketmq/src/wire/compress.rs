@@ -1,5 +1,6 @@
-//! Compresses bodies that the broker would refuse. Its limit applies to the compressed size, so a
-//! source can deliver larger messages, and their dead letters must fit too (C-11).
+//! Compresses bodies that are too large for the broker. The broker's limit applies to the
+//! compressed size, so a source can deliver larger messages, and their dead letters must fit too
+//! (C-11).
 
 use std::io::{self, Write};
 
@@ -33,7 +34,8 @@ pub(crate) async fn compress_if_large(mut wire: WireMessage) -> Result<WireMessa
     Ok(wire)
 }
 
-/// Prefers zlib, which all clients can read. The original may have needed zstd to fit.
+/// Returns the compressed body and the flag for its algorithm. Prefers zlib, which all clients can
+/// read. Uses zstd if only that fits, because the original may have fitted only with zstd.
 fn compress(body: &[u8]) -> io::Result<(Vec<u8>, i32)> {
     let mut encoder = ZlibEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(body)?;

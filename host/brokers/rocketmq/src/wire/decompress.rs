@@ -25,7 +25,7 @@ pub(crate) fn decompress(body: Bytes, sys_flag: i32) -> Result<Bytes, TextError>
     let result = match algorithm {
         1 => read_limited(lz4_flex::frame::FrameDecoder::new(body.as_ref())),
         2 => decompress_zstd(&body),
-        // Clients before 5.0 don't name the algorithm.
+        // 3 is zlib. Clients before 5.0 use zlib too, but leave the algorithm at 0.
         0 | 3 => read_limited(flate2::read::ZlibDecoder::new(body.as_ref())),
         other => {
             return Err(text_error!("the body has an unknown compression algorithm ({other})"));

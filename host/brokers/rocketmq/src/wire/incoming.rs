@@ -75,8 +75,9 @@ pub(crate) fn undecodable_delivery(
     }
 }
 
-/// The broker writes this time at the first redelivery. It's the time of the first pop, or of the
-/// first release if there was one. Messages on FIFO topics don't have it.
+/// When the message was first delivered. The broker adds this time at the first redelivery. It's
+/// the time of the first pop, or of the first release if there was one. `None` for a first
+/// delivery, and on FIFO topics.
 fn first_received_at(frame: &Frame, kind: Kind) -> Option<Timestamp> {
     let text = frame.properties.get(FIRST_POP_TIME)?;
     let is_set = kind == Kind::Normal && frame.reconsume_times > 0;
@@ -109,9 +110,9 @@ fn decode(frame: Frame) -> (Message, Option<String>) {
     (Message { id, published_at, ..message }, undecodable)
 }
 
-/// The sender's id, which stays the same for all deliveries. Without one, uses the position in the
-/// broker's store, in RocketMQ's format. On a normal topic, that position changes with each
-/// redelivery.
+/// The id that the sender gave the message, which stays the same for all deliveries. Without one,
+/// uses the position in the broker's store, in RocketMQ's format. On a normal topic, that position
+/// changes with each redelivery.
 fn message_id(frame: &Frame) -> String {
     match frame.properties.get(names::ID) {
         Some(id) => id.to_string(),

@@ -92,8 +92,8 @@ fn c_6_system_properties_are_not_headers() {
     assert_eq!(got.receipt, Receipt::from("receipt".to_owned()));
 }
 
-/// S-3: the broker writes the time of the first delivery when it redelivers a message of a normal
-/// topic.
+/// The broker adds the time of the first delivery when it redelivers a message of a normal topic.
+/// `retry.window` counts from that time (S-3).
 #[test]
 fn s_3_only_redeliveries_on_normal_topics_have_a_first_receive_time() {
     let fifo = Kind::Fifo;

@@ -1,8 +1,9 @@
 //! Converts messages to RocketMQ's format: a body, and properties that are text.
 //!
-//! The properties of a message have at most 32,767 bytes together. 1,024 of them are reserved for
-//! the broker's own properties. Properties are texts without the characters U+0001 and U+0002.
-//! RocketMQ drops empty ones and reserves some names. A copy is therefore changed in these steps:
+//! The properties of a message have at most 32,767 bytes together, of which we leave 1,024 for the
+//! broker's own properties. Properties are texts without the characters U+0001 and U+0002. RocketMQ
+//! drops empty ones and reserves some names. A dead letter is a *copy* of the rejected *original*,
+//! and must not be refused. So these steps change it to fit:
 //!
 //! 1. Some parts are omitted: delivery counters of other brokers, and empty metadata. A source that
 //!    reads dead letters adds the empty metadata again. The properties with which RocketMQ
@@ -39,12 +40,12 @@ use crate::capabilities::MAX_DELAY;
 use crate::names::{self, GROUP};
 use crate::wire::decompress::MAX_BODY_BYTES;
 
-/// Maximum size of a message's properties. RocketMQ stores up to 32,767 bytes, but adds more
-/// properties later. Without space for the time of the first pop, it would never redeliver the
-/// message.
+/// Maximum size of a message's properties. RocketMQ stores up to 32,767 bytes, but adds its own
+/// properties later. If it had no room to add the time of the first delivery, it would never
+/// redeliver the message.
 const MAX_PROPERTIES_BYTES: usize = i16::MAX as usize - 1_024;
 
-/// The broker's default `maxMessageSize`. The host doesn't know the actual setting.
+/// The broker's default `maxMessageSize`. The sink assumes it, whatever the actual setting is.
 pub(super) const DEFAULT_MAX_BODY_BYTES: usize = 4 * 1024 * 1024;
 
 /// Maximum length of a message group in bytes.
@@ -97,9 +98,12 @@ pub(crate) fn encode(
     id: &str,
 ) -> Result<WireMessage, TextError> {
     let key = message.ordering_key.as_deref().unwrap_or_default();
-    // Every message on a FIFO topic needs a group. Only copies can store their key if it has to be
-    // replaced. Two handlers' dead letters of one message have different deduplication ids, so
-    // neither hides the other.
+    // Choose the message group, which is RocketMQ's ordering key. A FIFO topic requires one, so a
+    // message without a key gets its deduplication id or its id. Two handlers' dead letters of one
+    // message have different deduplication ids, so neither waits behind the other in one group.
+    //
+    // A key that is too long is replaced by its hash. A dead letter then stores the original key
+    // too. But one that has dropped all metadata can't, so it keeps the long key.
     let group = match (key, metadata_to_send(&message)) {
         ("", _) if kind == Kind::Normal => None,
         ("", _) => Some(to_group(message.deduplication_id.as_deref().unwrap_or(id))),
@@ -116,7 +120,8 @@ pub(crate) fn encode(
     if is_redriven(&message) {
         properties.extend(names::FROM_SENDER.iter().filter_map(|name| take(&mut message, name)));
     } else if metadata_to_send(&message).is_none() && message.headers.get(TRACEPARENT).is_some() {
-        // A handler that passes on all headers must not fail because of this reserved name.
+        // `TRACE_CONTEXT` is a reserved name, so a handler that passes on all headers would fail.
+        // Drop it, because `traceparent` has the trace context.
         message.headers.remove(names::TRACE_CONTEXT);
     }
     let flag = message.headers.text(names::FLAG).and_then(|text| text.parse().ok()).unwrap_or(0);
@@ -136,8 +141,8 @@ fn take(message: &mut Outgoing, name: &str) -> Option<Attribute> {
     Some((name.to_owned(), text))
 }
 
-/// Checks a handler's message. Its body must fit the broker's default limit, because a refusal
-/// would come after the commit.
+/// Checks a handler's message before the handler's transaction commits. The body must fit the
+/// broker's default limit, because the broker's own refusal would come only after the commit.
 pub(crate) fn check(message: &Outgoing, kind: Kind, id: &str) -> Result<(), TextError> {
     check_body(&encode(message.clone(), kind, id)?.body, DEFAULT_MAX_BODY_BYTES)
 }

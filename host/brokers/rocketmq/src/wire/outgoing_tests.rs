@@ -99,7 +99,8 @@ fn c_11_invalid_properties_are_packed_and_restored() {
     assert_eq!((&read.body[..], read.ordering_key.as_deref()), (&b"body"[..], Some("key")));
 }
 
-/// C-11: RocketMQ would act on these properties, for example delay the copy. Counters are dropped.
+/// RocketMQ would act on these properties, for example by delaying the dead letter (C-11). Delivery
+/// counters are dropped.
 #[test]
 fn c_11_reserved_names_are_packed_and_restored() {
     let system = names::SYSTEM.into_iter().chain(["__RMQ.TRANSIENT.X", "BUYER_ID", "TTL"]);
@@ -111,7 +112,8 @@ fn c_11_reserved_names_are_packed_and_restored() {
     }
     let wire = encode_normal(sample_copy(headers, b"body")).expect("it fits");
     check_limits(&wire).expect("within the limits");
-    // The metadata, the content type, the group and the packed headers.
+    // Eight properties have the metadata. The other three are the content type, the group and the
+    // packed headers.
     assert_eq!((wire.properties.len(), &wire.body[..]), (8 + 3, &b"body"[..]));
     assert_eq!(property(&wire, "deliveryCount"), Some("3"));
     let read = received(&wire);
@@ -208,8 +210,8 @@ fn c_11_every_copy_for_an_ordered_topic_has_a_group() {
     }
 }
 
-/// The broker drops empty properties, but C-11 requires the type. An empty description is omitted
-/// everywhere.
+/// The broker drops empty properties, but a dead letter must have `originalMessageType` (C-11). An
+/// empty description is omitted on every broker.
 #[test]
 fn c_11_empty_metadata_is_restored() {
     let rejection = RejectionMetadata {
@@ -224,8 +226,8 @@ fn c_11_empty_metadata_is_restored() {
     assert_eq!((read.text("originalMessageType"), read.text("rejectionMessage")), (Some(""), None));
 }
 
-/// C-7: only messages with a rejection reason are copies. A sender's own property with our name
-/// stays unchanged.
+/// Only a message with a rejection reason is a dead letter, and gets unpacked (C-7). In other
+/// messages, a sender's own property named `pumphouse` stays unchanged.
 #[test]
 fn c_7_reserved_properties_from_other_senders_stay_unchanged() {
     let decode = |pairs: &[(&str, &str)], body: &'static str| {
@@ -315,8 +317,8 @@ proptest! {
     // Few cases, because each has up to 160 headers.
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// C-7, C-11: RocketMQ accepts every copy, and a source for dead letters restores the
-    /// original.
+    /// RocketMQ accepts every dead letter, and a source that reads dead letters restores the
+    /// original (C-7, C-11).
     #[test]
     fn c_11_every_copy_fits_and_is_read_as_the_original(sent in any_copy(), fifo in any::<bool>()) {
         let kind = if fifo { Kind::Fifo } else { Kind::Normal };

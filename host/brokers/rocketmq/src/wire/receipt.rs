@@ -1,9 +1,11 @@
-//! Receipts contain everything that a settlement needs: RocketMQ's own receipt (`POP_CK`), and the
-//! end of the lease by our own clock.
+//! Our receipts contain everything that an ack or a release needs: RocketMQ's own receipt
+//! (`POP_CK`), and the end of the lease by our own clock.
 //!
-//! RocketMQ's receipt has these parts, separated by spaces: the queue's first offset in the pop,
-//! the time of the pop, the invisible time, the revive queue, the kind of topic, the broker's name,
-//! the queue, and the message's offset. Times are in milliseconds, by the broker's clock.
+//! RocketMQ's receipt describes the *pop*, the request that received the message. Its parts are
+//! separated by spaces: the first offset that the pop got from this queue, the time of the pop, the
+//! length of the lease, the broker's internal queue for redeliveries ("revive queue"), the topic's
+//! `Origin`, the broker's name, the queue, and the message's offset. Times are in milliseconds, by
+//! the broker's clock.
 
 use std::time::Duration;
 
@@ -52,7 +54,7 @@ impl Origin {
     pub(crate) fn name(self, topic: &str, group: &str) -> String {
         match self {
             Self::Topic => topic.to_owned(),
-            // A group's own retry topic also keeps its redeliveries.
+            // If the source reads a group's `%RETRY%` topic, redeliveries stay in that topic.
             _ if topic.starts_with(RETRY_PREFIX) => topic.to_owned(),
             Self::Retry => KeyBuilder::build_pop_retry_topic_v1(topic, group),
             Self::RetryV2 => KeyBuilder::build_pop_retry_topic_v2(topic, group),

@@ -1,4 +1,5 @@
-//! Decodes the response to a pop, and builds a receipt for each message in it.
+//! Decodes the response to a pop (a request for messages), and builds a receipt for each message in
+//! it.
 
 use bytes::{Buf, Bytes};
 use pumphouse_contract::{BrokerCount, Delivery, Lease};
@@ -14,7 +15,7 @@ use crate::wire::incoming::{broker_count, to_delivery, undecodable_delivery};
 use crate::wire::receipt::{Origin, Receipt, with_lease_end};
 
 const POP_CK: &str = "POP_CK";
-/// Positions of the queue and its offset in an encoded message.
+/// The byte positions of the queue's number and of the message's offset in an encoded message.
 const QUEUE_POSITION: usize = 12;
 const OFFSET_POSITION: usize = 20;
 
@@ -27,8 +28,9 @@ pub(crate) struct PopResponse<'a> {
 }
 
 impl PopResponse<'_> {
-    /// Decodes the messages. Skips and logs those that can't be settled, and all after
-    /// [`MAX_BODY_BYTES`] of decompressed bodies. They come back when their lease ends.
+    /// Decodes the messages. Skips those for which no receipt can be built, and all after
+    /// [`MAX_BODY_BYTES`] of decompressed bodies. Skipped messages are logged, and come back when
+    /// their lease ends.
     pub(crate) fn deliveries(&self, mut body: Bytes) -> Vec<Delivery> {
         let (mut deliveries, mut skipped) = (Vec::new(), 0_usize);
         let mut decoded_bytes = 0;
@@ -71,8 +73,9 @@ impl PopResponse<'_> {
             _ => None,
         };
         let count = match times.map(|text| text.parse().map_err(|_| text)) {
-            // The broker's count for an ordered pop doesn't include the attempts of a push
-            // consumer.
+            // In a `%RETRY%` topic, `reconsume_times` has the attempts of an earlier push consumer.
+            // The broker's later counts for our ordered pops don't include those, so start at 0
+            // here too.
             None if is_fifo && frame.topic.starts_with(RETRY_PREFIX) => broker_count(0),
             None => broker_count(frame.reconsume_times),
             Some(Ok(times)) => broker_count(times),
@@ -91,8 +94,8 @@ impl PopResponse<'_> {
         Some(undecodable_delivery(bytes, id, receipt, self.lease))
     }
 
-    /// The receipt that the broker wrote into the message, as it does for retry topics. Ignores
-    /// receipts of other pops: a sender may have copied a message with all its properties.
+    /// The receipt that the broker wrote into the message, as it does for retry topics. Ignores a
+    /// receipt of another pop, because a sender may have copied a message with all its properties.
     fn stored_receipt(&self, frame: &Frame) -> Option<String> {
         let text = frame.properties.get(POP_CK)?;
         let receipt = Receipt::parse(text)?;
@@ -127,8 +130,8 @@ impl PopResponse<'_> {
         })
     }
 
-    /// The number of earlier deliveries of a FIFO topic's message. The broker gives it for the
-    /// message or for its queue. `None` for the first delivery.
+    /// The number of earlier deliveries of a FIFO topic's message, as text. The broker lists it
+    /// under the key `qoQUEUE%OFFSET`, or under the queue's number. `None` for the first delivery.
     fn fifo_count(&self, origin: Origin, queue: i32, offset: i64) -> Option<&str> {
         let counts = self.header.order_count_info.as_deref()?;
         let is_message_key = |key: &str| {
@@ -146,7 +149,8 @@ fn next_frame(body: &mut Bytes) -> Option<Bytes> {
     (4..=body.len()).contains(&length).then(|| body.split_to(length))
 }
 
-/// Finds a value in a list of entries `marker key value`, separated by `;`.
+/// Finds a value in one of the response header's lists. Entries are separated by `;`, and each is
+/// `MARKER KEY VALUE`, where the marker stands for an `Origin`.
 fn find_entry(list: &str, origin: Origin, is_key: impl Fn(&str) -> bool) -> Option<&str> {
     list.split(';').find_map(|entry| {
         let (marker, rest) = entry.split_once(' ')?;

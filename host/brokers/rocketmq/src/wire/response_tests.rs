@@ -119,7 +119,7 @@ fn decoding_stops_when_the_bodies_get_too_large() {
 #[test]
 fn a_message_that_cannot_be_read_is_undecodable() {
     let mut broken = BytesMut::from(&*frame(6, 0, ""));
-    // The length of the topic's name.
+    // Damage the byte with the length of the topic's name.
     let at = broken.len() - 9;
     broken[at] = 200;
     let broken = broken.freeze();

@@ -262,7 +262,8 @@ fn with_dead_letter(name: &str, source: &str, dead: &str) -> String {
     )
 }
 
-/// All consumer groups of a topic have the same address, with or without a namespace.
+/// A loop is found even if the subscriptions have different consumer groups, with or without a
+/// namespace.
 #[test]
 fn rejected_messages_cannot_loop_on_rocketmq() {
     for keys in ["", "namespace = \"acme\""] {
@@ -291,7 +292,8 @@ fn a_topics_address_includes_the_namespace() {
     assert_eq!(parse_valid(&valid_source("")).facts()[0].source.to_string(), "rocketmq orders");
 }
 
-/// C-7, F-3: the consumer group doesn't matter.
+/// Reading a dead-letter topic is detected with any consumer group. `max_deliveries` has no effect
+/// there, which causes a warning (C-7, F-3).
 #[test]
 fn c_7_a_subscription_that_reads_dead_letters_is_detected() {
     let text = valid_source("")

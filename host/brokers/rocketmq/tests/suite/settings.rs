@@ -1,4 +1,4 @@
-//! What the host makes of each setting of a topic, a group and a broker.
+//! Whether the host accepts, warns about or refuses each setting of a topic, a group and a broker.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const GET_ALL_SUBSCRIPTIONGROUP_CONFIG: i32 = 201;
 const GET_CONSUMER_CONNECTION_LIST: i32 = 203;
 const UPDATE_AND_GET_GROUP_FORBIDDEN: i32 = 353;
 
-/// What has the setting.
+/// Where a setting is made.
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Place {
     Source,
@@ -28,7 +28,7 @@ enum Place {
     Group,
     /// The group's entry in `forbiddenTable`.
     Forbidden,
-    /// With the value to restore.
+    /// The broker, with the setting's default, which the test restores afterwards.
     Broker(&'static str),
 }
 
@@ -47,7 +47,7 @@ const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Source, "attributes", "+message.type=LITE", &[Refuses("LITE")]),
     (Source, "attributes", "+cleanup.policy=COMPACTION", &[Warns("COMPACTION")]),
     (Source, "attributes", "+queue.type=BatchCQ", &[Warns("BatchCQ")]),
-    // It applies only to the copy in tiered storage.
+    // `reserve.time` applies only to the copy in tiered storage.
     (Source, "attributes", "+reserve.time=1", WORKS),
     (Destination, "perm", "4", &[Refuses("can't be written")]),
     (Destination, "perm", "2", &[Warns("can't be read")]),
@@ -57,7 +57,7 @@ const TABLE: &[(Place, &str, &str, &[Decision])] = &[
     (Group, "groupName", "\"another\"", &[Missing("group")]),
     (Group, "consumeEnable", "false", &[Refuses("consumeEnable")]),
     (Group, "consumeMessageOrderly", "true", &[Warns("keeps no order")]),
-    // POP ignores these five.
+    // RocketMQ ignores the next five settings for POP, the protocol with which the host receives.
     (Group, "retryMaxTimes", "0", WORKS),
     (Group, "retryQueueNums", "0", WORKS),
     (Group, "consumeFromMinEnable", "false", WORKS),
@@ -162,7 +162,8 @@ async fn what_the_host_may_not_ask_is_unverified() {
     let proxy = RemotingProxy::start(server).await.expect("a proxy");
     let rocketmq = connect(&proxy.namesrv()).await;
     let cases: [(i32, &[Decision]); 4] = [
-        // First, because a check would reuse a list that it has read.
+        // This case comes first, because later checks would reuse a list of groups that an earlier
+        // one has read.
         (GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &[Unverified("Group:*")]),
         (GET_BROKER_CONFIG, &[Unverified("retention"); 2]),
         (GET_CONSUMER_CONNECTION_LIST, &[Unverified("the clients of group")]),

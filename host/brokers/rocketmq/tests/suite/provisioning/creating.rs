@@ -41,7 +41,8 @@ async fn create_changes_no_existing_settings() {
     let (server, name) = (server().await, unique("theirs"));
     let rocketmq = connect(&server.namesrv()).await;
     let [first, second] = &server.brokers()[..] else { panic!("two brokers") };
-    // Only on one broker, with other numbers of queues and retries.
+    // The topic and the group exist on only one broker, with other numbers of queues and retries
+    // than the host would choose.
     create_topic(first, &name, &[("readQueueNums", "7"), ("writeQueueNums", "5")]).await;
     create_group(first, &name, false, json!({ "retryMaxTimes": 3 })).await;
     wait_for_route(server, &name, 1).await;
@@ -61,7 +62,7 @@ async fn create_changes_no_existing_settings() {
     rocketmq.close().await;
 }
 
-/// The broker must not create the group first, because it would have the wrong settings.
+/// If the broker created the group automatically, the group would have the wrong settings.
 #[tokio::test]
 async fn create_sets_up_a_group_before_the_broker_auto_creates_it() {
     let server = start_server(Setup::default().auto_create_groups().auto_create_topics()).await;
@@ -88,7 +89,7 @@ async fn assume_calls_nothing() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let rocketmq = connect(&silent.local_addr().expect("an address").to_string()).await;
 
-    // A call would wait for its timeout.
+    // Time is paused, so it would jump ahead if a call waited for the silent server.
     tokio::time::pause();
     let start = tokio::time::Instant::now();
     rocketmq.source(spec("any", Kind::Fifo, Provision::Assume)).await.expect("a source");
@@ -124,7 +125,7 @@ async fn unavailable_servers_are_a_retryable_error() {
     settings.name_servers = vec![server.namesrv()];
     let rocketmq =
         Rocketmq::connect(settings, Arc::new(SystemClock::new())).await.expect("a connection");
-    // A new server may need longer than this timeout.
+    // Retry, because a new server may need longer than the timeout of 2 s.
     let create = || rocketmq.source(spec("any", Kind::Normal, Provision::Create));
     pumphouse_test_support::within_a_minute(async {
         while let Err(error) = create().await {

@@ -14,7 +14,7 @@ pub(crate) use crate::shared::{
 };
 pub(crate) use pumphouse_test_support::{body, count, request, settle};
 
-/// A server with one broker. Tests that don't stop it share it.
+/// The shared server with one broker, behind a lock. Tests must not stop it.
 pub(crate) async fn server() -> MutexGuard<'static, &'static RocketMq> {
     static SERVER: OnceCell<Mutex<&'static RocketMq>> = OnceCell::const_new();
     let start = || async { Mutex::new(crate::shared::one_broker().await) };

@@ -27,7 +27,8 @@ async fn connect_through(server: &RocketMq, proxy: &RemotingProxy, kind: Kind) -
     Fixture::with(server, settings(&proxy.namesrv()), kind, 2).await
 }
 
-/// The host doesn't know which queue the lost message is in, and gets each message once.
+/// The response to the first pop is lost. The host doesn't know which of the eight queues that
+/// message is in, but must still get each message exactly once.
 #[tokio::test]
 async fn a_fifo_message_is_redelivered_before_its_lease_ends_if_the_response_was_lost() {
     let server = server().await;
@@ -62,8 +63,8 @@ async fn a_fifo_message_is_redelivered_before_its_lease_ends_if_the_response_was
     }
 }
 
-/// At shutdown, a pop may finish its wait and gets one more second. Its message comes back with a
-/// higher count.
+/// At shutdown, a pop may finish its wait and gets one more second. If the source gives up on it,
+/// its message comes back with a higher count.
 #[tokio::test]
 async fn c_2_shutdown_abandons_an_unanswered_pop() {
     let (fixture, proxy) = behind_proxy(Kind::Normal).await;
@@ -223,7 +224,6 @@ async fn a_refused_pop_is_an_error() {
     assert!(proxy.count(code::POP_MESSAGE) <= 11, "{}", proxy.count(code::POP_MESSAGE));
 }
 
-/// The messages and their counts are still there after the restart.
 #[tokio::test]
 async fn messages_and_counts_survive_a_broker_restart() {
     let mut server = start_server(Setup::default().save_timers()).await;
@@ -303,7 +303,7 @@ async fn a_close_takes_less_than_5_s() {
             server.kill_broker(0);
             server.kill_namesrv();
         }
-        // The client's deadline ignores Tokio's paused time.
+        // Measure real time, because the client's deadline ignores Tokio's paused time.
         let start = Instant::now();
         fixture.rocketmq.close().await;
         assert!(start.elapsed() < 5 * SECOND, "{:?}", start.elapsed());

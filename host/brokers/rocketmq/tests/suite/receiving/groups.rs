@@ -28,7 +28,8 @@ async fn wait_for_backlog(fixture: &Fixture, topic: &str, expected: u64) {
     eventually_some(&what, async || (backlog().await == expected).then_some(())).await;
 }
 
-/// The broker adds a message to its queue shortly after it has confirmed it.
+/// Waits until the topic's queues have this many messages. The broker confirms a message shortly
+/// before it adds the message to a queue.
 async fn wait_until_stored(fixture: &Fixture, messages: u64) {
     eventually_some("the stored messages", async || {
         let offsets = remoting::offsets(&fixture.brokers[0], &fixture.name, &fixture.name).await;
@@ -90,7 +91,7 @@ async fn delay_and_transaction_topics_are_read_like_normal_ones() {
     tokio::join!(read(TopicKind::Delay), read(TopicKind::Transaction));
 }
 
-/// All messages are in one queue, so an old one would arrive first.
+/// All messages are in one queue, so the old message would arrive first if it weren't skipped.
 #[tokio::test]
 async fn only_a_new_group_starts_at_the_latest_message() {
     for kind in [Kind::Normal, Kind::Fifo] {

@@ -45,8 +45,8 @@ async fn receives_do_not_wait_after_an_interrupt() {
     assert_eq!(body(&receive_with_lease(fixture.source.as_ref(), LONG_LEASE).await), "body");
 }
 
-/// A sender may have copied a message with all its properties, including a receipt. It must not be
-/// used.
+/// A sender may have copied a message with all its properties, including a receipt. The source must
+/// not use that receipt.
 #[tokio::test]
 async fn a_receipt_from_the_sender_is_ignored() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -112,8 +112,8 @@ async fn fill(fixture: &Fixture, queue: u32, bodies: &[&str]) {
     }
 }
 
-/// C-18: a pop for several messages delivers several of one queue, and all their counts increase.
-/// This is why the pump asks for one at a time.
+/// A pop for several messages gets several from one queue, and all their counts rise. This is why
+/// the pump asks a FIFO topic for one message at a time (C-18).
 #[tokio::test]
 async fn c_18_a_fifo_pop_raises_the_counts_of_all_its_messages() {
     let fixture = Fixture::open(Kind::Fifo).await;

@@ -40,7 +40,7 @@ async fn a_settlement_does_not_wait_for_a_poll() {
 }
 
 /// RocketMQ confirms an acknowledgement even if the receipt is old or the message was already
-/// removed. It has no effect then.
+/// removed. Such an acknowledgement has no effect.
 #[tokio::test]
 async fn a_stale_acknowledgement_harms_nothing() {
     for kind in [Kind::Normal, Kind::Fifo] {
@@ -67,8 +67,9 @@ async fn a_release_after_the_lease_is_not_sent() {
         fixture.send("body").await;
         let lease = Duration::from_secs(1);
         let stale = receive_with_lease(fixture.source.as_ref(), lease).await;
-        // The source counts a lease from the response's arrival, and the broker from an earlier
-        // time. So a redelivery doesn't prove that the lease has ended for the source too.
+        // Wait until the lease has ended for the source too. The source counts a lease from the
+        // response's arrival, and the broker from an earlier time, so a redelivery alone doesn't
+        // prove that.
         tokio::time::sleep(lease).await;
         let got = fixture.receive_one().await;
         let release = Action::Release(Duration::ZERO);

@@ -82,7 +82,8 @@ async fn a_topic_on_two_brokers_is_read_from_both() {
     assert!(fixture.is_empty_for(SECOND).await);
     server.restart_broker(0).await.expect("it starts");
     fixture.send_to(0, "back").await;
-    // A killed broker forgets the acknowledgements of its last seconds.
+    // Old messages may come first, because a killed broker forgets the acknowledgements of its last
+    // seconds.
     loop {
         let got = fixture.receive_one().await;
         fixture.ack(&got).await;

@@ -60,8 +60,8 @@ async fn bodies_of_every_size_arrive_byte_for_byte() {
     rocketmq.close().await;
 }
 
-/// C-11: the metadata is stored as normal properties. The copy has none of the original's system
-/// properties.
+/// A dead letter's metadata is stored as normal properties. It has none of the original's system
+/// properties (C-11).
 #[tokio::test]
 async fn c_11_metadata_is_readable_by_other_programs() {
     let (server, name, dead) = (server().await, unique("orders"), unique("dead"));
@@ -103,7 +103,8 @@ async fn c_11_metadata_is_readable_by_other_programs() {
     rocketmq.close().await;
 }
 
-/// C-11: headers that can't be properties, and more headers than fit.
+/// A dead letter keeps headers that can't be properties, and more headers than fit into the
+/// properties (C-11).
 #[tokio::test]
 async fn c_11_a_copy_keeps_headers_that_cannot_be_properties() {
     let (server, dead) = (server().await, unique("odd"));
@@ -169,7 +170,8 @@ async fn c_11_metadata_shrinks_if_headers_and_body_are_near_their_limits() {
     rocketmq.close().await;
 }
 
-/// Only zstd finds repetitions that are as far apart as those of the second body.
+/// The first body fits with zlib. The second needs zstd, because zlib doesn't find repetitions that
+/// are 64 KiB apart.
 #[tokio::test]
 async fn c_11_a_copy_above_the_brokers_limit_is_compressed() {
     let (server, dead) = (server().await, unique("compressed"));
@@ -188,7 +190,7 @@ async fn c_11_a_copy_above_the_brokers_limit_is_compressed() {
     rocketmq.close().await;
 }
 
-/// C-11: the original's delay must not delay its copy.
+/// The original's delay must not delay its dead letter (C-11).
 #[tokio::test]
 async fn c_11_the_copy_of_a_delayed_message_is_not_delayed() {
     let (server, name, dead) = (server().await, unique("delayed"), unique("dead"));

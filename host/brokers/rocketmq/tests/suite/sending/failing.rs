@@ -72,7 +72,8 @@ async fn c_9_a_failed_publish_is_reported_and_not_retried() {
         // The message is stored, but not as safely as configured.
         (code::FLUSH_DISK_TIMEOUT, "not flushed"),
         (11, "not replicated"),
-        // A missing permission concerns every message, so it must not make dead letters (P-7).
+        // A missing permission affects every message. So the topic counts as unavailable, and no
+        // message is rejected because of it (P-7).
         (code::NO_PERMISSION, "unavailable"),
         (code::MESSAGE_ILLEGAL, "refused"),
         (code::TOPIC_NOT_EXIST, "does not exist"),
@@ -169,13 +170,13 @@ async fn publishing_skips_a_failed_broker() {
     assert!(failed <= 1, "{failed}");
     server.kill_broker(0);
     let start = Instant::now();
-    // After so many failures, the client's own circuit breaker would block the broker for 30
-    // seconds.
+    // If these failures went through the client library, its circuit breaker would block the broker
+    // for 30 seconds.
     for _ in 0..10 {
         let error = sink.publish(outgoing("nobody")).await.expect_err("unavailable");
         assert!(matches!(error, PublishError::Unavailable(..)), "{error}");
     }
-    // Ten timeouts would take 100 s.
+    // The publishes must fail quickly. Ten timeouts would take 100 s.
     assert!(start.elapsed() < Duration::from_secs(60), "{:?}", start.elapsed());
     server.restart_broker(0).await.expect("restarted");
     let until = Instant::now() + ARRIVAL_TIMEOUT;

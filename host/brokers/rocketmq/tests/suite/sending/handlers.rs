@@ -30,7 +30,8 @@ async fn check_delay(topic_kind: TopicKind) {
     sink.publish(delayed(Duration::from_secs(3 * 24 * 60 * 60))).await.expect("the longest delay");
     let id = sink.publish(delayed(Duration::from_secs(3))).await.expect("published");
 
-    // The broker stores a message in its topic when it is due. Its timer has steps of a second.
+    // The broker stores a delayed message in its topic when it is due. Its timer has steps of a
+    // second, so the test allows a second less than the delay.
     let received = &read_with_java_client(server, &name, 1).await[0];
     assert_eq!((&received.id, received.body.as_ref()), (&id, &b"0"[..]));
     assert!(received.store_ms - received.born_ms >= 2_000, "{received:?}");

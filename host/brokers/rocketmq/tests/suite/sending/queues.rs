@@ -16,7 +16,8 @@ async fn a_group_maps_to_the_same_queue_as_in_the_java_client() {
     let name = unique("groups");
     let rocketmq = connect(&server.namesrv()).await;
     let sink = sink(&rocketmq, &name, Kind::Fifo).await;
-    // The hash of the last one is the smallest 32-bit integer.
+    // Java's hash of "polygenelubricants" is the smallest 32-bit integer, whose absolute value
+    // overflows.
     let groups: Vec<String> = (0..12).map(|at| format!("group-{at}")).collect();
     let groups = groups.iter().map(String::as_str).chain(["ü", "键", "🦀", "polygenelubricants"]);
     let groups: Vec<&str> = groups.collect();
