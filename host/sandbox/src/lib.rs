@@ -1,18 +1,21 @@
-//! Runs handlers as sandboxed WebAssembly components. This crate only joins the two sides of the wall:
+//! Runs handlers as sandboxed WebAssembly components. A running component is called a guest.
+//!
+//! The sandbox has a trusted side, which runs in the host, and an untrusted side, which runs the
+//! guests. This crate only joins the two sides, whose code is in these folders:
 //!
 //! | folder | trusted | purpose |
 //! |---|---|---|
 //! | `supervisor` | yes | Has the handlers, the cache, the limits and the workers' processes. |
 //! | `net`, `sql` | yes | Open the connections and run the statements that a worker asks for. |
-//! | `protocol` | yes | Defines what crosses the wall. |
+//! | `protocol` | yes | Defines the messages between the two sides. |
 //! | `worker` | no | Compiles and runs guests. |
 //! | `outbound` | no | A guest's HTTP requests and TCP, over connections from `net`. |
 //!
 //! Time, memory and output of every call are limited, and a guest reaches only what its [`Grants`]
 //! allow. Every call ends with an answer, or with a fault that explains what happened.
 //!
-//! Each tenant has a worker. With [`SandboxSettings::workers`], that is a confined process. Otherwise
-//! the same code runs on threads of the host.
+//! Each tenant has a worker. With [`SandboxSettings::workers`], that is a confined process.
+//! Otherwise the same code runs on threads of the host.
 //!
 //! # Example
 //!
@@ -64,10 +67,12 @@ pub fn start(settings: SandboxSettings) -> Result<Sandbox, SandboxError> {
     start_with_mock(settings, None)
 }
 
-/// Like [`start`], but a mock answers the handlers' HTTP requests in place of the network.
+/// Like [`start`], but if there is a mock, it answers the handlers' HTTP requests in place of the
+/// network.
 ///
 /// # Errors
-/// Also if there is a mock, and the settings have `workers`. The mock can't reach other processes.
+/// Fails like [`start`]. Also fails if there is a mock and the settings have `workers`, because a
+/// mock can't answer the requests of other processes.
 pub fn start_with_mock(
     settings: SandboxSettings,
     mock: Option<Arc<dyn HttpMock>>,
@@ -75,10 +80,12 @@ pub fn start_with_mock(
     Sandbox::new(settings, Arc::new(ThreadWorkers::new(mock)))
 }
 
-/// Checks a component's file in this process, without compiling it. A running host never calls
-/// this. Blocks. Returns the keys of the grants that it
-/// seems to use, such as `http`. Returns none for a component with an interpreter, because those
-/// import everything, or for a composed one.
+/// Checks a component's file in this process, without compiling it. This blocks, and a running host
+/// never calls it.
+///
+/// Returns the keys of the grants that the component seems to use, such as `http`. The set is empty
+/// for a composed component, and for one with an interpreter, because an interpreter imports
+/// everything whether the handler uses it or not.
 ///
 /// # Errors
 /// The file can't be read, or the host would refuse its imports or exports, or it starts with more

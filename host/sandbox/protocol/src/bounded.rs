@@ -1,4 +1,4 @@
-//! Lists with a limit.
+//! Lists with a maximum length, for the events that an untrusted worker sends to the host.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -6,8 +6,10 @@ use std::marker::PhantomData;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// A list that fails to decode if it has more than `MAX` items. An empty text has one byte in a
-/// frame but 24 in memory, so the limit on frames isn't enough.
+/// A list that fails to decode if it has more than `MAX` items.
+///
+/// Limiting the size of the encoded event isn't enough. An empty string takes one byte there but 24
+/// in memory, so a long list of them would use far more memory than the event's size.
 #[derive(Debug, Default, Serialize)]
 #[serde(transparent)]
 pub struct Bounded<T, const MAX: usize>(pub Vec<T>);

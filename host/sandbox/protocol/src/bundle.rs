@@ -1,4 +1,5 @@
-//! The files that come with a component, and the paths that a guest sees.
+//! Describes a bundle, which is the set of read-only files that come with a component. Also has the
+//! rules for the paths that a guest (a running component) sees.
 //!
 //! A path has no slash at either end, and the root's path is empty.
 
@@ -18,9 +19,11 @@ pub const TEMPORARY: &str = "tmp";
 /// Maximum length of a path.
 pub const MAX_PATH_BYTES: usize = 1_024;
 
-/// A bundle's paths. A file has its bytes in the archive, and a folder has `None`.
+/// Lists a bundle's paths. A file maps to the range of its bytes in the tar archive, and a folder
+/// maps to `None`.
 ///
-/// A bundle's file starts with this index, as a [frame](crate::encode). The archive follows.
+/// The compiler stores a bundle as one file: first this index, as a [frame](crate::encode), and
+/// then the archive.
 pub type BundleIndex = BTreeMap<String, Option<Range<u64>>>;
 
 /// Applies a relative path to the path of a folder. As on Unix, the parent of the root is the root.

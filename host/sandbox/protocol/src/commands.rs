@@ -1,4 +1,8 @@
-//! What the host sends to a worker.
+//! The commands that the supervisor sends to a worker.
+//!
+//! The supervisor is the sandbox's part of the host. A worker is the process that runs one tenant's
+//! guests, which are instances of its components. Each command travels as one frame on their
+//! socket.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +30,8 @@ pub const EXIT_NO_THREADS: u8 = 75;
 
 /// How long a call may wait in its worker before its deadline starts.
 pub const MAX_START_DELAY: Duration = Duration::from_millis(500);
-/// The time limit of a last call, unless `limits.deadline` is shorter.
+/// The time limit of a last call, unless `limits.deadline` is shorter. A last call has no message,
+/// and lets an instance finish its background work before it ends.
 pub const MAX_LAST_CALL_TIME: Duration = Duration::from_secs(10);
 
 /// The first frame. The worker confines itself and answers with `Event::Ready`.
@@ -40,40 +45,45 @@ pub struct Setup {
     pub max_running: usize,
     /// The sizes of the worker's instance pools.
     pub pools: PoolSizes,
-    /// Only for explaining refused requests. The host itself refuses the connections.
+    /// The addresses of the host's admin API. The worker uses them only to explain why a request
+    /// was refused. The host itself refuses the connections.
     pub admin_addresses: Vec<SocketAddr>,
 }
 
 /// A frame from the supervisor, after the [`Setup`].
 #[derive(Serialize, Deserialize)]
 pub enum Command {
-    /// The worker answers with `Event::Created`.
+    /// Creates an object with this id. The worker answers with `Event::Created`.
     Create(Id, Object),
     /// Drops a component, a version or an instance. Calls that use it go on.
     Release(Id),
-    /// Replaces the credentials of a version's role and service account.
+    /// Replaces the credentials of the AWS role and the Google service account of the version with
+    /// this id.
     SetIdentity(Id, IdentityData),
-    /// The worker answers with `Event::Finished`, also if the call is cancelled.
+    /// Starts a call with this id. The worker answers with `Event::Finished`, even if the call is
+    /// cancelled.
     Call(Id, Box<CallData>),
     /// Stops the call with this id.
     Cancel(Id),
     /// Answers an `Event::Request`.
     Reply(Id, Reply),
-    /// The host has reached its limit on connections.
+    /// Closes the worker's idle HTTP connections, because the host has reached its limit on
+    /// connections.
     CloseIdleConnections,
 }
 
-/// Something that many calls use.
+/// Something that a worker keeps for many calls, until a `Command::Release` drops it.
 #[derive(Serialize, Deserialize)]
 pub enum Object {
-    /// Comes with the file of its artifact.
+    /// A compiled component. The file with its machine code is sent along with the command.
     Component {
         /// The pool for its instances.
         profile: Profile,
         /// The handler's `limits.memory`, in bytes.
         max_memory: u64,
     },
-    /// Comes with the file of its bundle, if it has one.
+    /// A version of a handler. If it has bundled files, they are sent along with the command, in
+    /// one file.
     Version(Box<VersionData>),
 }
 
@@ -88,21 +98,23 @@ pub struct VersionData {
     pub has_bundle: bool,
     /// The trusted certificate authorities. Empty if no rule allows HTTPS or TCP.
     pub roots: Vec<Bytes>,
-    /// `None` if it has neither a role nor a service account.
+    /// The version's cloud credentials. `None` if it has neither an AWS role nor a Google service
+    /// account.
     pub identity: Option<IdentityData>,
 }
 
 /// The credentials of a handler's AWS role and Google service account. The worker redacts them.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct IdentityData {
-    /// The guest needs this to ask for its AWS keys, so a sender who chooses a URL can't get them.
-    /// `None` without a role.
+    /// The token that the guest must present to get its AWS keys. Without this check, a message's
+    /// sender who can make the handler fetch a URL could get the keys. `None` if the handler has no
+    /// role.
     pub aws_token: Option<String>,
     /// The role's recent keys. The current ones come first.
     pub aws_keys: Vec<AwsKeys>,
     /// The service account's address.
     pub google_account: Option<String>,
-    /// Its recent access tokens for Google Cloud. The current one comes first.
+    /// The service account's recent access tokens for Google Cloud. The current one comes first.
     pub google_tokens: Vec<GoogleToken>,
 }
 
@@ -113,15 +125,18 @@ pub struct CallData {
     pub component: Id,
     /// The [`Object::Version`] whose limits and grants apply.
     pub version: Id,
-    /// The instance to reuse or to keep. The worker creates it if it has none with this id.
+    /// The instance to run the call in. If the worker has no instance with this id, it creates one.
+    /// `None` asks for a new instance that ends with the call.
     pub instance: Option<Id>,
     /// What the call does with its instance.
     pub purpose: Purpose,
-    /// The messages and their deliveries. A call without a message has one that is empty.
+    /// The call's messages. A call that handles no message, such as a check, gets one empty message
+    /// as a placeholder.
     pub batch: Vec<InvocationData>,
     /// Whether the worker sends a log entry for each HTTP request.
     pub logs_requests: bool,
-    /// If the instance gets larger than this many bytes, it waits for a `Request::Memory`.
+    /// The memory that the host has reserved for the instance, in bytes. If the instance grows
+    /// beyond this, the worker pauses it and asks for more with `Request::Memory`.
     pub memory_allowance: u64,
     /// When the supervisor sent the call, on the monotonic clock.
     pub sent_at: Duration,
@@ -132,16 +147,17 @@ pub struct CallData {
 /// What a call does with its instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
-    /// Passes it the batch. Keeps it only for its last call.
+    /// Passes the batch to the instance, which gets no further messages. The worker keeps the
+    /// instance only if it takes a last call.
     HandleOnce,
-    /// Passes it the batch, and keeps it for the next one if it is healthy.
+    /// Passes the batch to the instance, and keeps the instance for the next call if it is healthy.
     HandleAndKeep,
-    /// Only starts it. The answer `ack` means that it has started.
+    /// Only starts the instance. The answer `ack` means that it has started.
     CheckStart,
-    /// Like `CheckStart`, but also fails if it takes no batches.
+    /// Like `CheckStart`, but also fails if the component takes no batches.
     CheckBatches,
-    /// Lets it finish its background work, and drops it. The answer `ack` means that it has finished.
-    /// It takes no longer than this.
+    /// Gives the instance at most this much time to finish its background work, and then drops it.
+    /// The answer `ack` means that it has finished.
     LastCall(Duration),
 }
 
@@ -157,7 +173,8 @@ impl Purpose {
     }
 }
 
-/// An [`Invocation`] whose effects stay in the host.
+/// An [`Invocation`] without its effects. The effects are its outbox for published messages, its
+/// transaction and its span, and they stay in the host.
 #[derive(Serialize, Deserialize)]
 pub struct InvocationData {
     /// The message's id.
@@ -178,13 +195,13 @@ pub struct InvocationData {
     pub subscription: String,
     /// How often the message has been delivered.
     pub count: Count,
-    /// What a function's event says about the source.
+    /// Describes the source, for the event that an AWS Lambda or Cloud Run function gets.
     pub event_source: Option<EventSource>,
-    /// What an AWS Lambda event says about this delivery.
+    /// Describes this delivery, for the event that an AWS Lambda function gets.
     pub lambda_metadata: Option<LambdaMetadata>,
     /// Whether the call can publish.
     pub has_outbox: bool,
-    /// `None` without a database.
+    /// The status of the call's transaction. `None` if the handler has no database.
     pub transaction: Option<TransactionStatus>,
     /// The context of the delivery's span, if traces are on.
     pub span: Option<TraceContext>,
@@ -251,20 +268,21 @@ impl InvocationData {
 /// The supervisor's answer to a [`Request`](crate::Request).
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Reply {
-    /// The call's outbox has accepted the message, or says why not. Nothing is sent yet.
+    /// Whether the call's outbox has accepted the message. The outbox only collects messages, so
+    /// nothing is sent to a broker yet.
     Published(Result<(), OutboxError>),
     /// A statement's result, and the transaction's status after it.
     Rows(Result<QueryResult, Box<SqlError>>, TransactionStatus),
     /// The context of the new span.
     Span(TraceContext),
-    /// Comes with the socket.
+    /// The connection is open. Its socket is sent along with this reply.
     Connected {
         /// Whether the server has a private address.
         is_private: bool,
     },
     /// A `Request::Dial` or `Request::DialTcp` wasn't allowed, or has failed.
     NotConnected(DialError),
-    /// The request's call or version has ended, or may not do this.
+    /// The request's call or version has ended, or isn't allowed to make this request.
     Refused,
     /// Answers `Request::Memory` with the new `CallData::memory_allowance`.
     MemoryAllowance(u64),

@@ -1,4 +1,4 @@
-//! What the supervisor and a compiler send to each other.
+//! The exchange between the supervisor, which is the sandbox's part of the host, and a compiler.
 //!
 //! The compiler gets its [`Task`] and its limits as arguments. Its input starts with the component.
 //! Its output is two frames, and either may be an error instead. A frame has one byte for its kind,
@@ -23,42 +23,47 @@ pub const NOT_A_COMPONENT: u8 = b'N';
 pub const MAX_SUMMARY_BYTES: u64 = 128;
 /// Maximum size of an error's text.
 pub const MAX_ERROR_BYTES: usize = 16 * 1024;
-/// Maximum size of the stored functions. Further ones are compiled every time.
+/// Maximum total size of a component's compiled functions that are stored for its next version.
+/// Functions that don't fit are compiled every time.
 pub const MAX_FUNCTIONS_BYTES: u64 = 256 * 1024 * 1024;
 
 /// What a compiler does with its component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Task {
-    /// Returns the file of its [bundle](crate::bundle::BundleIndex), which is empty if it has no
-    /// files. Then returns its [`Summary`].
+    /// Compiles nothing. The first frame has the component's bundled files with their
+    /// [index](crate::bundle::BundleIndex), and is empty if there are none. The second has the
+    /// component's [`Summary`].
     Inspect,
-    /// Also reads the compiled functions of the previous version. Returns the functions of this
-    /// version, and then the artifact.
+    /// Compiles the component. The input continues with the compiled functions of the previous
+    /// version, which the compiler reuses. The first frame has the functions of this version, and
+    /// the second has the artifact, which is the complete machine code.
     Compile,
 }
 
-/// All that the supervisor learns about a component's file. A false summary harms only its own
-/// tenant: the digests name files in that tenant's cache, and the worker enforces the limits.
+/// All that the supervisor learns about a component's file.
+///
+/// A compromised compiler could lie here, but would harm only its own tenant. The digests name
+/// files in that tenant's cache, and the worker enforces the limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// The pool for its instances.
+    /// Chooses the pool for the component's instances.
     pub profile: Profile,
     /// Whether its instances are reused, unless `reuse_instances` says otherwise.
     pub reuses_instances: bool,
-    /// Whether its instances take a last call.
+    /// Whether its instances take a last call, in which they finish their background work.
     pub has_last_call: bool,
     /// The size of its largest memory when an instance starts, in pages.
     pub memory_pages: u64,
-    /// The size of its code, with which the file starts. Bundled files may follow.
+    /// The size of the code at the start of the file. Bundled files may follow the code.
     pub code_bytes: u64,
-    /// SHA-256 of that code. `None` if it is the whole file.
+    /// SHA-256 of the code. `None` if the code is the whole file.
     pub code_digest: Option<[u8; 32]>,
-    /// Identifies its interpreter, if it has one.
+    /// A hash that identifies the component's Python or JavaScript interpreter, if it has one.
     pub interpreter: Option<[u8; 32]>,
 }
 
 impl Summary {
-    /// The content of its frame.
+    /// Encodes the summary as the content of a frame.
     pub fn encode(&self) -> Vec<u8> {
         postcard::to_io(self, Vec::new()).unwrap_or_default()
     }
@@ -72,7 +77,7 @@ impl Summary {
 /// Why the compiler refuses a component.
 #[derive(Debug, PartialEq, Eq)]
 pub enum CompileError {
-    /// The file contains something else.
+    /// The file isn't a WebAssembly component.
     NotAComponent(String),
     /// It is malformed, or uses a feature that the engine lacks.
     Invalid(String),

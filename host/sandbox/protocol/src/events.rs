@@ -1,5 +1,10 @@
-//! All that a worker can send to the supervisor, and so all that it may ask for. The supervisor's
-//! `workers/checks.rs` checks each event. Every list in an event must be [`Bounded`].
+//! The events that a worker sends to the supervisor. They are the only way for a worker to ask for
+//! anything.
+//!
+//! The supervisor is the sandbox's part of the host. A worker is the process that runs one tenant's
+//! guests, which are instances of its components. A worker may be compromised, so the comments here
+//! say how the supervisor's `workers/checks.rs` checks each event. Every list in an event must be
+//! [`Bounded`].
 
 use std::time::Duration;
 
@@ -17,17 +22,20 @@ use crate::network::{LoggedRequest, ServerFailure, SocketRequest};
 /// Maximum size of an event: a message or a statement of 10 MiB, and room for its other fields.
 pub const MAX_EVENT_BYTES: usize = 16 * 1024 * 1024;
 
-/// Maximum size of one answer or log line that a guest passes to its worker. It limits the data that
-/// a guest passes to the host in one call.
+/// Maximum size of one answer or log line that a guest passes to its worker. Unless the guest may
+/// publish or run SQL, this also limits the arguments of every other function that it imports.
 pub const MAX_RESULT_BYTES: usize = 1024 * 1024;
 
 /// The supervisor shortens a log line or the text of an error to this size.
 pub const MAX_LINE_BYTES: usize = 4 * 1024;
-/// The same for each line of a backtrace, and for a call's last lines.
+/// The supervisor shortens each line of a backtrace, and each of a call's last log lines, to this
+/// size.
 pub const MAX_TAIL_LINE_BYTES: usize = 1024;
-/// Above PostgreSQL's limit, so that the handler gets an SQL error.
+/// Maximum number of a statement's parameters. It is above PostgreSQL's own limit, so that a
+/// handler that exceeds that limit gets an SQL error.
 const MAX_PARAMETERS: usize = 100_000;
-/// Kept low, because checking headers blocks a thread of the host.
+/// Maximum number of an outgoing message's headers. It is low, because checking them blocks a
+/// thread of the host.
 const MAX_HEADERS: usize = 1_000;
 /// Maximum number of lines in a backtrace, and in a call's output.
 const MAX_LINES: usize = 32;
@@ -42,15 +50,17 @@ const MAX_LINES: usize = 32;
 /// that it spends on events counts towards the tenant's share of the processors.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Event {
-    /// The first event, with the parts of the confinement that the system has refused. The worker
-    /// has seen nothing of its tenant yet, so this one can be trusted. A second one ends the
-    /// worker.
+    /// The first event. Lists the parts of the worker's confinement that the operating system has
+    /// refused. The worker has seen nothing of its tenant yet, so this event can be trusted. The
+    /// supervisor kills a worker that sends it again.
     Ready(Bounded<MissingPart, { ConfinementPart::ALL.len() }>),
     /// Answers a `Command::Create`. The supervisor escapes and shortens an error, and passes the
-    /// result to the waiting deployment or call. An id that awaits no such answer ends the worker.
+    /// result to the waiting deployment or call. It kills the worker if it awaits no answer with
+    /// this id.
     Created(Id, Result<(), LoadError>),
-    /// Ends a call. The supervisor limits the [`Answer`]'s fields, and the host then settles the
-    /// message. An outcome that arrives well after the deadline becomes a fault.
+    /// Ends a call. The supervisor limits the [`Answer`]'s fields, and the host then removes,
+    /// retries or rejects the message. An outcome that arrives well after the deadline becomes a
+    /// fault.
     ///
     /// There is no answer if the call was cancelled, or if the worker's own code has panicked.
     Finished(Id, Option<Box<Answer>>),
@@ -60,14 +70,16 @@ pub enum Event {
     /// Reports waiting calls. The supervisor adjusts how many calls this tenant may have, within
     /// its configured limits.
     Waiting {
-        /// The number of calls that wait in a host call. Capped at the worker's unfinished tasks.
+        /// The number of calls that wait in an imported function, for example for an HTTP response.
+        /// The supervisor caps it at the amount of unfinished work that it has given the worker.
         in_host_call: usize,
         /// Whether a call has waited too long for a processor since the last such event. The
         /// supervisor then throttles the tenant.
         is_late: bool,
     },
-    /// Asks for a `Command::Reply` with this id, which the worker chooses. With 2,048 replies
-    /// outstanding, the supervisor stops reading. Queries and memory have limits per call instead.
+    /// Asks for a `Command::Reply` with this id, which the worker chooses. While 2,048 replies are
+    /// outstanding, the supervisor stops reading events. Queries don't count towards that number,
+    /// because each call has its own limit for them.
     Request(Id, Request),
     /// Withdraws the [`Request::Dial`] or [`Request::DialTcp`] with this id, or closes its
     /// connection. The supervisor ignores an unknown id.
@@ -81,8 +93,9 @@ pub enum Event {
         /// `None` if the operation was cancelled.
         result: Option<SpanResult>,
     },
-    /// Reports how busy a version is. The supervisor delays its new instances while it is busy, by
-    /// at most two seconds each. It ignores an unknown version.
+    /// Reports how busy a version is. While the version keeps its tenant's processors busy, the
+    /// supervisor delays each new instance by up to two seconds, so that the call can reuse one
+    /// instead. It ignores an unknown version.
     Computing {
         /// The version that the calls belong to.
         version: Id,
@@ -95,12 +108,13 @@ pub enum Event {
 /// cancelled, or lacks the outbox, database or trace that the request needs.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Adds a message to one of the call's outboxes, which checks the destination and limits the
-    /// number and size of messages. The host sends them only if their cause is acknowledged.
+    /// Adds an outgoing message to an outbox. Each incoming message of the call has an outbox,
+    /// which checks the destination and limits the number and size of messages. The host sends an
+    /// outbox's messages only if the handler acknowledges that incoming message.
     Publish {
         /// The call whose outbox gets the message.
         call: Id,
-        /// The position of the incoming message in the call's batch. Each has an outbox.
+        /// The position in the call's batch of the incoming message whose outbox is used.
         cause: usize,
         /// A name that the handler was granted.
         destination: String,
@@ -121,8 +135,8 @@ pub enum Request {
         /// The values for `$1`, `$2` and so on.
         parameters: Bounded<Parameter, MAX_PARAMETERS>,
     },
-    /// Starts a child of the delivery's span, and replies with its context. A delivery has at most
-    /// 100 for HTTP requests, and 100 for statements.
+    /// Starts a child of the delivery's span, and replies with the child's context. A delivery can
+    /// have 100 child spans for HTTP requests, and 100 for statements.
     StartSpan {
         /// The call whose trace gets the span.
         call: Id,
@@ -144,8 +158,9 @@ pub enum Request {
         /// The server to connect to.
         request: SocketRequest,
     },
-    /// Reserves more memory for a call, up to its `limits.memory`. If the budget has no room, the
-    /// supervisor aborts a call, which may be this one. While one request waits, the supervisor keeps only the call's latest further one.
+    /// Reserves more memory for a call, up to its `limits.memory`. If the host has too little
+    /// memory, the supervisor aborts a call, which may be this one. It handles one such request of
+    /// a call at a time. If several arrive meanwhile, it keeps only the latest.
     Memory {
         /// The call.
         call: Id,
@@ -153,10 +168,11 @@ pub enum Request {
         bytes: u64,
     },
     /// Like [`Request::Dial`], for `grants.tcp`. The supervisor also refuses the store's server and
-    /// the host's proxy, and the reply waits for the rule's `max_connections`.
+    /// the host's proxy. If the rule has reached its `max_connections`, the reply waits until there
+    /// is room.
     ///
-    /// The connection belongs to the call's instance. The supervisor ends it, or drops the request
-    /// without a reply, when that instance gets no more calls.
+    /// The connection belongs to the call's instance. When that instance gets no more calls, the
+    /// supervisor closes the connection, or drops the waiting request without a reply.
     DialTcp {
         /// The call whose grant applies.
         call: Id,
@@ -239,12 +255,14 @@ pub struct Answer {
     pub waited: Duration,
     /// Whether it waited so long that its tenant was throttled.
     pub is_late: bool,
-    /// Whether the worker has kept the instance for another call.
+    /// Whether the worker has kept the instance for another call. That may be only its last call,
+    /// which has no message and lets it finish its background work.
     pub keeps_instance: bool,
     /// Whether the instance must get no more messages, only its last call.
     pub is_spent: bool,
-    /// The time until the instance's next background work is due. It only decides whether a loss is
-    /// reported, and which of the tenant's own instances gives up its connections.
+    /// The time until the instance's next background work, such as a timer, is due. The supervisor
+    /// uses this for only two decisions: whether to report lost work when the instance ends, and
+    /// which of the tenant's instances must give up its connections.
     pub next_due: Option<Duration>,
 }
 
@@ -259,7 +277,8 @@ pub struct FaultData {
     pub backtrace: Lines,
     /// What the guest logged last.
     pub last_logs: Lines,
-    /// Selects a hint in `dev`, `test` and `invoke`.
+    /// The kind of grant that the guest lacked, if any. The commands `dev`, `test` and `invoke`
+    /// choose a hint by it.
     pub missing_grant: Option<MissingGrant>,
     /// The delay that the handler chose before it failed.
     pub retry_delay: Option<Duration>,
@@ -268,7 +287,7 @@ pub struct FaultData {
 /// Lines of a backtrace or of a guest's output.
 pub type Lines = Bounded<String, MAX_LINES>;
 
-/// Why an artifact can't be loaded.
+/// Why a worker can't load a version or an artifact, which is a compiled component.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum LoadError {
     /// The engine rejects the artifact.
@@ -306,8 +325,9 @@ pub enum LogEntry {
     MissingGrant(String),
     /// The guest has sent an HTTP request. Logged at debug level, within the tenant's rate limit.
     Request(LoggedRequest),
-    /// The guest believes that it has committed some changes, although only an ack commits them. If
-    /// the call is rolled back, the supervisor warns, once for each version.
+    /// The guest believes that it has committed some SQL changes, although only an ack commits
+    /// them. If the call's transaction is then rolled back, the supervisor warns, once for each
+    /// version.
     Commit,
     /// The guest has asked for a setting or a secret that it doesn't have. It is only a warning,
     /// because the value may be optional.
@@ -342,8 +362,8 @@ pub enum LogLevel {
     Critical,
 }
 
-/// Decodes a worker's frame, without its length. The event needs at most a few MiB more than the
-/// frame.
+/// Decodes a worker's frame, without its length prefix. Returns `None` if it is malformed. Because
+/// all lists are bounded, the event needs at most a few MiB more memory than the frame.
 pub fn decode_event(bytes: &[u8]) -> Option<Event> {
     let (event, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(event)

@@ -1,5 +1,5 @@
-//! A frame holds one value: its length in four bytes (little-endian), and the value in postcard's
-//! format.
+//! Encodes the frames that the supervisor and a worker exchange on their socket. A frame holds one
+//! value: its length in four bytes (little-endian), and the value in postcard's format.
 
 use std::io::{self, Read};
 
@@ -24,7 +24,8 @@ pub fn encode(value: &impl Serialize) -> Vec<u8> {
     frame
 }
 
-/// Reads one of the host's frames.
+/// Reads a frame from a trusted sender, such as the host. It doesn't limit the frame's size, so
+/// don't use it for a worker's events.
 pub fn read_frame<T: DeserializeOwned>(input: &mut impl Read) -> io::Result<T> {
     let mut length = [0; LENGTH_BYTES];
     input.read_exact(&mut length)?;

@@ -7,8 +7,10 @@ use std::sync::Arc;
 use crate::compile::Task;
 use crate::profile::{PoolSizes, Profile};
 
-/// The worker that is linked into the host's program. If the settings name programs for workers and
-/// compilers, the supervisor only asks it about the engine, and gives it nothing of a tenant.
+/// The worker's code, as it is linked into the host's program.
+///
+/// If the settings name no programs for workers and compilers, the supervisor runs this code on its
+/// own threads. Otherwise it only asks about the engine, and passes none of a tenant's data.
 pub trait LinkedWorker: Send + Sync {
     /// A hash of everything about the engine that affects compiled code.
     fn engine_hash(&self) -> u64;
@@ -22,8 +24,8 @@ pub trait LinkedWorker: Send + Sync {
     /// Whether a mock answers all HTTP requests, so that no certificates are needed.
     fn has_http_mock(&self) -> bool;
 
-    /// Runs one tenant's worker without confinement. Blocks until the socket closes or the worker
-    /// fails, and returns the reason.
+    /// Runs one tenant's worker on the calling thread, without confinement. Blocks until the socket
+    /// closes or the worker fails, and returns the reason.
     fn serve(&self, socket: Arc<UnixStream>) -> io::Error;
 
     /// Runs a compiler without confinement. Blocks.

@@ -1,4 +1,5 @@
-//! What the host and a worker tell each other about outgoing HTTP and TCP.
+//! Types for handlers' outgoing HTTP and TCP. A worker, which runs the handlers, can't open
+//! sockets, so it asks the host for each connection.
 
 use std::fmt;
 use std::time::Duration;
@@ -36,7 +37,8 @@ pub struct SocketRequest {
     pub host: String,
     /// The server's port.
     pub port: u16,
-    /// Whether the HTTP request's rule allows private addresses. This can only narrow the grant.
+    /// Whether the rule that matched the HTTP request allows private addresses. The host checks the
+    /// grant itself, so this flag can forbid such addresses but never allow them.
     pub allows_private: bool,
     /// How long the lookup and the connection may take together.
     pub timeout: Duration,
@@ -99,11 +101,13 @@ pub enum Refusal {
     Private,
     /// The server is the host's admin API.
     Admin,
-    /// The server has the host's credentials.
+    /// The server is a cloud's metadata service, or another one that hands out the host's
+    /// credentials.
     Metadata,
-    /// The server has the host's store. Only for `grants.tcp`.
+    /// The server runs the host's own database, the store. Only for `grants.tcp`.
     Store,
-    /// The server is the host's proxy, which could reach all others. Only for `grants.tcp`.
+    /// The server is the host's HTTP proxy, through which a handler could reach any other server.
+    /// Only for `grants.tcp`.
     Proxy,
 }
 
@@ -126,7 +130,7 @@ pub enum ServerFailure {
     Status(u16),
 }
 
-/// A request, without secrets.
+/// An HTTP request as the log shows it, without secrets.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct LoggedRequest {
     /// The method.

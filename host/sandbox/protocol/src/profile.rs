@@ -1,11 +1,15 @@
 //! The kinds of instance pools, and what fits into them.
+//!
+//! The engine reserves address space in advance, as a pool with one equally sized slot for each
+//! instance. Components differ widely in size, so there are three pools.
 
 use serde::{Deserialize, Serialize};
 
 use crate::common::format_size;
 
-/// The name of an optional export, without its version. With it, the runtimes for Python and
-/// JavaScript import the handler's modules, which they otherwise do for the first message.
+/// The name of an optional export, without its version. A call to it makes the runtimes for Python
+/// and JavaScript import the handler's modules. Otherwise they do that when the first message
+/// arrives.
 pub const LOAD_EXPORT: &str = "pumphouse:load/loader";
 /// The name of the optional export with which an instance finishes its background work.
 pub const LAST_CALL_EXPORT: &str = "pumphouse:background/last-call";
@@ -13,7 +17,8 @@ pub const LAST_CALL_EXPORT: &str = "pumphouse:background/last-call";
 const MIB: usize = 1024 * 1024;
 /// The size of a page of linear memory.
 pub const PAGE_BYTES: u64 = 64 * 1024;
-/// Each reserves 68 GiB of address space. They must fit next to the largest lean and heavy pools.
+/// The largest size of the pool for composed components. Each of its slots reserves 68 GiB of
+/// address space, and they must all fit next to the largest lean and heavy pools.
 const MAX_COMPOSED_INSTANCES: usize = 256;
 
 /// The kind of guest that an engine's pool is made for. It depends only on the component's bytes,
@@ -24,8 +29,8 @@ pub enum Profile {
     Lean,
     /// Guests that include an interpreter: large instances that live long.
     Heavy,
-    /// Guests that consist of several components, such as a handler inside middleware. Each part has
-    /// a memory, so the other pools would run out of them.
+    /// Guests that consist of several components, such as a handler inside middleware. Each part
+    /// has its own linear memory, and a slot in the other pools has only two.
     Composed,
 }
 
@@ -57,13 +62,13 @@ const LEAN: ProfileLimits = ProfileLimits {
 const HEAVY: ProfileLimits =
     ProfileLimits { tables: 16, core_instances: 64, table_elements: 100_000, ..LEAN };
 
-/// Fits one heavy part and 15 compiled ones. A compiled part has one memory, two tables and up to
-/// six core instances, including the engine's adapter for calls to the next part.
+/// Fits one part with an interpreter and 15 compiled ones. A compiled part has one memory, two
+/// tables and up to six core instances, including the engine's adapter for calls to the next part.
 const COMPOSED: ProfileLimits = ProfileLimits {
     memories: 16,
     tables: 48,
     core_instances: 160,
-    // All memories of an instance together keep as much as in the other pools.
+    // A slot has eight times as many memories as in the other pools, so each keeps an eighth.
     resident_bytes: MIB / 4,
     ..HEAVY
 };

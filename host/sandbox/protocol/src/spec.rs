@@ -1,4 +1,5 @@
-//! What a worker learns about a handler. These types hold secrets, so they have no `Debug`.
+//! The settings of a handler that the host sends to its tenant's worker. These types hold secrets,
+//! so they have no `Debug`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,8 @@ pub const MIN_SECRET_BYTES: usize = 8;
 pub struct VersionSpec {
     /// The handler's name, as `tenant/name`.
     pub name: String,
-    /// Whether the tenant uploads the component. Advice in faults then names commands, not keys.
+    /// Whether the tenant uploads the component. Such a tenant can't edit the host's configuration,
+    /// so the advice in a fault names a command to run instead of a key to add.
     pub takes_uploads: bool,
     /// Limits for each call.
     pub limits: Limits,
@@ -58,14 +60,16 @@ impl VersionGrants {
         })
     }
 
-    /// The secrets, and the settings that came from a variable or a file, with their names.
+    /// The names and values that logs must not show: the secrets, and the settings that came from a
+    /// variable or a file.
     pub fn values_to_redact(&self) -> impl Iterator<Item = (&str, &str)> {
         let settings = self.config.iter().flatten();
         let references = settings.filter(|(name, _)| self.config_references.contains(*name));
         self.secrets.iter().chain(references).map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The names of those values that have no line of at least [`MIN_SECRET_BYTES`].
+    /// The names of the values that should be redacted but can't be, because all their lines are
+    /// shorter than [`MIN_SECRET_BYTES`].
     pub fn too_short_to_redact(&self) -> Vec<&str> {
         let mut names = Vec::new();
         for (name, value) in self.values_to_redact() {
@@ -78,8 +82,10 @@ impl VersionGrants {
     }
 }
 
-/// Guests store variables as `NAME=value`, ended by a zero byte. They would misread the others,
-/// which remain available as settings and secrets.
+/// Whether a setting or secret can be passed to a guest as an environment variable.
+///
+/// Guests store a variable as `NAME=value`, ended by a zero byte. So they would misread a name with
+/// `=`, and anything with a zero byte. Such a value is still available as a setting or secret.
 pub fn can_be_variable(name: &str, value: &str) -> bool {
     !name.is_empty() && !name.contains(['=', '\0']) && !value.contains('\0')
 }

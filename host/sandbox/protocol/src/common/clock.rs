@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// A measurement can be too high by this much.
+/// A stopwatch accepts an error of this size to save system calls. It reuses a reading that is
+/// younger than this, and counts a shorter wall-clock time as processor time.
 const MAX_ERROR: Duration = Duration::from_millis(1);
 
 thread_local! {
@@ -31,7 +32,9 @@ impl Stopwatch {
         Self { started, cpu_before }
     }
 
-    /// For how long other threads or processes had the processor, if this thread was busy for `busy`.
+    /// The time since the start in which other threads or processes had the processor. That is the
+    /// elapsed time minus `busy`, the time that this thread is known to have used. Returns zero if
+    /// it is less than a millisecond.
     pub fn time_preempted(&self, busy: Duration) -> Duration {
         let rest = self.started.elapsed().saturating_sub(busy);
         if rest < MAX_ERROR { Duration::ZERO } else { rest }
@@ -43,12 +46,12 @@ impl Stopwatch {
         if wall_time < MAX_ERROR {
             return wall_time;
         }
-        // The thread may have been preempted.
+        // In a longer time, the thread may have been preempted, so ask the kernel.
         self.elapsed_exact()
     }
 
-    /// The processor time since the start, without the time that the thread was preempted. Needs one
-    /// system call, whose result the thread's next stopwatch can start from.
+    /// The processor time since the start, without the time that the thread was preempted. Needs
+    /// one system call, whose result the thread's next stopwatch can start from.
     pub fn elapsed_exact(&self) -> Duration {
         let (now, cpu) = (Instant::now(), thread_cpu_time());
         LAST_SAMPLE.set(Some((now, cpu)));

@@ -1,4 +1,4 @@
-//! Helpers that both sides use. Nothing here crosses the wall.
+//! Helpers that both the supervisor and the workers use. They aren't part of the protocol.
 
 mod clock;
 mod os;

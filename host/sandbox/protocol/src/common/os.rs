@@ -6,8 +6,9 @@ use std::thread::{self, JoinHandle};
 /// The folder with one entry for each file that this process has open.
 pub const OPEN_FILES: &str = if cfg!(target_os = "linux") { "/proc/self/fd" } else { "/dev/fd" };
 
-/// Gives background work about a tenth of the normal share of a busy processor. With the lowest
-/// priority, starting a host on a busy machine would take minutes.
+/// The nice value of background work, which then gets about a tenth of the normal share of a busy
+/// processor. With the lowest possible priority, starting a host on a busy machine would take
+/// minutes.
 const LOW_PRIORITY: i32 = 10;
 
 /// The operating system couldn't start the thread with this name.
@@ -35,8 +36,11 @@ pub fn lower_thread_priority() {
     }
 }
 
-/// Whether this thread, when it wakes up, waits for a free processor instead of interrupting another
-/// thread. Children inherit this. Keeps any other policy that the operator has chosen.
+/// Turns Linux's policy `SCHED_BATCH` on or off for this thread. With it, a thread that wakes up
+/// waits for a free processor instead of interrupting another thread. New threads and child
+/// processes inherit the policy.
+///
+/// Does nothing if the operator has chosen another policy than this or the default.
 #[cfg(target_os = "linux")]
 #[expect(unsafe_code, reason = "no safe function sets the scheduling policy")]
 pub fn set_batch_scheduling(is_on: bool) {
@@ -52,6 +56,6 @@ pub fn set_batch_scheduling(is_on: bool) {
     }
 }
 
-/// Only Linux has this policy.
+/// Does nothing, because only Linux has the policy `SCHED_BATCH`.
 #[cfg(not(target_os = "linux"))]
 pub fn set_batch_scheduling(_is_on: bool) {}

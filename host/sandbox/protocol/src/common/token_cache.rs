@@ -1,16 +1,20 @@
-//! Keeps the tokens of a Google service account that a handler has asked for.
+//! Caches the Google tokens that a handler has asked for. Both the supervisor and the worker have
+//! such a cache.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use pumphouse_contract::ports::{GoogleToken, GoogleTokenKind};
 
-/// A worker searches each log line for all of them.
+/// The cache's capacity. It is small, because a worker searches each log line for all cached
+/// tokens, to mask them.
 const MAX_TOKENS: usize = 64;
-/// Google's libraries ask again up to five minutes before the expiry, and must get a new token.
+/// A token must be valid for longer than this to be returned. Google's libraries ask again up to
+/// five minutes before the expiry, and must then get a new token.
 const MIN_LIFETIME: Duration = Duration::from_mins(6);
 
-/// The most recently used token comes first. A replaced token stays, so that it is still masked.
+/// The tokens of one service account, with the most recently used first. A token stays after it was
+/// replaced, so that the worker still masks it in logs.
 #[derive(Debug, Default)]
 pub struct TokenCache(VecDeque<(GoogleTokenKind, GoogleToken)>);
 
@@ -26,7 +30,8 @@ impl TokenCache {
         Some(token)
     }
 
-    /// Also drops expired tokens, and the least recently used one if the cache is full.
+    /// Adds a token. Also drops expired tokens, and the least recently used one if the cache is
+    /// full.
     pub fn insert(&mut self, kind: GoogleTokenKind, token: GoogleToken) {
         self.0.retain(|(_, token)| !token.expires_in().is_zero());
         self.0.push_front((kind, token));
