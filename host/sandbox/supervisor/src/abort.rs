@@ -10,14 +10,15 @@ use tokio::sync::SetOnce;
 #[derive(Debug, Clone)]
 pub(crate) struct AbortSignal {
     start_order: u64,
-    /// Whether an earlier call for the same message was aborted.
+    /// Whether this call repeats one that was aborted. If memory is short, such calls are aborted
+    /// last.
     pub(crate) is_repeat: bool,
     /// When and why it was aborted.
     abort: Arc<SetOnce<(Instant, String)>>,
 }
 
 impl AbortSignal {
-    /// For work on a message that starts now.
+    /// Creates the signal for a call that starts now.
     pub(crate) fn for_call() -> Self {
         static STARTED: AtomicU64 = AtomicU64::new(1);
         Self { start_order: STARTED.fetch_add(1, Relaxed), is_repeat: false, abort: Arc::default() }
@@ -27,8 +28,9 @@ impl AbortSignal {
         Self { is_repeat: true, ..Self::for_call() }
     }
 
-    /// Counts as older than all calls. A rollback must get past the calls of the version that it
-    /// replaces.
+    /// Creates the signal for a deployment's work, which counts as older than all calls. The
+    /// youngest work is aborted first, so the calls of a bad version can't block the rollback that
+    /// replaces it.
     pub(crate) fn for_deployment() -> Self {
         Self { start_order: 0, is_repeat: false, abort: Arc::default() }
     }
@@ -38,7 +40,8 @@ impl AbortSignal {
         self.start_order
     }
 
-    /// `reason` becomes the text of the call's fault. Keeps the first reason.
+    /// Aborts the work. `reason` becomes the text of the call's fault. If the work was aborted
+    /// before, the first reason stays.
     pub(crate) fn abort(&self, reason: String) {
         drop(self.abort.set((Instant::now(), reason)));
     }

@@ -23,7 +23,7 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Follows links, so that replacing a link counts as a change.
+    /// Reads a file's fingerprint. Follows links, so that replacing a link counts as a change.
     #[must_use]
     pub fn read(path: &Path) -> Self {
         fs::metadata(path).as_ref().map(Self::new).unwrap_or_default()
@@ -44,14 +44,16 @@ impl Fingerprint {
 pub(crate) struct ComponentReader {
     file: io::Take<File>,
     size: u64,
-    /// From just before the first read. A compiler may take long to start, or to answer.
+    /// The file's fingerprint just before the first read, which is compared with another right
+    /// after the last. Only changes between those two matter, and a compiler may take long to start
+    /// reading or to answer.
     fingerprint: Option<Fingerprint>,
     has_changed: bool,
     hasher: Context,
 }
 
 impl ComponentReader {
-    /// Fails if the file has more than `limit` bytes.
+    /// Opens a file, or fails if it has more than `limit` bytes.
     pub(crate) fn open(path: &Path, limit: u64) -> Result<Self, ComponentError> {
         // Checked before opening, because opening a pipe blocks until its other end is opened.
         check_is_file(fs::metadata(path))?;

@@ -1,6 +1,7 @@
 //! Digests of components and artifacts.
 //!
-//! These are large, so we use ring. Unlike `sha2`, it has assembly for processors without SHA instructions.
+//! These are large, so we use ring. Unlike `sha2`, it has assembly for processors without SHA
+//! instructions.
 
 use ring::digest::{SHA256, digest};
 

@@ -117,7 +117,7 @@ pub enum ComponentError {
         /// The limit in bytes.
         limit: u64,
     },
-    /// The file contains something else.
+    /// The file isn't a WebAssembly component.
     #[error("is not a WebAssembly component: {0}")]
     NotAComponent(String),
     /// The component is invalid or truncated. The text may quote names from it.
@@ -190,11 +190,11 @@ impl ComponentError {
             }
             // Compiling is expensive. Another attempt helps only if the machine was overloaded.
             Self::Compiler(_) => Some(Duration::from_secs(600)),
-            // It may have needed a secret or a service that is available later.
+            // The instance may have needed a secret or a service that becomes available later.
             Self::NotStarted(_) => {
                 Some(Duration::from_secs(2_u64.saturating_pow(failures).min(60)))
             }
-            // Callers also wait until the handler has its grants.
+            // This delay can be short, because callers also wait until the handler has its grants.
             Self::MissingGrants(_) => Some(Duration::from_millis(100)),
             _ => Some(Duration::from_secs(5)),
         }

@@ -1,14 +1,18 @@
-//! The trusted side of the sandbox. It runs in the host, has no engine, and never runs a tenant's code.
+//! The supervisor, which is the trusted side of the sandbox. It runs in the host, has no
+//! WebAssembly engine, and never runs a tenant's code. Workers do that: each tenant has such a
+//! process.
 //!
 //! Untrusted bytes enter in these places:
 //!
 //! - **`workers/checks.rs` checks all that a worker sends.**
 //! - `compile/output.rs` reads what a compiler sends. Only compilers parse a component's file. The
 //!   supervisor streams and hashes it.
-//! - Both `process.rs` quote the error output of a failed process, shortened and escaped.
+//! - `compile/process.rs` and `workers/process.rs` quote the error output of a failed process,
+//!   shortened and escaped.
 //!
-//! To follow a message, read `handler/call.rs` and `workers/remote.rs`. To follow a component's file,
-//! read `handler/mod.rs` and `handler/deploy.rs`. Each module uses only those in the rows below it:
+//! To follow a message, read `handler/call.rs` and `workers/remote.rs`. To follow a component's
+//! file, read `handler/mod.rs` and `handler/deploy.rs`. Each module uses only those in the rows
+//! below it:
 //!
 //! | module | purpose |
 //! |---|---|

@@ -1,4 +1,4 @@
-//! For unit tests that run no guest.
+//! A stand-in for the code that compiles and runs components, for unit tests that need neither.
 
 use std::io;
 use std::os::unix::net::UnixStream;

@@ -1,12 +1,14 @@
 //! Limits the number of instances, and reuses them if the handler's policy allows it.
 //!
-//! An instance belongs to one version of one handler. It may be kept if the handler returned an
-//! outcome or an error. Any other fault, or a cancellation, drops it. An idle instance keeps its
-//! slot in the pool until another call needs the slot. Starting an interpreter is expensive, so a
-//! slot only moves to another handler if that is fairer. See docs/adr/0014.
+//! Each instance needs a *slot* in the pool, and belongs to one version of one handler. It may be
+//! kept for another call if the handler returned an outcome or an error. Any other fault, or a
+//! cancellation, drops it. An idle instance keeps its slot until another call needs the slot.
+//! Starting an interpreter is expensive, so a slot only moves to another handler if that is fairer.
+//! See docs/adr/0014.
 //!
-//! Dropping a slot gives its instance a last call, which keeps the slot until it ends. Only a lack of
-//! memory and a shutdown `discard` an instance without one.
+//! Dropping a slot gives its instance a *last call*, in which it finishes its background work. The
+//! slot stays occupied until that call ends. Only a lack of memory and a shutdown `discard` an
+//! instance without a last call.
 
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -28,19 +30,20 @@ use crate::workers::RemoteInstance;
 /// How long an idle instance stays while other work needs its memory.
 pub(crate) const SHORT_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The instances of one kind of guest (a `Profile`), for all handlers and in all workers.
+/// The slots for one kind of component (a `Profile`). All handlers of all tenants share them.
 pub(crate) struct Pool {
     pub(crate) profile: Profile,
     /// Maximum number of concurrent instances.
     pub(crate) size: usize,
     /// Has `size` permits, so a call with a permit never finds the engine's pool exhausted.
     semaphore: Arc<FairSemaphore>,
-    /// The most recently used comes last. Release the lock before dropping an instance, because
-    /// clearing its memory takes the kernel some microseconds.
+    /// The idle instances, with the most recently used last. Release the lock before dropping one,
+    /// because ending an instance takes other locks.
     idle: Mutex<Vec<IdleInstance>>,
     /// The calls that wait for a slot, in the order of their arrival.
     waiting: Mutex<Vec<WaitingCall>>,
-    /// The slots that go to another tenant after their last calls. They still count as their old tenant's.
+    /// The number of slots that will go to another tenant as soon as their last calls end. Until
+    /// then, the semaphore counts them as their old tenant's.
     leaving: Arc<AtomicUsize>,
 }
 
@@ -51,7 +54,7 @@ struct IdleInstance {
 
 struct WaitingCall {
     group: Arc<InstanceGroup>,
-    /// Takes the slot of a call that has finished. Closed if this call no longer waits.
+    /// Passes the slot of a finished call to this one. Closed if this call no longer waits.
     slot: oneshot::Sender<InstanceSlot>,
 }
 
@@ -59,7 +62,8 @@ struct WaitingCall {
 struct InstanceGroup {
     owner: Arc<Owner>,
     slots: AtomicUsize,
-    /// Wakes a call that waits for memory.
+    /// Notified when one of the instances becomes idle. A call that waits for memory can then take
+    /// that instance instead.
     became_idle: Notify,
 }
 
@@ -68,7 +72,8 @@ impl InstanceGroup {
         self.owner.tenant.id
     }
 
-    /// Whether `other` belongs to the same tenant, and has no instance or clearly fewer.
+    /// Whether this version should give a slot to `other`. It should if `other` belongs to the same
+    /// tenant, and has no slot or at least two fewer.
     fn should_yield_slot_to(&self, other: &Self) -> bool {
         let theirs = other.slots.load(Relaxed);
         self.tenant() == other.tenant() && (theirs == 0 || theirs + 1 < self.slots.load(Relaxed))
@@ -96,8 +101,9 @@ impl Pool {
         let (mut handed_over, mut eviction) = (None, None::<oneshot::Receiver<()>>);
         let slot = poll_fn(|cx| {
             let mut acquired = permit.poll_acquire(cx);
-            // Evict idle instances, each after the last call of the one before. While this call
-            // waits, no instance becomes idle whose slot it could use.
+            // Evict idle instances one at a time, and wait for each one's last call. Only those
+            // that are idle already need checking: while this call waits, `release` hands over or
+            // frees every slot that it could use.
             while acquired.is_pending()
                 && eviction.as_mut().is_none_or(|done| Pin::new(done).poll(cx).is_ready())
             {
@@ -128,7 +134,8 @@ impl Pool {
         receiver
     }
 
-    /// Keeps an instance, hands its slot to a waiting call, or drops it to free the slot.
+    /// Takes back the slot of a finished call. Keeps its instance as idle, hands the slot to a
+    /// waiting call, or ends the instance to free the slot.
     pub(crate) fn release(&self, slot: InstanceSlot) {
         if !slot.memory.as_ref().is_none_or(InstanceReservation::try_keep) {
             return slot.discard();
@@ -158,10 +165,13 @@ impl Pool {
         });
     }
 
-    /// Chooses the call that gets a slot of this group: one of a group that needs it more, or else
-    /// one of this group. Returns none if the semaphore should decide.
+    /// Chooses the waiting call that gets a free slot of this group. Prefers a call of another
+    /// group that needs the slot more, and otherwise takes one of this group. Returns `None` if the
+    /// slot should go back to the semaphore, which chooses among the tenants.
     fn next_call(&self, group: &Arc<InstanceGroup>) -> Option<WaitingCall> {
-        // Otherwise the tenant would lose every slot that it releases during one last call.
+        // A tenant above its fair share gives up one slot at a time. That slot counts as the
+        // tenant's until its last call ends, so without `is_leaving`, the tenant would also lose
+        // every slot that it releases meanwhile.
         let is_leaving = self.leaving.load(Relaxed) > 0;
         if !is_leaving && self.semaphore.is_over_fair_share(group.tenant()) {
             return None;
@@ -174,7 +184,8 @@ impl Pool {
         Some(waiting.remove(index))
     }
 
-    /// Frees the slot after its last call. That is short if another tenant waits.
+    /// Frees the slot after its instance's last call. If another tenant waits for the slot, that
+    /// call gets only a short time.
     fn give_up(&self, mut slot: InstanceSlot) {
         if !self.semaphore.is_needed_by_other(slot.group.tenant()) {
             return drop(slot);
@@ -189,8 +200,9 @@ impl Pool {
         });
     }
 
-    /// Ends the instance that was idle longest. If the tenant has reached its own limit, only its
-    /// instances help. Returns a channel that closes when the slot is free.
+    /// Ends the instance that was idle longest, to free a slot for this tenant. If the tenant has
+    /// reached its own limit, only ending one of its own instances helps. Returns a channel that
+    /// closes when the slot is free, or `None` if there is no such instance.
     fn evict_for(&self, tenant: usize) -> Option<oneshot::Receiver<()>> {
         let any_tenant = self.semaphore.limited_by(tenant) == LimitedBy::Host;
         let mut idle = self.idle.lock();
@@ -241,13 +253,13 @@ impl IdleInstances for Pool {
     }
 }
 
-/// Allows one instance in the pool, and counts it until dropped.
+/// The right to have one instance in the pool, until the slot is dropped.
 pub(crate) struct InstanceSlot {
     /// The instance between two calls. Without one, the next call must create it.
     pub(crate) instance: Option<RemoteInstance>,
     /// Whether the tenant's usage counts this slot as an instance. It does from the first call.
     is_counted: bool,
-    /// `None` only while the call waits for it.
+    /// The memory that is reserved for the instance. `None` while a call still waits for it.
     pub(crate) memory: Option<InstanceReservation>,
     /// Shared with the instance's last call, which may outlive the slot.
     permit: Arc<Permit>,
@@ -280,6 +292,7 @@ impl InstanceSlot {
         self.instance.as_ref().is_some_and(RemoteInstance::is_reusable)
     }
 
+    /// Shortens the instance's last call, because another tenant waits for the slot.
     fn hurry(&mut self) {
         if let Some(instance) = &mut self.instance {
             instance.must_hurry = true;
@@ -350,9 +363,9 @@ impl WarmPool {
         Self { pool, group, budget, policy }
     }
 
-    /// Returns an idle instance, or waits for a slot and for memory. The instance may have `min_size`
-    /// bytes, if the tenant can get that much. Also returns how long it has waited for memory.
-    /// Cancel-safe.
+    /// Returns a slot with an idle instance, or else waits for a slot and for memory. Reserves at
+    /// least `min_size` bytes for the instance, if the tenant can get that much. Also returns how
+    /// long the call has waited for memory. Cancel-safe.
     pub(crate) async fn acquire(&self, min_size: u64) -> (InstanceSlot, Duration) {
         if let Some(slot) = self.take_idle(min_size) {
             return (slot, Duration::ZERO);
@@ -360,7 +373,8 @@ impl WarmPool {
         self.acquire_new(min_size).await
     }
 
-    /// Like [`Self::acquire`], but leaves the idle instances alone unless slots or memory are short.
+    /// Like [`Self::acquire`], but leaves the idle instances alone unless slots or memory are
+    /// short.
     pub(crate) async fn acquire_new(&self, min_size: u64) -> (InstanceSlot, Duration) {
         let mut slot = self.pool.acquire(&self.group).await;
         if slot.instance.is_none() || !slot.has_room_for(min_size) {
@@ -378,7 +392,8 @@ impl WarmPool {
         (Box::pin(self.wait_for_memory(slot, min_size)).await, began.elapsed())
     }
 
-    /// Takes an instance that becomes idle meanwhile, because that has its memory already.
+    /// Waits for the memory of an empty slot. If an instance becomes idle meanwhile, returns that
+    /// instance's slot instead, because it has its memory already.
     async fn wait_for_memory(&self, mut slot: InstanceSlot, min_size: u64) -> InstanceSlot {
         let _blocked = self.group.owner.tenant.count_as_blocked();
         let mut reserve = pin!(self.budget.reserve(min_size));
@@ -397,8 +412,9 @@ impl WarmPool {
         }
     }
 
-    /// Returns the slot that a call runs in. While the version's calls keep the tenant's processors
-    /// busy, an empty slot is exchanged for the next instance that becomes idle.
+    /// Returns the slot that a call should run in. If `slot` is empty and the version's calls keep
+    /// the tenant's processors busy, a new instance would only wait too. So this waits for an
+    /// instance to become idle, and returns that instance's slot instead.
     pub(crate) async fn prefer_reuse(
         &self,
         slot: InstanceSlot,
@@ -411,8 +427,8 @@ impl WarmPool {
 
         let tenant = &self.group.owner.tenant;
         let _waiting = tenant.count_as_waiting();
-        // In a full pool, no instance becomes idle: each goes to a call that waits for a slot. So
-        // `Some(None)` ends the wait without an instance.
+        // In a full pool, no instance becomes idle, because each goes to a call that waits for a
+        // slot. `find` then returns `Some(None)`, which ends the wait without an instance.
         let is_pool_full = || self.pool.semaphore.is_contended(tenant.id);
         let find = || match self.take_idle(0) {
             Some(idle) => Some(Some(idle)),
@@ -423,7 +439,8 @@ impl WarmPool {
         idle.flatten().unwrap_or(slot)
     }
 
-    /// Takes the most recently used instance, so that the others can expire.
+    /// Takes an idle instance that has reserved at least `min_size` bytes. Prefers the most
+    /// recently used one, so that the others can expire.
     fn take_idle(&self, min_size: u64) -> Option<InstanceSlot> {
         if self.policy == InstancePolicy::Fresh {
             return None;

@@ -23,22 +23,24 @@ use crate::settings::SandboxSettings;
 use crate::tenant::{MAX_CONCURRENT_DEPLOYS, TenantRegistry};
 use crate::workers::{RemoteCode, Workers};
 
-/// Threads that load components: they read and hash. The compiler has a separate thread.
-/// Deployments get two, rollbacks one, and the others load components for waiting messages.
+/// The number of blocking threads that read and hash components. Deployments get two, rollbacks
+/// one, and the others load components for waiting messages. Compilations have separate threads.
 const LOADING_THREADS: usize = 2 * MAX_CONCURRENT_DEPLOYS + 1;
 
-/// Number of tasks that a thread polls before it checks timers and I/O. With Tokio's default of 61, a
-/// worker that floods the host would delay the others.
+/// Number of tasks that a thread polls before it checks timers and I/O. With Tokio's default of 61,
+/// a worker process that floods the host with events would delay other tenants' workers.
 const EVENT_INTERVAL: u32 = 4;
-/// Loading threads stay, because Tokio panics if it has none and the system refuses a new one.
+/// Keeps idle loading threads alive practically forever. Tokio panics if it has no blocking thread
+/// and the system refuses a new one.
 const THREAD_LIFETIME: Duration = Duration::from_secs(u32::MAX as u64);
 const THREAD_NAME: &str = "pumphouse-calls";
 
 pub(crate) struct Resources {
     pub(crate) settings: SandboxSettings,
     pub(crate) tenants: TenantRegistry,
-    /// Starts with the lean pool. The others are created when a handler needs them, so other hosts
-    /// don't pay for them.
+    /// The instance pools. At first there is only the one for small, compiled components. The
+    /// others are created when a handler needs them, so a host without such handlers doesn't pay
+    /// for them.
     pools: Mutex<BTreeMap<Profile, Arc<Pool>>>,
     pub(crate) compiler: Compiler,
     pub(crate) disk_cache: Option<Arc<DiskCache>>,
@@ -49,7 +51,8 @@ pub(crate) struct Resources {
     pub(crate) build_id: String,
     /// Limits how many deployments read their files concurrently.
     pub(crate) deploy_limit: Arc<Semaphore>,
-    /// The same for rollbacks, which must not wait behind reads with low priority.
+    /// Limits how many rollbacks read their files concurrently. They have a separate limit, so that
+    /// they don't wait behind the low-priority reads of deployments.
     pub(crate) rollback_limit: Arc<Semaphore>,
     /// The connections to workers have a separate runtime, so that they never delay
     /// brokers' connections and timers.
@@ -88,7 +91,7 @@ impl Resources {
         let lean_pool = Pool::new(Profile::Lean, &settings, &tenants);
 
         let runtime = build_runtime(settings.threads())?;
-        // Starts the first loading thread.
+        // Start the first loading thread now, so that Tokio always has one. See `THREAD_LIFETIME`.
         runtime.spawn_blocking(|| ());
         let call_runtime = runtime.handle().clone();
         let runtime = BackgroundRuntime(Mutex::new(Some(runtime)));
@@ -149,7 +152,8 @@ impl Resources {
         result.map_err(|error| LoadError::Host(error.to_string()))
     }
 
-    /// Aborts all calls. Does not wait: a guest releases its thread within a tick.
+    /// Aborts all calls. Doesn't wait for them: a running handler stops at its next periodic
+    /// interruption, within milliseconds.
     pub(crate) fn stop(&self) {
         self.compiler.stop();
         self.runtime.stop();
@@ -166,7 +170,7 @@ impl fmt::Debug for Resources {
 /// A component in memory. Running calls keep it alive after it is evicted.
 pub(crate) struct LoadedComponent {
     pub(crate) code: Arc<RemoteCode>,
-    /// Whether the disk cache has its artifact. Otherwise it must stay in memory.
+    /// Whether the disk cache has the compiled code. If not, the component must stay in memory.
     pub(crate) is_cached: bool,
 }
 
@@ -204,7 +208,8 @@ fn build_id() -> String {
     let version = env!("CARGO_PKG_VERSION");
     match fs::metadata(os::this_program()) {
         Ok(file) => format!("{version}/{}/{}.{}", file.size(), file.mtime(), file.mtime_nsec()),
-        // Unique for each start: checking again is safer than trusting the result of another build.
+        // Use an id that differs at each start. The cache's results of earlier compatibility checks
+        // then don't apply, which is safer than trusting those of another build.
         Err(_) => format!("{version}/{}", std::process::id()),
     }
 }
@@ -216,7 +221,8 @@ fn build_runtime(threads: usize) -> Result<Runtime, ThreadError> {
         .thread_keep_alive(THREAD_LIFETIME)
         .event_interval(EVENT_INTERVAL)
         .thread_name(THREAD_NAME)
-        // If each answer interrupted its worker, a busy host would settle messages in small batches.
+        // These threads must not preempt a worker as soon as it has sent an answer. A busy host
+        // would then get answers one by one, and acknowledge them to brokers in small batches.
         .on_thread_start(|| set_batch_scheduling(true))
         .enable_all()
         .build()

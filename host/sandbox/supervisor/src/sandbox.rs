@@ -1,4 +1,5 @@
-//! Loads handlers and lists them.
+//! The sandbox's public entry point. It loads handlers, lists them, and reports their tenants'
+//! usage. Each tenant's handlers run in a separate process, its worker.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
@@ -31,7 +32,8 @@ pub struct Sandbox {
 #[derive(Debug)]
 struct Shared {
     resources: Arc<Resources>,
-    /// In the order in which they were loaded. The caller of `load` owns the handler.
+    /// The handlers, in the order in which they were registered. The references are weak, because
+    /// the caller of `load` owns the handler.
     handlers: Mutex<Vec<Weak<LoadedHandler>>>,
     /// The id of each tenant's latest reset.
     resets: Mutex<BTreeMap<String, u64>>,
@@ -68,9 +70,9 @@ impl Sandbox {
         Ok(Self { shared })
     }
 
-    /// Creates a handler, loads its component once, and [registers](Self::register) it. Compiles the
-    /// component unless the cache has it. If the memory for components is full, a cached component
-    /// is loaded at its first call. Dropping the future cancels the compilation.
+    /// Creates a handler, loads its component once, and [registers](Self::register) it. Compiles
+    /// the component unless the cache has it. If the memory for components is full, a cached
+    /// component is loaded at its first call. Dropping the future cancels the compilation.
     ///
     /// # Errors
     /// The file can't be read, isn't a component, or is incompatible with this host.
@@ -105,16 +107,18 @@ impl Sandbox {
         self.shared.resources.tenants.set_limits(name, limits);
     }
 
-    /// Ends the tenant's workers, and deletes the code that was compiled for it before the reset with
-    /// this id. Its handlers are compiled again at their next call. Does nothing for the same id again.
-    /// Repeat the call after a restart, before you load a handler. Blocks.
+    /// Resets a tenant: ends its workers, and deletes the code that was compiled for it so far. Its
+    /// handlers are compiled again at their next call. Blocks.
+    ///
+    /// `reset` is the id of this reset, and repeating the same id does nothing. The sandbox doesn't
+    /// store it, so after a restart, call this with the latest id before you load a handler.
     pub fn reset_tenant(&self, name: &str, reset: u64) {
         let mut resets = self.shared.resets.lock();
         if resets.insert(name.to_owned(), reset) == Some(reset) {
             return;
         }
 
-        // The cache comes first, or a new worker could get old code.
+        // Clear the cache before ending the workers. Otherwise a new worker could load old code.
         if let Some(cache) = &self.shared.resources.disk_cache {
             cache.erase_tenant(name, reset);
         }
@@ -151,16 +155,16 @@ impl Sandbox {
         self.shared.resources.memory_cache.len()
     }
 
-    /// Ends all idle instances, and waits until no last call is running. Each takes at most ten
-    /// seconds. Later messages get new instances.
+    /// Ends all idle instances, and waits until each has finished its background work in a last
+    /// call. That takes at most ten seconds for an instance. Later messages get new instances.
     pub async fn finish_background_work(&self) {
         let resources = &self.shared.resources;
         resources.pools().for_each(|pool| pool.end_expired(Duration::ZERO));
         resources.workers.wait_for_last_calls().await;
     }
 
-    /// Ends the workers of [unloaded](LoadedHandler::unload) handlers that have no more calls, and waits
-    /// until they are gone. Until then, their files keep the cache's disk busy.
+    /// Ends the workers of [unloaded](LoadedHandler::unload) handlers that have no more calls, and
+    /// waits until they are gone. As long as they exist, they keep files open on the cache's disk.
     pub async fn end_unused_workers(&self) {
         self.shared.resources.workers.end_unused_workers().await;
     }
@@ -205,7 +209,7 @@ impl Shared {
         };
         self.resources.pools().for_each(|pool| pool.end_expired(idle_timeout));
 
-        // Each loaded component keeps a file open.
+        // Each loaded component keeps a file open, so evict a quarter of them.
         if tenants.budget.is_short_of(Shortage::OpenFiles) {
             memory_cache.shrink_to(memory_cache.len() * 3 / 4);
         }

@@ -1,4 +1,5 @@
-//! Settings of the sandbox, of tenants and of handlers.
+//! Settings of the sandbox, of tenants and of handlers. A guest is a running instance of a
+//! handler's component, and a worker runs all guests of one tenant.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -19,10 +20,12 @@ use crate::os;
 pub use pumphouse_contract::settings::{Limits, TenantLimits};
 
 const MIB: u64 = 1024 * 1024;
-/// Guest threads in addition to one per core: as many as the calls that one tenant runs
-/// concurrently by default. The host does some work for guests that a tick can't interrupt, such as
-/// filling or releasing memory. While all calls of one tenant do that, other tenants' calls still
-/// get a thread, and the kernel shares the processors.
+/// The number of guest threads in addition to one per core. It equals the number of calls that one
+/// tenant may run concurrently by default.
+///
+/// Some work for guests can't be interrupted, such as filling or releasing memory. Even if all
+/// calls of one tenant do such work, other tenants' calls still get a thread, and the kernel shares
+/// the processors among the threads.
 const SPARE_THREADS: usize = 4;
 
 /// The settings that all handlers of a host share.
@@ -32,9 +35,10 @@ pub struct SandboxSettings {
     /// them at every start. The host creates a missing folder and makes sure that others can't
     /// write to it.
     pub cache: Option<PathBuf>,
-    /// Compiles each component in a separate process, which has limits and can be killed. With `None`,
-    /// a thread of this process compiles, and a component that overloads the compiler can take the
-    /// process down. Either gets a low priority once the host handles messages.
+    /// Compiles each component in a separate process, which has limits and can be killed. With
+    /// `None`, a thread of this process compiles, and a component that overloads the compiler can
+    /// take the process down. In both cases, the compiler has a low priority once the host handles
+    /// messages.
     pub compile_worker: Option<CompileWorker>,
     /// Runs each tenant's handlers in a confined process of this program. With `None`, they run on
     /// threads of this process, and only the engine separates them.
@@ -45,8 +49,8 @@ pub struct SandboxSettings {
     /// arrives for them, and replace the least recently called ones. Without a cache, all stay in
     /// memory.
     pub max_loaded: usize,
-    /// Number of threads that run guests. The default is one for each core, plus four. A worker has
-    /// at most one for each core.
+    /// The number of threads that run guests. The default is one for each core, plus four. A
+    /// separate worker process has at most one for each core.
     pub guest_threads: Option<usize>,
     /// The machine's memory, in bytes. `None` asks the system. The memory budget is this, or the
     /// container's limit if that is lower.
@@ -56,8 +60,9 @@ pub struct SandboxSettings {
     pub max_open_files: Option<u64>,
     /// Maximum number of concurrent instances of all handlers. Further calls wait.
     pub max_instances: usize,
-    /// The same for handlers that include an interpreter, and for composed handlers, which have at
-    /// most 256. Each of the two pools is reserved when its first handler is deployed.
+    /// Maximum number of concurrent instances that include an interpreter. Handlers that are
+    /// composed of several components have another pool of this size, but of at most 256. Each of
+    /// the two pools is reserved when its first handler is deployed.
     pub max_heavy_instances: usize,
     /// How long an instance that is reused waits for its next message.
     pub idle_timeout: Duration,
@@ -74,7 +79,8 @@ pub struct SandboxSettings {
     pub store_servers: Option<Arc<dyn StoreServers>>,
     /// Assumes the handlers' AWS roles. Without it, a handler with a role can't be called.
     pub sts: Option<Arc<dyn Sts>>,
-    /// The same for their Google service accounts.
+    /// Gets the tokens of the handlers' Google service accounts. Without it, a handler with such an
+    /// account can't be called.
     pub google_iam: Option<Arc<dyn GoogleIam>>,
     /// Reads one of the host's environment variables. They name the proxy for handlers' requests,
     /// and the servers that have the host's credentials.
@@ -118,8 +124,9 @@ impl SandboxSettings {
     }
 }
 
-/// A program that passes the arguments after `arguments` to `run_worker`. It
-/// must be built from the same version of this crate.
+/// The program for worker and compiler processes. The sandbox starts it with `arguments`, followed
+/// by some of its own, which the program must pass to `run_worker`. It must be built from the same
+/// version of this crate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WorkerProgram {
     /// The absolute path of the program.
@@ -135,7 +142,8 @@ impl WorkerProgram {
         Self { path: os::this_program(), arguments: vec![argument.into()] }
     }
 
-    /// The process gets none of the host's variables.
+    /// Returns the command that starts the program, without any of the host's environment
+    /// variables.
     pub(crate) fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
         command.args(&self.arguments).env_clear().current_dir("/").kill_on_drop(true);
@@ -159,7 +167,8 @@ pub struct CompileWorker {
     pub threads: usize,
 }
 
-/// Each thread needs memory for the function that it compiles.
+/// The default number of compiler threads is at most this, because each needs memory for the
+/// function that it compiles.
 pub(crate) const MAX_COMPILER_THREADS: usize = 4;
 
 impl From<WorkerProgram> for CompileWorker {
@@ -226,7 +235,8 @@ impl HandlerSpec {
     }
 }
 
-/// Whether an instance handles several messages. It never changes its handler or version.
+/// Whether an instance handles several messages. An instance always stays with one version of one
+/// handler.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InstancePolicy {
     /// A new instance for every message, so no state is left from the previous one.
@@ -243,7 +253,8 @@ pub struct Grants {
     pub logging: bool,
     /// `grants.settings`: settings by name.
     pub config: Option<BTreeMap<String, String>>,
-    /// The names in `config` whose values came from references. The host redacts them like secrets.
+    /// The names in `config` whose values came from a variable or a file. The host redacts them
+    /// like secrets.
     pub config_references: BTreeSet<String>,
     /// `grants.secrets`: secrets by name. An empty map grants nothing.
     pub secrets: BTreeMap<String, SecretText>,

@@ -1,38 +1,47 @@
-//! Decides who gets memory, and who must give some up. Contains only logic: no locks, tasks or
-//! processes. All sizes are bytes.
+//! Decides which tenant gets memory, and which must give some up. Contains only logic: no locks,
+//! tasks or processes. All sizes are bytes.
+//!
+//! Each tenant with work has an equal *share* of the memory. It may borrow more while memory is
+//! free. When memory is full, the tenants above their share must *pay*: their idle instances are
+//! dropped, and their calls or compilers are aborted. A tenant's guests run in its worker process,
+//! and a version is one deployed component of a handler.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 use crate::abort::AbortSignal;
 
-/// Up to here, a tenant above its share may start more work. The shares add up to this.
+/// While the usage is below this percentage of the capacity, a tenant above its share may start
+/// more work. The shares divide what the host's own process and files leave of this percentage.
 const START_PERCENT: u64 = 70;
-/// Up to here, running work may grow. Beyond it, work is aborted.
+/// Running work may grow until the usage reaches this percentage. Beyond it, work is aborted.
 const FULL_PERCENT: u64 = 80;
-/// If the measured memory gets beyond this, a process is killed. The rest is for the kernel, for
-/// mapped code, and for growth between two measurements.
+/// If the measured memory gets beyond this percentage, a process is killed. The rest is for the
+/// kernel, for mapped code, and for growth between two measurements.
 const KILL_PERCENT: u64 = 85;
-/// The shares add up to at least this. A large host process may need calls to get rid of messages.
+/// The shares add up to at least this percentage, however large the host's own process is. The host
+/// may be large because of the messages that it holds, and only calls can get rid of those.
 const MIN_SHARES_PERCENT: u64 = 5;
-/// For files in memory. One tenant gets at most half of what the others leave of it.
+/// Files in memory may use this percentage of the capacity. One tenant gets at most half of what
+/// the other tenants' files leave of it.
 const MAX_FILES_PERCENT: u64 = 50;
 
-/// What a worker needs without any instance.
+/// The memory that a worker needs without any instance.
 const WORKER_BYTES: u64 = 4 << 20;
 /// A process gets this much time to end aborted work, and to free a dropped instance.
 pub(super) const MAX_FREEING_TIME: Duration = Duration::from_secs(2);
 
 pub(super) type ReservationId = u64;
 
-/// The memory of one instance, compiler or buffer.
+/// One reservation: the memory of one instance, compiler or buffer.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) tenant: usize,
     pub(super) bytes: u64,
     /// The part of `bytes` that is in the host's own process now.
     pub(super) in_host: u64,
-    /// Makes the owner free the memory. `None` for an idle instance or an upload.
+    /// Makes the owner free the memory. `None` if there is no work to abort, as for an idle
+    /// instance or an upload.
     pub(super) abort: Option<AbortSignal>,
 }
 
@@ -48,18 +57,21 @@ pub(super) struct Request {
 /// The memory of one tenant.
 #[derive(Debug, Default, Clone, Copy, PartialEq)]
 struct Account {
-    /// The number of its entries, and the sums of their fields.
+    /// The number of the tenant's entries. The next two fields are the sums of their `bytes` and
+    /// `in_host`.
     entries: usize,
     reserved: u64,
     in_host: u64,
-    /// How much more than `reserved` it had at the last measurement.
+    /// How much more memory than `reserved` the tenant used at the last measurement.
     unreserved: u64,
-    /// Its compiled code and bundled files, if they can't be on a disk.
+    /// The size of the tenant's compiled code and bundled files that are in memory instead of on a
+    /// disk.
     files: u64,
 }
 
 impl Account {
-    /// What is compared with the share. Leaves out the files, because no abort would free them.
+    /// The memory that counts against the tenant's share. Leaves out the files, because no abort
+    /// would free them.
     fn usage(&self) -> u64 {
         let worker = if self.entries > 0 { WORKER_BYTES } else { 0 };
         self.reserved + self.unreserved.max(worker)
@@ -69,19 +81,21 @@ impl Account {
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     capacity: u64,
-    /// The host's own process, without what it holds for tenants.
+    /// The memory of the host's own process, without the buffers that it holds for tenants.
     host: u64,
-    /// All processes at the last measurement.
+    /// The memory of all processes at the last measurement.
     measured: u64,
-    /// Only the tenants that have memory.
+    /// The accounts by tenant id. A tenant without memory has none.
     tenants: HashMap<usize, Account>,
-    /// The sums of their usage, and of their files.
+    /// The sum of all tenants' usage. `files` is the sum of their files.
     tenants_usage: u64,
     files: u64,
     entries: HashMap<ReservationId, Entry>,
-    /// When reservations have ended while memory was short, and their sizes.
+    /// The end time and size of the reservations that have recently ended while memory was short.
+    /// Their processes may not have freed that memory yet.
     recently_ended: Vec<(Instant, u64)>,
-    /// Each version has at most one request here. Its other calls queue behind that one.
+    /// The requests that wait for memory. Each version has at most one here, and its other calls
+    /// queue behind that one.
     pub(super) waiting: BTreeMap<ReservationId, Request>,
 }
 
@@ -90,8 +104,9 @@ impl Accounts {
         Self { capacity, ..Self::default() }
     }
 
-    /// Whether the work may start now. If its tenant stays within its share, it waits for no other
-    /// tenant. One of them must then make room, see [`Self::who_must_pay`].
+    /// Whether the work may start now. A tenant that stays within its share never waits for another
+    /// tenant, even if memory is full. The tenants above their share must then make room, see
+    /// [`Self::who_must_pay`].
     pub(super) fn admits(&self, request: Request) -> bool {
         // A version's first instance may use the room that is kept for growth. So one busy handler
         // can't keep the tenant's others from running, or from being rolled back.
@@ -104,13 +119,16 @@ impl Accounts {
         earlier().next().is_none() && (self.fits(request.bytes, limit) || self.entries.is_empty())
     }
 
-    /// The lowest goes first: a first instance, then the smallest tenant, then its smallest version.
+    /// Orders the waiting requests, and the lowest rank goes first. A version's first instance
+    /// comes before all others. Then the tenant with the least memory wins, and then the version
+    /// with the fewest instances.
     fn rank(&self, request: Request) -> (bool, u64, usize) {
         (request.instances > 0, self.usage(request.tenant), request.instances)
     }
 
-    /// Whether a version with this many instances should drop one after its call, because waiting
-    /// work has clearly less. If it only had a little less, the two would keep swapping instances.
+    /// Whether a version with this many instances should drop one after its call, to free memory
+    /// for waiting work. The waiting work must have clearly fewer instances or less memory. With
+    /// only a small difference, the two would keep taking the memory from each other.
     pub(super) fn should_make_room(&self, tenant: usize, instances: usize) -> bool {
         let is_above_share = !self.waiting.is_empty() && !self.is_within_share(tenant, 0);
         self.waiting.values().any(|other| {
@@ -123,8 +141,11 @@ impl Accounts {
         })
     }
 
-    /// The tenants that must free memory, in that order. Empty if enough will be free once the aborted
-    /// work has ended. `asker` is the tenant that has just got more.
+    /// The tenants that must free memory, starting with the one that is furthest above its share.
+    /// Empty if enough will be free once the aborted work has ended.
+    ///
+    /// `asker` is the tenant that has just got more memory. If it is above its share, only it must
+    /// pay.
     pub(super) fn who_must_pay(&self, asker: Option<usize>) -> Vec<usize> {
         if self.fits(0, FULL_PERCENT)
             || self.total().saturating_sub(self.aborted_bytes(None)) <= self.percent(FULL_PERCENT)
@@ -154,9 +175,11 @@ impl Accounts {
         tenants
     }
 
-    /// The tenant's youngest work, because that has done the least. Spares work that is much smaller
-    /// than the largest, because aborting it would hardly help. Repeated calls come last, or a large
-    /// call among small ones would never finish.
+    /// Chooses the tenant's work to abort, or returns `None` if there is none.
+    ///
+    /// Takes the youngest work, because that has done the least. Spares work that is much smaller
+    /// than the largest, because aborting it would hardly help. A call that repeats an aborted one
+    /// is chosen last. Otherwise a large call among small ones would be aborted every time.
     pub(super) fn choose_victim(&self, tenant: usize) -> Option<AbortSignal> {
         let choose = |is_repeat: bool| {
             let candidates = || {
@@ -171,13 +194,15 @@ impl Accounts {
         choose(false).or_else(|| choose(true))
     }
 
-    /// Whether memory that was granted is still in use by work that was aborted for it.
+    /// Whether memory is over the limit, and some work that was aborted to make room hasn't ended
+    /// yet.
     pub(super) fn is_waiting_for_aborts(&self) -> bool {
         !self.fits(0, FULL_PERCENT) && self.aborted_entries().next().is_some()
     }
 
-    /// What the aborted work will free: its reservations, and its part of the memory that nobody has
-    /// asked for. With `None`, of all tenants.
+    /// Estimates the memory that the tenant's aborted work will free. With `None`, does so for all
+    /// tenants. Each aborted entry counts with its reservation, plus an equal part of the memory
+    /// that its tenant uses beyond all reservations.
     fn aborted_bytes(&self, tenant: Option<usize>) -> u64 {
         let entries = self.aborted_entries().filter(|it| tenant.is_none_or(|id| id == it.tenant));
         let freed = entries.map(|entry| {
@@ -200,19 +225,25 @@ impl Accounts {
         share.max(self.percent(FULL_PERCENT).saturating_sub(of_others))
     }
 
-    /// The most that a compiler or a buffer may reserve, while its tenant's calls keep what they have.
+    /// The most that a compiler or a buffer may reserve, while its tenant's calls keep what they
+    /// have.
     pub(super) fn max_start_next_to_calls(&self, tenant: usize) -> u64 {
         self.max_start(tenant).saturating_sub(self.usage(tenant))
     }
 
-    /// Whether a compiler's `own` need is within its tenant's share, or else all compilers' needs fit.
+    /// Whether another compiler may start. `own` is its expected need, and `with_others` adds the
+    /// expected growth of the running compilers. Either `own` must be within the tenant's share, or
+    /// `with_others` must fit into the free memory.
     pub(super) fn has_room_for_compiler(&self, tenant: usize, own: u64, with_others: u64) -> bool {
         self.fits(with_others, START_PERCENT) || self.is_within_share(tenant, own)
     }
 
     /// How much the measured memory may grow before a process must be killed. `None` if that must
-    /// happen now. A busy worker frees its aborted calls and dropped instances late, so it gets a
-    /// moment for that, unless the memory is far above the limit.
+    /// happen now.
+    ///
+    /// A busy worker needs a moment to free the memory of aborted calls and dropped instances. So
+    /// the measured memory may exceed the limit by their size, up to a tenth of the capacity. The
+    /// result is then zero.
     pub(super) fn headroom(&self) -> Option<u64> {
         let (measured, limit) = (self.measured + self.files, self.percent(KILL_PERCENT));
         limit.checked_sub(measured).or_else(|| {
@@ -258,13 +289,15 @@ impl Accounts {
         }
     }
 
-    /// An equal part for each tenant that has work, running or waiting. The given tenant always counts.
+    /// One tenant's share: an equal part for each tenant that has running or waiting work. The
+    /// given tenant is counted even if it has none.
     fn share(&self, tenant: usize) -> u64 {
         let mut tenants = self.active_tenants();
         tenants.insert(tenant);
         self.all_shares() / tenants.len() as u64
     }
 
+    /// The memory that the tenants' shares divide among them.
     fn all_shares(&self) -> u64 {
         let left = self.percent(START_PERCENT).saturating_sub(self.host + self.files);
         left.max(self.percent(MIN_SHARES_PERCENT))
@@ -279,6 +312,7 @@ impl Accounts {
         self.usage(tenant) + more <= self.share(tenant)
     }
 
+    /// Whether this many more bytes keep the usage within `START_PERCENT`.
     pub(super) fn fits_easily(&self, bytes: u64) -> bool {
         self.fits(bytes, START_PERCENT)
     }
@@ -287,7 +321,7 @@ impl Accounts {
         self.total() + bytes <= self.percent(limit)
     }
 
-    /// What was measured, and what was granted but isn't used yet.
+    /// All memory that counts as used: the measured memory, plus what is reserved but not used yet.
     pub(super) fn total(&self) -> u64 {
         self.host + self.files + self.tenants_usage
     }
@@ -343,7 +377,8 @@ impl Accounts {
         }
     }
 
-    /// Takes the memory of the host's process, and of each tenant's workers and compilers.
+    /// Records a measurement. `host` is the memory of the host's process, and `processes` has that
+    /// of each tenant's workers and compilers.
     pub(super) fn set_measured(&mut self, host: u64, processes: &HashMap<usize, u64>) {
         self.recently_ended.retain(|(time, _)| time.elapsed() < MAX_FREEING_TIME);
         let for_tenants: u64 = self.tenants.values().map(|account| account.in_host).sum();
@@ -359,7 +394,8 @@ impl Accounts {
         }
     }
 
-    /// Returns false if the file doesn't fit.
+    /// Counts a file in memory as the tenant's. Returns false, and counts nothing, if it doesn't
+    /// fit.
     pub(super) fn add_file(&mut self, tenant: usize, bytes: u64) -> bool {
         let left = self.percent(MAX_FILES_PERCENT).saturating_sub(self.files + bytes);
         let fits = self.account(tenant).files + bytes <= left;

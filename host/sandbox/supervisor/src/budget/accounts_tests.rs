@@ -2,7 +2,11 @@ use super::*;
 
 const MIB: u64 = 1 << 20;
 
-/// A host with 1,000 MiB. Each tenant has calls of these sizes in MiB, the oldest first.
+/// Creates the accounts of a host with 1,000 MiB. Each inner list is a tenant, and has the sizes of
+/// its calls in MiB, the oldest first.
+///
+/// On this host, the tenants' equal shares add up to 700 MiB. Calls are aborted above 800 MiB, and
+/// a process is killed above 850 MiB. A tenant "pays" when one of its calls is aborted.
 fn accounts(tenants: &[&[u64]]) -> Accounts {
     let mut accounts = Accounts::new(1_000 * MIB);
     for (tenant, calls) in tenants.iter().enumerate() {
@@ -15,11 +19,13 @@ fn accounts(tenants: &[&[u64]]) -> Accounts {
     accounts
 }
 
+/// A request for memory, by a version that already has this many instances.
 fn request(tenant: usize, mib: u64, instances: usize) -> Request {
     Request { tenant, bytes: mib * MIB, instances }
 }
 
-/// Aborts work until enough will be free. Returns its tenants and sizes, in that order.
+/// Aborts calls until enough memory will be free. Returns the tenant and the size in MiB of each
+/// aborted call, in the order of the aborts.
 fn make_room(accounts: &Accounts, asker: Option<usize>) -> Vec<(usize, u64)> {
     let mut aborted = Vec::new();
     while let Some(victim) =

@@ -1,5 +1,5 @@
-//! Counts what the host's own process holds for a call: its outgoing messages, or a statement with
-//! its result. All sizes are bytes.
+//! Counts the data that the host's own process holds for a call against its tenant's memory. That
+//! is the call's outgoing messages, or an SQL statement with its result. All sizes are bytes.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -9,10 +9,12 @@ use pumphouse_contract::ports::{BoxFuture, CallMemory};
 use super::tenant::{Reservation, TenantBudget};
 use crate::abort::AbortSignal;
 
-/// Data exists three times while it is passed on. A message is also encoded for its mark and for
-/// its broker, and rows are converted and then encoded for the worker.
+/// The data exists about three times while it is passed on. An outgoing message is encoded once for
+/// its broker, and once for the database's record that the call's message was handled. Rows are
+/// converted, and then encoded for the worker.
 const COPIES: u64 = 3;
-/// Smaller buffers fit into the margin of their instance. So most calls never lock the accounts here.
+/// Smaller buffers aren't counted, because each instance reserves a margin that covers them. So
+/// most calls never take the lock of the shared accounts here.
 const MIN_COUNTED_BYTES: u64 = 64 << 10;
 
 pub(crate) struct CallBuffer {
@@ -28,8 +30,8 @@ impl CallBuffer {
         Arc::new(Self { budget: budget.clone(), abort: abort.clone(), bytes, reservation })
     }
 
-    /// Waits until there is room for data of this size, which belongs to no running call.
-    /// Cancel-safe.
+    /// Waits until there is memory for data of this size, and returns a buffer that holds the
+    /// reservation. This is for data that belongs to no running call. Cancel-safe.
     pub(crate) async fn reserve(budget: &Arc<TenantBudget>, bytes: u64) -> Arc<Self> {
         let buffer = Self::new(budget, &AbortSignal::for_call());
         if bytes >= MIN_COUNTED_BYTES {
@@ -38,13 +40,14 @@ impl CallBuffer {
         buffer
     }
 
-    /// Takes over memory that was reserved for its data beforehand.
+    /// Takes over memory that was reserved for the buffer's data beforehand.
     pub(super) fn set_reservation(&self, reservation: Reservation) {
         reservation.set_abort(Some(self.abort.clone()));
         drop(self.reservation.set(reservation));
     }
 
-    /// The memory that its data needs, with all copies.
+    /// The memory that the buffer's data needs, with all copies. Zero if it is too small to be
+    /// counted.
     pub(super) fn needed(&self) -> u64 {
         let bytes = self.bytes.load(Relaxed);
         if bytes < MIN_COUNTED_BYTES { 0 } else { bytes * COPIES }

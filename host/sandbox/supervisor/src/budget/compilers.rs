@@ -1,5 +1,5 @@
-//! Lets compilers wait for memory. A compiler can't ask for more, so its reservation follows its
-//! measured size.
+//! Makes compilers wait until the host has memory for them. Unlike a call, a compiler doesn't ask
+//! before it grows, so each measurement raises its reservation to its real size.
 
 use std::sync::Arc;
 
@@ -10,11 +10,12 @@ use super::tenant::{Reservation, TenantBudget};
 use crate::abort::AbortSignal;
 use crate::os::ProcessId;
 
-/// Counts a compiler until it is dropped.
+/// Counts a compiler's memory until the permit is dropped.
 pub(crate) struct CompilerPermit(Reservation);
 
 impl TenantBudget {
-    /// Waits until a compiler may start that needs at least `minimum` bytes, and probably `expected`.
+    /// Waits until a compiler may start. It needs at least `minimum` bytes, and will probably grow
+    /// to `expected`.
     pub(crate) async fn admit_compiler(
         self: &Arc<Self>,
         minimum: u64,
@@ -30,7 +31,8 @@ impl TenantBudget {
         self.add_compiler(minimum, expected).await
     }
 
-    /// Waits only for `minimum`, and not for other compilers.
+    /// Like `admit_compiler`, but only waits until `minimum` bytes can be reserved. It doesn't wait
+    /// for other compilers to finish.
     pub(crate) async fn add_compiler(
         self: &Arc<Self>,
         minimum: u64,
@@ -44,6 +46,7 @@ impl TenantBudget {
         CompilerPermit(reservation)
     }
 
+    /// Whether a compiler that will grow to `expected` bytes may start next to the running ones.
     /// Two large compilers would both grow until one is killed, so the second waits for the first.
     fn may_join_compilers(&self, expected: u64) -> bool {
         let compilers = self.shared.compilers.lock();
@@ -55,8 +58,8 @@ impl TenantBudget {
 }
 
 impl CompilerPermit {
-    /// Names the process to measure, and to kill if memory runs short. Set `None` before you reap the
-    /// process, because its id may then belong to another one.
+    /// Names the process to measure, and to kill if memory runs short. Set `None` before you reap
+    /// the process, because its id may then belong to another one.
     pub(crate) fn set_process(&self, pid: Option<ProcessId>) {
         if let Some(compiler) = self.0.budget.shared.compilers.lock().get_mut(&self.0.id) {
             compiler.pid = pid;

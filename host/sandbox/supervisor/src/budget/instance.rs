@@ -1,8 +1,11 @@
 //! Reserves the memory of instances. All sizes are bytes.
 //!
-//! Reserving `limits.memory` for each would allow only a few calls, although most need a small part
-//! of it. So an instance reserves what recent calls have needed, and asks if it needs more. The
-//! repeat of an aborted call reserves at least what that call has asked for.
+//! Reserving `limits.memory` for each instance would allow only a few calls, although most need a
+//! small part of it. So an instance reserves what recent calls have needed. That size is its
+//! *allowance*, and its worker must ask before the instance grows beyond it.
+//!
+//! If memory runs short, a call may be aborted and then repeated. The repeat reserves at least what
+//! the aborted call had asked for.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -19,27 +22,28 @@ use crate::abort::AbortSignal;
 const AVERAGE_DIVISOR: u64 = 8;
 /// Lets a call be a little larger than expected without asking.
 const MARGIN: u64 = 1 << 20;
-/// A call that grows also gets a sixteenth of its size, so that a large one asks less often.
+/// A call that asks for more memory gets an extra sixteenth of its size, so that a large call asks
+/// less often.
 const GROWTH_DIVISOR: u64 = 16;
-/// Instances share the pages of their initial memory, and change about an eighth of them. The
-/// measurement finds any more.
+/// Instances share the pages of their initial memory until they change them. We assume that an
+/// instance changes an eighth. If it changes more, the next measurement of its worker shows that.
 const CHANGED_DIVISOR: u64 = 8;
 /// How long a version counts as short of memory after one of its calls has waited.
 const WAIT_REMEMBERED_FOR: Duration = Duration::from_secs(1);
 
-/// What one call needs.
+/// The memory that one call needs.
 #[derive(Clone, Copy)]
 struct Need {
     /// The size of its instance.
     instance: u64,
-    /// For its outgoing messages.
+    /// The memory for its outgoing messages, which the host collects in an outbox.
     outbox: u64,
 }
 
-/// What the instances of one version need.
+/// Estimates and reserves the memory for the instances of one version of a handler.
 pub(crate) struct VersionBudget {
     tenant: Arc<TenantBudget>,
-    /// The part of an instance's size that needs no memory.
+    /// The part of an instance's size that it shares with other instances, and so needn't reserve.
     shared_bytes: u64,
     /// `limits.memory`.
     limit: u64,
@@ -64,7 +68,8 @@ impl VersionBudget {
         })
     }
 
-    /// Returns the memory of a new instance if plenty is free.
+    /// Reserves the memory for a new instance of at least `min_size`. Returns `None` if that might
+    /// need a wait or an abort.
     pub(crate) fn try_reserve(self: &Arc<Self>, min_size: u64) -> Option<InstanceReservation> {
         let need = self.need(min_size, u64::MAX);
         Some(self.add_instance(self.tenant.try_reserve(self.bytes_for(need))?, need))
@@ -87,8 +92,8 @@ impl VersionBudget {
         self.add_instance(reservation, need)
     }
 
-    /// Waits while earlier calls wait for memory. Returns whether one has just had to wait.
-    /// Cancel-safe.
+    /// If a call of this version has had to wait for memory in the last second, waits for the calls
+    /// that are still in line, and returns true. Cancel-safe.
     pub(crate) async fn wait_for_earlier_calls(&self) -> bool {
         let has_waited = self.waited_at.lock().is_some_and(|it| it.elapsed() < WAIT_REMEMBERED_FOR);
         if has_waited {
@@ -97,8 +102,8 @@ impl VersionBudget {
         has_waited
     }
 
-    /// What recent calls needed, with an instance of at least `min_size`. But no more memory than
-    /// `max_bytes`.
+    /// Estimates the next call's need from recent calls. The instance gets at least `min_size`,
+    /// unless that exceeds its limit or the whole reservation would exceed `max_bytes`.
     fn need(&self, min_size: u64, max_bytes: u64) -> Need {
         let recent = *self.recent.lock();
         let instance = recent.instance.max(min_size).min(self.limit);
@@ -122,7 +127,7 @@ fn add_to_average(average: &mut u64, size: u64) {
     *average = (*average * (AVERAGE_DIVISOR - 1) + size) / AVERAGE_DIVISOR;
 }
 
-/// Counts an instance's memory until it is dropped.
+/// Counts an instance's memory until the reservation is dropped.
 pub(crate) struct InstanceReservation {
     version: Arc<VersionBudget>,
     reservation: Reservation,
@@ -133,7 +138,8 @@ pub(crate) struct InstanceReservation {
 }
 
 impl InstanceReservation {
-    /// Lets the budget abort the call that begins. Returns the buffer for its outbox.
+    /// Begins a call, which `abort` can end if memory runs short. Returns the buffer that counts
+    /// the call's outgoing messages.
     pub(crate) fn begin_call(&mut self, abort: &AbortSignal) -> Arc<CallBuffer> {
         let tenant = &self.version.tenant;
         let (outbox, for_outbox) =
@@ -153,11 +159,12 @@ impl InstanceReservation {
         outbox
     }
 
-    /// Lets the running call have this size, or its limit if that is lower. If the memory isn't free,
-    /// aborts a call, which may be this one. Cancel-safe.
+    /// Raises the allowance to a little more than `needed`, but not above `limits.memory`. If the
+    /// memory isn't free, aborts a call, which may be this one. Cancel-safe.
     pub(crate) async fn grow_to(&mut self, needed: u64) {
         let size = needed.saturating_add(needed / GROWTH_DIVISOR + MARGIN).min(self.version.limit);
-        // Now, because the calls that start before this one ends will probably grow too.
+        // Update the average now, and not only when the call ends. The calls that start until then
+        // will probably grow too.
         add_to_average(&mut self.version.recent.lock().instance, size);
 
         self.allowance = self.allowance.max(size);
@@ -166,8 +173,10 @@ impl InstanceReservation {
         self.reservation.wait_until_usable().await;
     }
 
-    /// Records what a call has needed. `used` is only its worker's claim, so it never raises the
-    /// allowance. An instance that has outgrown its allowance asks for more when its next call starts.
+    /// Adds a finished call's memory to the averages.
+    ///
+    /// `used` is only the worker's claim, so it can lower the allowance but never raise it. An
+    /// instance that has outgrown its allowance asks for more when its next call starts.
     pub(crate) fn record_call(&mut self, used: u64, outbox: &CallBuffer) {
         let size = used.saturating_add(MARGIN).min(self.version.limit);
         self.allowance = self.allowance.min(size);
@@ -177,8 +186,8 @@ impl InstanceReservation {
         add_to_average(&mut recent.outbox, outbox.needed());
     }
 
-    /// Makes the next calls reserve an aborted call's outbox. The instance's growth is in the average
-    /// already.
+    /// Records an aborted call, so that the next calls reserve as much for outgoing messages as it
+    /// needed. `grow_to` has already added the instance's growth to the average.
     pub(crate) fn record_abort(&self, outbox: &CallBuffer) {
         let mut recent = self.version.recent.lock();
         recent.outbox = recent.outbox.max(outbox.needed());
@@ -222,7 +231,7 @@ mod tests {
         VersionBudget::new(TenantBudget::with_memory(1024 * MIB), initial * MIB, limit * MIB)
     }
 
-    /// In MiB, without the worker's own 4.
+    /// The reserved memory in MiB, without the 4 MiB that count for the worker itself.
     fn reserved(version: &VersionBudget) -> u64 {
         (version.tenant.shared.accounts.lock().total() / MIB).saturating_sub(4)
     }
@@ -253,6 +262,7 @@ mod tests {
         let outbox = instance.begin_call(&AbortSignal::for_call());
         instance.grow_to(48 * MIB).await;
 
+        // The instance was granted 52 MiB, and shares 14 of its initial 16 with other instances.
         for (claimed, expected) in [(u64::MAX, 52 - 14), (48 * MIB, 49 - 14)] {
             instance.record_call(claimed, &outbox);
             assert!(instance.try_keep());
@@ -267,7 +277,8 @@ mod tests {
         assert_eq!([next_call(101 * MIB), next_call(0)], [Some(100), Some(1)]);
     }
 
-    /// Returns how often the call was aborted.
+    /// Runs a call that grows to 64 MiB, and repeats it after each abort. Returns the number of
+    /// aborts.
     async fn grow_in_steps(version: Arc<VersionBudget>) -> u32 {
         for aborts in 0.. {
             let (mut memory, abort) = (version.reserve(0).await, AbortSignal::for_call());

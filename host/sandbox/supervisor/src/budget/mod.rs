@@ -1,10 +1,10 @@
 //! One budget for the memory of the host, its workers, its compilers and its uploads. See
 //! docs/adr/0111.
 //!
-//! Everything that belongs to a tenant has a `Reservation`: an `instance`, one of the `compilers`, or
-//! a `buffer` in the host. `accounts` has the rules, and `tenant` does the waiting and aborting.
-//! `shortage` waits for threads and open files. If the measured memory gets too high anyway,
-//! `workers/reclaim.rs` ends processes.
+//! Everything that uses memory for a tenant has a `Reservation`: an `instance`, one of the
+//! `compilers`, or a `buffer` in the host. The module `accounts` has the rules, `tenant` does the
+//! waiting, and `shared` aborts work if memory is full. `shortage` waits for threads and open
+//! files. If the measured memory gets too high anyway, `workers/reclaim.rs` ends processes.
 
 mod accounts;
 mod buffer;

@@ -1,4 +1,8 @@
-//! The state that all tenants' budgets share.
+//! The host's memory budget, which all tenants share. It measures the processes, and frees memory
+//! when too much is used.
+//!
+//! Each tenant with work has an equal share. When memory is full, a tenant above its share must
+//! "pay": it loses idle instances, or its work is aborted. `accounts.rs` has the rules.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -14,10 +18,11 @@ use super::accounts::{Accounts, ReservationId};
 use crate::abort::AbortSignal;
 use crate::os::{self, ProcessId};
 
-/// How long memory still counts as short after an abort. The status then shows the cause.
+/// How long memory still counts as short after an abort. For that long, the tenant's status shows
+/// the cause.
 const ABORT_REMEMBERED_FOR: Duration = Duration::from_secs(10);
 
-/// Keeps instances between their calls.
+/// A pool that keeps instances between their calls. The budget drops those first if memory is full.
 pub(crate) trait IdleInstances: Send + Sync {
     /// Drops an idle instance of this tenant, or one of any tenant that has been idle for a while.
     /// Returns whether there was one.
@@ -37,7 +42,8 @@ pub(crate) struct Budget {
     pub(super) compilers: Mutex<BTreeMap<ReservationId, RunningCompiler>>,
     /// The first work that waits for threads or open files holds this. The others queue for it.
     pub(super) shortage_line: tokio::sync::Mutex<()>,
-    /// How much work waits, by its tenant and by what it lacks.
+    /// The number of waiting calls and other jobs, by their tenant and by the resource that they
+    /// lack.
     pub(super) waits: Mutex<BTreeMap<(usize, Shortage), usize>>,
     /// When each tenant's work was last aborted, and why.
     last_aborts: Mutex<HashMap<usize, (Instant, String)>>,
@@ -54,7 +60,8 @@ pub(super) struct RunningCompiler {
 }
 
 impl Budget {
-    /// With `None`, asks the system.
+    /// Creates the budget for a machine with this many bytes of memory. With `None`, asks the
+    /// system.
     pub(crate) fn new(machine_memory: Option<u64>) -> Arc<Self> {
         let machine_memory = machine_memory.unwrap_or_else(os::machine_memory);
         let capacity = machine_memory.min(os::host_memory());
@@ -108,8 +115,8 @@ impl Budget {
         self.accounts.lock().headroom()
     }
 
-    /// If memory is full, drops idle instances and aborts work until enough will be free. `asker` is
-    /// the tenant that has just got more.
+    /// If memory is full, drops idle instances and aborts work until enough will be free. `asker`
+    /// is the tenant that has just got more.
     pub(super) fn make_room(&self, asker: Option<usize>) {
         loop {
             let tenants = self.accounts.lock().who_must_pay(asker);
@@ -127,7 +134,8 @@ impl Budget {
         pools.iter().filter_map(Weak::upgrade).any(|pool| pool.drop_one(tenant))
     }
 
-    /// Returns false if the tenant must still pay, but has no work to abort.
+    /// Aborts one call or compiler of the tenant. Returns false if the tenant must still free
+    /// memory, but has no work to abort.
     fn abort(&self, tenant: usize, asker: Option<usize>) -> bool {
         let accounts = self.accounts.lock();
         // Another thread may have made room meanwhile.
@@ -181,7 +189,7 @@ impl Budget {
         (time.elapsed() < ABORT_REMEMBERED_FOR).then_some(cause)
     }
 
-    /// Whether any work waits for this, or was just aborted for it.
+    /// Whether any work waits for this resource, or was recently aborted for lack of it.
     pub(crate) fn is_short_of(&self, shortage: Shortage) -> bool {
         let mut aborts = self.last_aborts.lock();
         aborts.retain(|_, (time, _)| time.elapsed() < ABORT_REMEMBERED_FOR);

@@ -13,7 +13,8 @@ use tokio::time::sleep;
 use super::tenant::TenantBudget;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// Enough to load a component, or to prepare its compilation.
+/// The number of files that work must be able to open before it starts. It is enough to load a
+/// component, or to prepare its compilation.
 const SPARE_FILES: usize = 6;
 
 /// What the system has run out of, if that caused the error.
@@ -30,13 +31,16 @@ pub(crate) fn shortage_in(error: &io::Error) -> Option<Shortage> {
 }
 
 impl TenantBudget {
-    /// Repeats an attempt as long as `cause` finds a shortage in its error. Tenants take turns.
+    /// Repeats an attempt as long as it fails for lack of a resource. `cause` says whether an error
+    /// shows such a shortage. Waiting attempts form one line for all tenants, and only the first
+    /// retries.
     pub(crate) async fn retry_while_short<T, E, F: Future<Output = Result<T, E>>>(
         &self,
         attempt: impl Fn() -> F,
         cause: impl Fn(&E) -> Option<Shortage>,
     ) -> Result<T, E> {
-        // What becomes free goes to those who wait already.
+        // If other work is waiting already, join the line before the first attempt. Otherwise this
+        // attempt could take the resource that the others have waited for.
         let mut shortage = [Shortage::Threads, Shortage::OpenFiles]
             .into_iter()
             .find(|it| self.shared.is_short_of(*it));
@@ -59,7 +63,7 @@ impl TenantBudget {
         }
     }
 
-    /// Call this before work that opens a few files.
+    /// Waits until the host can open a few more files. Call this before work that opens some.
     pub(crate) async fn wait_for_open_files(&self) {
         let open = || {
             (0..SPARE_FILES)

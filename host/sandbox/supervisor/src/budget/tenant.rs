@@ -1,4 +1,8 @@
 //! Reserves memory for one tenant. All sizes are bytes.
+//!
+//! Each tenant with work has an equal share of the host's memory, and may borrow more while it is
+//! free. If a reservation overfills the memory, work of the tenants above their share is aborted.
+//! `accounts.rs` has the rules.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -14,8 +18,9 @@ use crate::abort::AbortSignal;
 
 /// The time between two log lines about a tenant's waits.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// For a tenant within its share. A call's deadline runs during this wait, and the aborts may be those
-/// of another tenant's growth.
+/// How long a tenant within its share waits for aborted work to free its memory. It is short,
+/// because a call's deadline runs during this wait, and another tenant's growth may have caused the
+/// aborts.
 const MAX_WAIT_FOR_ABORTS: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
@@ -31,8 +36,10 @@ impl TenantBudget {
         Arc::new(Self { shared, id, name, logged_at: Mutex::default() })
     }
 
-    /// Waits for the memory of work that isn't a call. Doesn't wait for more than can become free, so
-    /// the work may be aborted later. Cancel-safe.
+    /// Waits for memory for work that isn't a call, such as a compiler or an upload. Cancel-safe.
+    ///
+    /// Reserves less than `bytes` if that much can never become free, so that it doesn't wait
+    /// forever. The work may then be aborted later.
     pub(crate) async fn reserve(self: &Arc<Self>, bytes: u64) -> Reservation {
         let request = |accounts: &Accounts| {
             let bytes = bytes.min(accounts.max_start_next_to_calls(self.id));
@@ -41,7 +48,8 @@ impl TenantBudget {
         self.wait_and_reserve(request).await
     }
 
-    /// Counts a buffer of the host that can neither wait nor be aborted.
+    /// Counts a buffer in the host as the tenant's memory, without waiting. The buffer can't be
+    /// aborted, so other work may be aborted to make room for it.
     pub(crate) fn count_buffer(self: &Arc<Self>, bytes: u64) -> Reservation {
         let reservation = self.insert(&mut self.shared.accounts.lock(), bytes);
         self.shared.make_room(Some(self.id));
@@ -55,7 +63,8 @@ impl TenantBudget {
         has_room.then(|| self.insert(&mut accounts, bytes))
     }
 
-    /// Calls `request` again after each wait, because the need may change. Cancel-safe.
+    /// Waits until the accounts admit a request, and reserves its memory. Calls `request` again
+    /// after each wait, because the need may have changed. Cancel-safe.
     pub(super) async fn wait_and_reserve(
         self: &Arc<Self>,
         mut request: impl FnMut(&Accounts) -> Request,
@@ -91,7 +100,8 @@ impl TenantBudget {
         Reservation { budget: self.clone(), id }
     }
 
-    /// What the tenant's work lacks now. For memory, also says why, and what helps.
+    /// The resource that the tenant's work lacks now, if any. For memory, a text explains the cause
+    /// and the remedy.
     pub(crate) fn shortage(&self) -> Option<(Shortage, Option<String>)> {
         match self.waits_for() {
             Some(Shortage::Memory) => {
@@ -108,7 +118,8 @@ impl TenantBudget {
         waits.keys().rfind(|(tenant, _)| *tenant == self.id).map(|(_, shortage)| *shortage)
     }
 
-    /// Records a wait until the guard is dropped. The status shows it, and idle workers end for it.
+    /// Records that the tenant waits for a resource, until the guard is dropped. The status shows
+    /// the wait, and idle workers are ended to free the resource.
     pub(super) fn register_wait(&self, shortage: Shortage) -> RegisteredWait<'_> {
         *self.shared.waits.lock().entry((self.id, shortage)).or_default() += 1;
 
@@ -128,7 +139,7 @@ impl TenantBudget {
     }
 }
 
-/// Counts memory as a tenant's, until it is dropped.
+/// Counts some memory towards a tenant's usage, until the reservation is dropped.
 #[derive(Debug)]
 #[must_use]
 pub struct Reservation {
@@ -142,14 +153,17 @@ impl Reservation {
         self.update(|entry| entry.abort = abort);
     }
 
-    /// Counts more memory. If it isn't free, aborts work, which may be this reservation's.
+    /// Applies a change that raises the reservation. If the memory isn't free, aborts work, which
+    /// may be the work that owns this reservation.
     pub(super) fn grow(&self, change: impl FnOnce(&mut Entry)) {
         self.update(change);
         self.budget.shared.make_room(Some(self.budget.id));
     }
 
-    /// Waits briefly until the work that was aborted for this memory has ended. A tenant above its share
-    /// waits longer, because its worker is killed if it uses the memory too early. Cancel-safe.
+    /// Waits briefly until the work that was aborted to make room has ended. Cancel-safe.
+    ///
+    /// A tenant above its share waits longer. If it used the memory too early, the host could reach
+    /// its hard limit, and would kill this tenant's worker.
     pub(super) async fn wait_until_usable(&self) {
         let shared = &self.budget.shared;
         let wait = async {
@@ -198,12 +212,13 @@ impl Drop for RegisteredWait<'_> {
     }
 }
 
+/// Removes a request from the waiting list when it is granted or cancelled.
 struct WaiterGuard<'a>(&'a Budget, ReservationId);
 
 impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.0.accounts.lock().waiting.remove(&self.1);
-        // Others may have let this request go first.
+        // Wake the other requests, because they may have been waiting behind this one.
         self.0.changed.notify_waiters();
     }
 }

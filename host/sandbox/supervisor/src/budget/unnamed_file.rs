@@ -1,4 +1,5 @@
-//! Files that only the host can change.
+//! Files that only the host can change. They hold compiled code and bundled files, which the host
+//! passes to worker processes.
 
 use std::fs::{File, Permissions};
 use std::io::{self, Seek as _, Write};
@@ -12,13 +13,16 @@ use pumphouse_protocol::common::OPEN_FILES;
 use super::tenant::TenantBudget;
 use crate::os::is_in_memory;
 
+/// `ST_NOEXEC`, the flag of a file system whose files can't be mapped as code.
 const LINUX_NOEXEC: u64 = 8;
-/// A write is counted afterwards, so it must be small.
+/// The most that one write accepts. Its bytes count towards the tenant's memory only after they
+/// were written, so one write must not overshoot the limit by much.
 const MAX_WRITE_BYTES: usize = 1024 * 1024;
 
-/// A file that has no name, so only its descriptor leads to it. A full disk must not stop a
-/// deployment, so the file then moves to memory. A file in memory counts as its tenant's until it is
-/// dropped.
+/// A file that has no name, so only its descriptor leads to it.
+///
+/// If a write fails, the file moves to memory, because a full disk must not stop a deployment. A
+/// file in memory counts towards its tenant's memory until it is dropped.
 #[derive(Debug)]
 pub(crate) struct UnnamedFile {
     file: File,
@@ -54,7 +58,8 @@ impl UnnamedFile {
         Ok(&self.file)
     }
 
-    /// Makes sure that a worker can map the file as code.
+    /// Makes sure that a worker can map the file as code. If its disk is mounted with `noexec`,
+    /// moves it to memory.
     pub(crate) fn make_executable(&mut self) -> io::Result<()> {
         static WARNED: Once = Once::new();
 
@@ -69,8 +74,8 @@ impl UnnamedFile {
         self.move_to_memory()
     }
 
-    /// Opens the file again for a worker, which must not change it. Other systems than Linux keep
-    /// the access mode, but their workers aren't confined anyway.
+    /// Opens the file again as read-only, for a worker, which must not change it. On other systems
+    /// than Linux, the new descriptor stays writable, but workers aren't confined there anyway.
     pub(crate) fn into_read_only(mut self) -> io::Result<Self> {
         self.file = File::open(format!("{OPEN_FILES}/{}", self.file.as_raw_fd()))?;
         Ok(self)

@@ -1,8 +1,11 @@
 //! Keeps compiled components ("artifacts") on disk across restarts.
 //!
-//! Loading an artifact means running it as machine code. The cache therefore trusts
-//! an artifact only if no other user can have written it, and if its digest is the one in its
-//! manifest. See docs/adr/0019.
+//! Loading an artifact means running it as machine code. The cache therefore trusts an artifact
+//! only if no other user can have written it, and if its digest is the one in its manifest, a JSON
+//! file next to it. See docs/adr/0019.
+//!
+//! When the operator resets or removes a tenant, all its artifacts become invalid. This is called
+//! an *erasure*, and each erasure has an id.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs::{self, File};
@@ -29,14 +32,14 @@ const MAX_ARTIFACT_BYTES: u64 = 1024 * 1024 * 1024;
 const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
 /// Maximum total size of the artifacts that no handler uses. See [`DiskCache::prune`].
 const MAX_UNUSED_BYTES: u64 = 4 * 1024 * 1024 * 1024;
-/// On tmpfs, they may have a twentieth of the host's memory.
+/// If the cache is on tmpfs, unused artifacts may instead take a twentieth of the host's memory.
 const UNUSED_MEMORY_DIVISOR: u64 = 20;
-/// Maximum number of compatibility results in a manifest. The oldest is dropped and must be checked
-/// again.
+/// Maximum number of entries in a manifest's list `compatible`. The oldest is dropped, so the
+/// component must be checked again for those settings.
 const MAX_RESULTS: usize = 32;
 
-/// Identifies a component's artifact. Tenants don't share artifacts, because a fast deployment
-/// would reveal that another tenant has the same component.
+/// Identifies a component's artifact. `namespace` names the tenant. Tenants don't share artifacts,
+/// because a fast deployment would reveal that another tenant has the same component.
 pub(crate) fn artifact_key(namespace: &str, digest: &str) -> Arc<str> {
     format!("components/{namespace}/{digest}").into()
 }
@@ -47,7 +50,7 @@ pub(crate) struct DiskCache {
     /// A hash of the engine's settings that affect the compiled code.
     engine: u64,
     max_unused_bytes: u64,
-    /// The artifacts by key.
+    /// The artifacts, by the name of their files without the suffix.
     index: Mutex<HashMap<String, IndexEntry>>,
     /// Held while a manifest is changed, so that concurrent changes aren't lost.
     write_lock: Mutex<()>,
@@ -58,19 +61,21 @@ pub(crate) struct DiskCache {
 #[derive(Default)]
 struct IndexEntry {
     size: u64,
-    /// When it was stored or last seen pinned. `None` if it is pinned, but not stored yet.
+    /// When the artifact was stored, or was last seen pinned. `None` if it was pinned but isn't
+    /// stored yet.
     used_at: Option<SystemTime>,
     pin: ArtifactPin,
 }
 
-/// Keeps an artifact in the cache until dropped.
+/// Keeps an artifact in the cache until the pin is dropped.
 #[derive(Clone, Default)]
 pub(crate) struct ArtifactPin(Arc<()>);
 
 /// The metadata of an artifact, stored next to it.
 #[derive(Serialize, Deserialize)]
 struct Manifest {
-    /// Prevents renamed files from being used for another component.
+    /// The name of the artifact's files, without the suffix. It shows if somebody has renamed the
+    /// files to pass them off as another component's.
     key: String,
     /// SHA-256 of the artifact.
     digest: String,
@@ -101,8 +106,8 @@ impl DiskCache {
         })
     }
 
-    /// Names a tenant in keys. It changes with each erasure, so a later tenant of that name can't
-    /// find a file that wasn't deleted.
+    /// The name that stands for a tenant in keys. It changes with each erasure, so a later tenant
+    /// of the same name can't find an old file, even one that wasn't deleted.
     pub(crate) fn namespace(&self, tenant: &str) -> String {
         match self.erasures.lock().get(tenant) {
             Some(erasure) => format!("{tenant}@{erasure}"),
@@ -127,11 +132,12 @@ impl DiskCache {
         });
     }
 
-    /// Marks a component as used by a handler, even if it isn't in the cache yet.
+    /// Keeps a component's artifact in the cache while a handler uses it. The artifact needn't be
+    /// stored yet.
     pub(crate) fn pin(&self, component: &str) -> ArtifactPin {
         let mut index = self.index.lock();
-        // Forget components that never compiled. Doing it at powers of two keeps the average cost
-        // constant.
+        // Forget the entries of components that never compiled. Doing so only when the index's size
+        // is a power of two keeps the average cost constant.
         if index.len().is_power_of_two() {
             index.retain(|_, entry| entry.used_at.is_some() || entry.is_pinned());
         }
@@ -145,7 +151,8 @@ impl DiskCache {
         self.read_manifest(component).is_some_and(|manifest| self.has_artifact(&manifest))
     }
 
-    /// Whether an earlier check with the same settings succeeded, and the artifact still exists.
+    /// Whether the component has passed an earlier check with the same handler settings, and its
+    /// artifact still exists. `settings` is a digest of those settings.
     pub(crate) fn is_compatible(&self, component: &str, settings: &str) -> bool {
         let manifest = self.read_manifest(component).filter(|found| self.has_artifact(found));
         manifest.is_some_and(|manifest| manifest.compatible.iter().any(|known| known == settings))
@@ -188,8 +195,8 @@ impl DiskCache {
         true
     }
 
-    /// Copies an artifact, so that nobody can change or truncate it after the check or while its
-    /// code runs.
+    /// Returns a private copy of an artifact, or `None` if it is missing or doesn't match its
+    /// manifest. Nobody can change or truncate the copy after the check, or while its code runs.
     pub(crate) fn verified_copy(
         &self,
         component: &str,
@@ -214,7 +221,7 @@ impl DiskCache {
         }
     }
 
-    /// Whether the component belongs to a tenant from before its latest erasure.
+    /// Whether the component's key is from before its tenant's latest erasure.
     fn is_erased(&self, component: &str) -> bool {
         let namespace = component.split('/').nth(1).unwrap_or_default();
         let tenant = namespace.split('@').next().unwrap_or_default();
@@ -261,7 +268,8 @@ impl DiskCache {
         result.ok()
     }
 
-    /// Returns the size and the digest. Logs a failure.
+    /// Writes a file, and returns its size and digest. If that fails, logs the error and returns
+    /// `None`.
     fn write(&self, name: &str, content: impl Read) -> Option<(u64, String)> {
         let result = files::replace(&self.folder, name, content);
         if let Err(error) = &result {
@@ -273,8 +281,9 @@ impl DiskCache {
 
     /// Removes unused artifacts until the remaining unused ones have at most `max_bytes`.
     ///
-    /// A rollback should find its code. So the tenant with the most unused bytes loses the artifact
-    /// that it used longest ago, and a tenant that deploys all day displaces only its own.
+    /// Artifacts that were recently used should stay, because a rollback may need them. So each
+    /// step takes the tenant with the most unused bytes, and removes the artifact that it used
+    /// longest ago. A tenant that deploys all day therefore displaces only its own artifacts.
     fn prune(&self, max_bytes: u64) {
         let mut index = self.index.lock();
         index.values_mut().filter(|entry| entry.is_pinned()).for_each(IndexEntry::mark_used);

@@ -245,6 +245,7 @@ fn only_the_newest_compatibility_results_are_kept() {
 #[test]
 fn an_erasure_removes_only_the_tenants_earlier_files() {
     let fixture = Fixture::new();
+    // An erasure resets or removes a tenant. It has an id, here 7 and later 8.
     let keys = ["components/acme/1", "functions/acme/orders", "components/other/1"];
     for key in keys {
         fixture.cache.insert(key, &b"old code"[..]);
@@ -252,9 +253,10 @@ fn an_erasure_removes_only_the_tenants_earlier_files() {
     fixture.cache.erase_tenant("acme", 7);
     assert_eq!(keys.map(|key| fixture.cache.contains(key)), [false, false, true]);
 
-    // A compilation from before the erasure finishes.
+    // A compilation that began before the erasure finishes now, and must not be stored.
     assert!(!fixture.cache.insert(keys[0], &b"old code"[..]));
-    // So does one on a host that hasn't heard of the erasure yet.
+    // A host that hasn't heard of the erasure yet does store such code. But the tenant's new key
+    // must not find it.
     assert!(fixture.reopen().insert(keys[0], &b"old code"[..]));
     let new = artifact_key(&fixture.cache.namespace("acme"), "1");
     assert_eq!(fixture.get(&new), None);

@@ -1,4 +1,5 @@
-//! File operations that trust only the host's own user.
+//! File operations for the cache of compiled code. They trust a file only if no other user than the
+//! host's can have written it.
 
 use std::fs::{self, DirBuilder, File, Permissions};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -23,9 +24,10 @@ pub(super) fn create_folder(folder: &Path) -> io::Result<()> {
     open_folder(folder).map(drop)
 }
 
-/// Returns whether the folder was ours and writable by others. Kubernetes causes that at each mount
-/// with `fsGroup`. The files keep their modes, so those that others could have changed stay
-/// untrusted.
+/// Takes away other users' access to the folder, if it is ours and they can write to it. Returns
+/// whether that was the case. With `fsGroup`, Kubernetes makes the folder writable at each mount.
+///
+/// The files in it keep their modes, so those that others could have changed stay untrusted.
 fn make_private(folder: &Path) -> io::Result<bool> {
     let flags = READ_ONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW;
     let folder = File::from(rustix::fs::open(folder, flags, Mode::empty())?);
@@ -76,7 +78,7 @@ fn check_owner(file: File) -> io::Result<File> {
 }
 
 /// Replaces a file atomically, so readers never see half of it. Also replaces a directory of that
-/// name.
+/// name. Returns the size and the SHA-256 digest of the content.
 pub(super) fn replace(folder: &Path, name: &str, content: impl Read) -> io::Result<(u64, String)> {
     let mut file = tempfile::Builder::new()
         .suffix(TEMPORARY)
@@ -92,7 +94,7 @@ pub(super) fn replace(folder: &Path, name: &str, content: impl Read) -> io::Resu
     Ok(size_and_digest)
 }
 
-/// Returns the size and the digest of what it has copied.
+/// Copies all bytes, and returns their number and their SHA-256 digest.
 pub(super) fn copy(source: impl Read, mut target: impl Write) -> io::Result<(u64, String)> {
     let mut source = BufReader::with_capacity(COPY_BUFFER_BYTES, source);
     let (mut size, mut digest) = (0, Context::new(&SHA256));

@@ -9,8 +9,9 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use pumphouse_protocol::common::as_nanos;
 
-/// An eviction frees 1/256 of the capacity more than necessary, because it has to sort all entries.
-/// Freeing more would delay new components, which can't be mapped while others are unmapped.
+/// An eviction has to sort all entries, so it frees an extra 1/256 of the capacity to happen less
+/// often. Freeing more would delay new components, whose code can't be mapped into memory while
+/// that of others is being unmapped.
 const EVICTION_DIVISOR: usize = 256;
 
 /// Evicts the least recently used values. Callers own their entries, so reading one needs no lock.
@@ -52,7 +53,8 @@ impl<T> MemoryCache<T> {
         entry.value.load_full()
     }
 
-    /// Fills an entry, and evicts others if there are too many.
+    /// Puts a value into an entry, and evicts other values if there are too many. The new value is
+    /// never evicted unless `is_evictable` is set.
     pub(crate) fn insert(&self, entry: &Arc<CacheEntry<T>>, value: Arc<T>, is_evictable: bool) {
         entry.last_used.store(as_nanos(self.created.elapsed()), Relaxed);
         entry.is_evictable.store(is_evictable, Relaxed);

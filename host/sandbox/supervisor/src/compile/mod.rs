@@ -1,8 +1,10 @@
-//! Lets confined compilers inspect and compile components. Compilations run on a few threads, with a
-//! fair queue for tenants.
+//! Inspects and compiles components, each in a separate, confined process: a compiler, here also
+//! called a worker. A few threads supervise the compilations, and take them from a queue that is
+//! fair to all tenants.
 //!
-//! A component is read only when its turn has come, so waiting jobs need little memory. The result
-//! goes to the cache, where the tenant's next job for the same component finds it.
+//! A component is read only when its turn has come, so waiting jobs need little memory. The machine
+//! code, called an artifact, goes to the cache, where the tenant's next job for the same component
+//! finds it.
 
 mod output;
 mod process;
@@ -32,14 +34,15 @@ use process::Compilation;
 use queue::{JobInfo, MAX_RUNNING_PER_TENANT, RoundRobin};
 
 const THREAD_NAME: &str = "pumphouse-compile";
-/// One more than a tenant can occupy. Each worker may use gigabytes of memory.
+/// The number of concurrent compilations. It is one more than a single tenant may run, and no
+/// higher, because each compiler may use gigabytes of memory.
 const THREADS: usize = MAX_RUNNING_PER_TENANT + 1;
 
-/// Each waiting job needs some hundred bytes.
+/// Limits a tenant's waiting jobs. Each needs a few hundred bytes.
 const MAX_JOBS_PER_TENANT: usize = 10_000;
 /// The memory that a compiler needs for a small component, in bytes.
 const BASE_MEMORY: u64 = 16 << 20;
-/// How much more it is expected to need for each byte of the file.
+/// The further memory that a compiler is expected to need for each byte of the component.
 const MEMORY_PER_BYTE: u64 = 16;
 
 /// Limits an artifact's size relative to its component. The usual ratio is three, or ten for small
@@ -47,7 +50,8 @@ const MEMORY_PER_BYTE: u64 = 16;
 const MAX_ARTIFACT_RATIO: u64 = 32;
 /// Artifacts up to this size are accepted whatever their ratio is.
 const SMALL_ARTIFACT_BYTES: u64 = 4 << 20;
-/// Other tenants' deployments may wait for an inspection. An honest one takes a second at most.
+/// The time limit for inspecting a component, because other tenants' deployments may wait
+/// meanwhile. Inspecting a normal component takes a second at most.
 const MAX_INSPECTION_TIME: Duration = Duration::from_secs(120);
 
 /// The compiler's threads. Dropping this stops them and aborts the current compilations.
@@ -69,14 +73,16 @@ struct Shared {
 pub(crate) struct CompileRequest<'a> {
     /// Names the tenant in the cache.
     pub(crate) namespace: &'a str,
-    /// The same for all versions of a handler. Without an interpreter, only they share functions.
+    /// A name that is the same for all versions of a handler. If the component has no interpreter,
+    /// it reuses the compiled functions of the previous component with this name.
     pub(crate) series: &'a str,
-    /// Components with the same interpreter reuse each other's compiled functions.
+    /// Identifies the component's interpreter, if it has one. A tenant's components with the same
+    /// interpreter reuse each other's compiled functions.
     pub(crate) interpreter: Option<&'a str>,
     pub(crate) path: &'a Path,
     /// The digest of the code, without the bundled files.
     pub(crate) digest: &'a str,
-    /// The size of the code, with which the file starts.
+    /// The size of the code at the start of the file. Bundled files may follow it.
     pub(crate) code_bytes: u64,
     /// See [`JobInfo::has_priority`].
     pub(crate) has_priority: Arc<AtomicBool>,
@@ -87,20 +93,22 @@ struct Job {
     path: PathBuf,
     /// The key of the compiled functions in the cache.
     functions_key: Arc<str>,
-    /// The digest of the expected code. The file may have changed when it is read.
+    /// The digest that the code must have. The file may have changed by the time the job reads it.
     digest: String,
     code_bytes: u64,
     /// The artifact's key in the cache.
     key: Arc<str>,
     /// Cancelled at the shutdown, and when the caller stops waiting.
     cancel: CancellationToken,
-    /// Whether the cache has an unusable artifact of the component.
+    /// Whether the cache already had an artifact of the component when the job was queued. The
+    /// caller couldn't use that one, so the job must not return it.
     replaces_artifact: bool,
     reply: oneshot::Sender<Result<CompileOutput, ComponentError>>,
 }
 
 pub(crate) struct CompileOutput {
-    /// `None` if an earlier job has stored it in the cache.
+    /// The compiled code. `None` if an earlier job has stored it in the cache, where the caller
+    /// must get it.
     pub(crate) artifact: Option<UnnamedFile>,
     pub(crate) is_cached: bool,
 }
@@ -162,8 +170,8 @@ impl Compiler {
             has_priority,
         } = request;
         let key = artifact_key(namespace, digest);
-        // Separate for each tenant, so that the time to compile reveals nothing about the functions
-        // of others.
+        // Each tenant has a separate key. Otherwise a fast compilation would reveal that another
+        // tenant has the same functions.
         let functions_key: Arc<str> =
             format!("functions/{namespace}/{}", interpreter.unwrap_or(series)).into();
 
@@ -197,7 +205,8 @@ impl Compiler {
     /// Waits for the memory to inspect a file of this size. Cancel-safe.
     pub(crate) async fn admit_inspection(tenant: &Tenant, file_bytes: u64) -> CompilerPermit {
         tenant.budget.wait_for_open_files().await;
-        // The file, and a copy of its bundle.
+        // An inspection holds the file in memory, and may also copy the files that are bundled in
+        // it.
         tenant.budget.add_compiler(file_bytes, 2 * file_bytes).await
     }
 
@@ -206,8 +215,10 @@ impl Compiler {
         self.0.stop.child_token()
     }
 
-    /// Lets a compiler find out what a file needs. Blocks. It doesn't queue behind compilations,
-    /// because a component in the cache needs none.
+    /// Lets a compiler find out what a component needs, without compiling it. Blocks.
+    ///
+    /// An inspection doesn't queue behind compilations, because the component may be in the cache
+    /// already, and then shouldn't wait for them.
     pub(crate) fn inspect(
         &self,
         tenant: &Tenant,
@@ -281,15 +292,15 @@ impl Shared {
         let expected = size * MEMORY_PER_BYTE;
         let result = self.compile_within_budget(job, self.worker.as_ref(), size, expected).await;
 
-        // Several threads need more memory than one. Without a second try on one thread, the number of
-        // cores would decide whether a host accepts a component.
+        // If the compiler ran out of memory, try again on one thread, which needs less than
+        // several. Otherwise the number of cores would decide whether a host accepts a component.
         let had_threads = self.worker.as_ref().is_some_and(|worker| worker.threads > 1);
         let expected = match result {
             Err(ComponentError::Compiler(CompilerFailure::MemoryLimit(_))) if had_threads => {
                 expected
             }
-            // The second try also helps if most of the memory belonged to other work. This time, fewer
-            // compilers run next to it.
+            // The host ran short of memory. A second try also helps if most of that memory belonged
+            // to other work. The higher estimate lets fewer compilers run next to this one.
             Err(ComponentError::Compiler(CompilerFailure::HostMemory(used)))
                 if had_threads || used < job.budget.shared.capacity / 2 =>
             {
@@ -347,7 +358,8 @@ impl Shared {
         };
 
         let result = self.run_compiler(worker, compilation, &job.cancel).await;
-        // A changed file explains any error, and its code must not get into the cache.
+        // Check the digest before the result. If the file has changed, that explains any error, and
+        // its code must not be cached under the old digest.
         if component.finish()? != job.digest {
             return Err(ComponentError::FileChanged);
         }
@@ -380,7 +392,7 @@ impl Shared {
             outputs: [(&mut bundle, max_bundle), (&mut summary, MAX_SUMMARY_BYTES)],
             budget,
             permit,
-            // It has the priority of this thread.
+            // The compiler inherits this thread's priority, which the caller has chosen.
             is_low_priority: false,
             requires_seccomp: self.requires_seccomp,
         };
@@ -421,7 +433,7 @@ impl Shared {
         UnnamedFile::new(self.cache_folder.as_deref(), budget).map_err(ComponentError::host)
     }
 
-    /// Returns whether the cache now has the file.
+    /// Stores a file in the cache. Returns false if that fails, or if there is no cache.
     fn store(&self, key: &str, file: &mut UnnamedFile) -> bool {
         match (&self.cache, file.rewound()) {
             (Some(cache), Ok(content)) => cache.insert(key, content),
@@ -459,6 +471,7 @@ mod tests {
             has_priority: Arc::default(),
         };
         let compile = || compiler.compile(&tenant, request());
+        // Pretend that the same component is being compiled, so that the next job must wait.
         let running = JobInfo { key: artifact_key("acme", "digest"), ..JobInfo::default() };
         compiler.0.queue.lock().start(tenant.name.clone(), running);
         let (waiting, ()) = tokio::join!(biased; compile(), async { compiler.stop() });

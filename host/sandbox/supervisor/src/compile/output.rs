@@ -1,7 +1,8 @@
 //! Reads what a compiler sends. The compiler may be compromised.
 //!
-//! The supervisor limits the sizes, and stores the content without looking at it. Only compilers and
-//! workers of the same tenant get it back. The one exception is a `Summary`, which has only numbers.
+//! The output has two frames, each with a kind, a length and its content. The host limits the
+//! sizes, and stores the content without looking at it. Only compilers and workers of the same
+//! tenant get it back. The host itself decodes only a `Summary`, which has only numbers.
 
 use std::io::{self, Write};
 
@@ -15,7 +16,8 @@ pub(super) const BUFFER_BYTES: usize = 64 * 1024;
 /// Whether the compiler has accepted the component.
 pub(super) type Verdict = Result<(), CompileError>;
 
-/// Writes each frame to its destination. Fails if the output is incomplete, malformed or too large.
+/// Reads both frames, and writes their content to `first` and `second`. Fails if the output is
+/// incomplete, malformed or too large.
 pub(super) async fn read(
     mut input: impl AsyncRead + Unpin,
     (first, max_first_bytes): (impl Write, u64),
@@ -50,7 +52,8 @@ async fn read_frame(
     Ok(Err(to_error(String::from_utf8_lossy(&text).into_owned())))
 }
 
-/// Holds only a small part in memory at a time.
+/// Reads a frame's length, and copies its content to `output`. Holds only a small part in memory at
+/// a time.
 async fn read_content(
     mut input: impl AsyncRead + Unpin,
     mut output: impl Write,

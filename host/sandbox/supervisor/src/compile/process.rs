@@ -29,12 +29,13 @@ const MAX_REASON_BYTES: usize = 300;
 /// How long a worker may take to exit after it answered or failed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a compiler gets, and where its two frames go.
+/// The input of one compiler, and the destinations of its output.
 pub(super) struct Compilation<'a> {
     pub(super) task: Task,
     pub(super) component: &'a mut ComponentReader,
     pub(super) previous_functions: Option<UnnamedFile>,
-    /// Each with its maximum size in bytes.
+    /// The destinations of the two frames that the compiler sends, each with the frame's maximum
+    /// size in bytes.
     pub(super) outputs: [(&'a mut dyn Write, u64); 2],
     pub(super) budget: &'a TenantBudget,
     pub(super) permit: CompilerPermit,
@@ -59,7 +60,7 @@ impl Compilation<'_> {
     }
 }
 
-/// Holds only a small part in memory at a time.
+/// Copies the input to the compiler. Holds only a small part in memory at a time.
 async fn send(input: impl Read, output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
     while !input.fill_buf()?.is_empty() {
@@ -68,7 +69,8 @@ async fn send(input: impl Read, output: &mut (impl AsyncWrite + Unpin)) -> io::R
     Ok(())
 }
 
-/// Nothing limits or cancels such a compiler.
+/// Runs the compiler on a thread of the host. Unlike a process, it has no limits and can't be
+/// cancelled.
 pub(super) async fn compile_on_thread(
     worker: &Arc<dyn LinkedWorker>,
     mut compilation: Compilation<'_>,
@@ -107,7 +109,7 @@ async fn start_thread(
     budget.retry_while_short(|| ready(attempt()), shortage_in).await
 }
 
-/// The process has ended when this returns.
+/// Runs the compiler in a new process, which has ended when this returns.
 pub(super) async fn compile_in_process(
     worker: &CompileWorker,
     mut compilation: Compilation<'_>,
@@ -142,7 +144,8 @@ pub(super) async fn compile_in_process(
         Some(Ok(Err(error))) if !has_closed_pipe(&error) => Err(explain_output(&error)),
         Some(Ok(Ok(verdict))) => verdict.map_err(ComponentError::from),
         Some(Ok(Err(error))) => {
-            // Nothing measures the process from now on. One that has failed keeps its exit status.
+            // The compiler has closed its pipe without an answer. Kill it, because nothing measures
+            // its memory any more. If it has already exited, its exit status stays.
             let _ = child.start_kill();
             let (status, stderr) = wait_for_exit(&mut child).await;
             Err(ComponentError::Compiler(match compilation.permit.size_when_killed() {
@@ -215,6 +218,7 @@ fn explain(
     if signal == Some(Signal::XCPU.as_raw()) {
         return CompilerFailure::CpuLimit(worker.max_cpu_time);
     }
+    // Rust prints the first text when an allocation fails. The second is `ENOMEM`.
     if stderr.contains("memory allocation of") || stderr.contains("os error 12") {
         return CompilerFailure::MemoryLimit(worker.max_memory);
     }

@@ -1,5 +1,5 @@
-//! A fair queue: takes one job of each tenant in turn, however many each has. Jobs that messages
-//! wait for go first.
+//! A fair queue for compilations: takes one job of each tenant in turn, however many each has. A
+//! job goes first if messages are waiting for its component.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -11,14 +11,15 @@ pub(super) const MAX_RUNNING_PER_TENANT: usize = 2;
 /// Decides when a job may start.
 #[derive(Debug, Default)]
 pub(crate) struct JobInfo {
-    /// Jobs with the same key run one after another, so that later ones can use the first one's
-    /// result.
+    /// Identifies the component. Jobs with the same key run one after another, so that later ones
+    /// can use the first one's result.
     pub(crate) key: Arc<str>,
-    /// The key of the job's interpreter, until the cache has its functions. Only one job compiles
-    /// them, and the others wait.
+    /// The key of the job's interpreter, as long as the cache lacks that interpreter's compiled
+    /// functions. Only one job with this key runs at a time, so that the others can reuse them.
     pub(crate) missing_interpreter: Option<Arc<str>>,
-    /// May be set while the job waits. Starting the job clears it, so a handler whose components
-    /// keep failing can't stay ahead of other tenants.
+    /// Whether the job goes ahead of others. All jobs of a handler share this flag, which may be
+    /// set while they wait. Starting a job clears it, so a handler whose components keep failing
+    /// can't stay ahead of other tenants.
     pub(crate) has_priority: Arc<AtomicBool>,
 }
 
@@ -105,7 +106,8 @@ impl<T> RoundRobin<T> {
         self.running.iter().any(|(_, info)| &*info.key == key)
     }
 
-    /// Jobs with priority go first, but they can't skip the next tenant twice in a row.
+    /// Chooses the next job, and returns its position as `find_next` does. Jobs with priority go
+    /// first, but they can't skip the tenant whose turn it is twice in a row.
     fn choose(&mut self) -> Option<(usize, usize)> {
         let (turn, index) = self.find_next(|_| true)?;
         let chosen = match self.find_next(|info| info.has_priority.load(Relaxed)) {
@@ -118,7 +120,8 @@ impl<T> RoundRobin<T> {
         Some(chosen)
     }
 
-    /// Returns the tenant's turn and the index of the first matching job that may start.
+    /// Finds the first matching job that may start. Returns the position of its tenant in `order`,
+    /// and the job's position in that tenant's queue.
     fn find_next(&self, matches: impl Fn(&JobInfo) -> bool) -> Option<(usize, usize)> {
         for (turn, tenant) in self.order.iter().enumerate() {
             let running = self.running.iter().filter(|(owner, _)| owner == tenant).count();
@@ -147,7 +150,8 @@ mod tests {
         JobInfo { key: key.into(), ..JobInfo::default() }
     }
 
-    /// The first letter of a job is its tenant.
+    /// Creates a queue with these jobs, and room for three per tenant. The first letter of a job is
+    /// its tenant.
     fn queue(jobs: &[&'static str]) -> RoundRobin<&'static str> {
         let mut queue = RoundRobin::new(3);
         jobs.iter().for_each(|job| assert!(queue.push(&job[..1].into(), info(job), *job)));

@@ -1,4 +1,8 @@
-//! One call: waits for an instance, runs the guest, reports its answer or its fault.
+//! Runs one call of a handler: waits for an instance, runs it in the tenant's worker process, and
+//! reports its answer or its fault.
+//!
+//! A call needs a *slot*, which is the right to have one instance in the host's pool. A slot either
+//! holds an idle instance from an earlier call, or is empty, so that the call creates one.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -73,8 +77,9 @@ impl VersionContext {
         }
         slot.instance = kept;
         if finished.report.result.as_ref().is_err_and(|fault| fault.kind.is_host_fault()) {
-            // Such a call says nothing about the needs of the next one. And its instance may have
-            // cached an outage's error, so the instance gets no more messages.
+            // A call that the host has failed says nothing about the memory that the next one
+            // needs, so it isn't recorded. Its instance may have cached an outage's error, so the
+            // slot is dropped instead of being reused.
             return finished;
         }
 
@@ -91,7 +96,8 @@ impl VersionContext {
         finished
     }
 
-    /// A start has the limits and grants of a call, and uses its tenant's share of the host.
+    /// Starts one instance without a message, to check the version. That has the limits and grants
+    /// of a normal call, and uses its tenant's share of the host.
     async fn start_instance(&self, purpose: Purpose) -> Result<(), Fault> {
         let loaded = self.component.get().await?;
         let (slot, _) = self.instances.acquire_new(0).await;
@@ -103,8 +109,11 @@ impl VersionContext {
     }
 }
 
-/// Makes a failure or a deferral the host's fault, so that its message isn't rejected. A bad message
-/// can't loop, because the subscription receives nothing during the outage.
+/// Turns a failure or a deferral into a fault of the host, because the call ran while Google's
+/// tokens were unavailable. Such a fault doesn't lead to the message's rejection.
+///
+/// A message that is really bad can't be retried in a tight loop, because the subscription receives
+/// nothing during the outage.
 fn blame_outage(result: &mut Result<Vec<Outcome>, Fault>, outage: &str) {
     if let Err(fault) = result {
         fault.kind = FaultKind::Host;
@@ -137,10 +146,11 @@ pub(super) async fn check_start(
 /// A waiting or running call. It counts towards its tenant's unfinished calls until it is dropped.
 pub(super) struct Call {
     version: Arc<VersionContext>,
-    /// Leaves out waits for memory and connections. They say nothing about the processors, so they
-    /// must not throttle the tenant.
+    /// When the call was created, moved forward by the time that it waited for memory and
+    /// connections. A long wait since this time throttles the tenant, and only waits for a
+    /// processor should do that.
     created: Instant,
-    /// If it repeats an aborted call: the bytes that the aborted call had reserved.
+    /// If this call repeats an aborted one, the number of bytes that the aborted call had reserved.
     aborted_at_size: Option<u64>,
     is_finished: bool,
     /// Whether it finished without waiting long or running out of time.
@@ -148,7 +158,8 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Counts the call immediately, because the pump uses the count to decide how much to receive.
+    /// Counts the call as unfinished immediately, because subscriptions use that count to decide
+    /// how many messages to receive.
     pub(super) fn new(version: Arc<VersionContext>, aborted_at_size: Option<u64>) -> Self {
         let handler = &version.component.handler;
         handler.owner.tenant.concurrency.start_call();
@@ -162,9 +173,11 @@ impl Call {
         Box::pin(async { Ok(Box::new(self.reserve().await?) as Box<dyn ports::Call>) })
     }
 
-    /// Waits for everything that the call needs. The order matters: calls don't hold the handler's
-    /// permit while their component loads, nor a slot of the pool while they wait for that permit
-    /// or for connections. So they find the instances that already have connections.
+    /// Waits for everything that the call needs, in this order: the component, a permit of the
+    /// handler's concurrency limit, room for TCP connections, and a slot.
+    ///
+    /// The order keeps a waiting call from holding what others could use. Taking the slot last also
+    /// lets the call reuse an instance that became idle meanwhile, and already has connections.
     ///
     /// # Errors
     /// The component can't be loaded, or the grants allow no call.
@@ -195,7 +208,7 @@ impl Call {
             {
                 break loaded;
             }
-            // The compiler may need the slot's memory.
+            // Give up the slot while loading, because a compiler may need its memory.
             drop(slot);
             loaded = Some(component.get().await?);
             (slot, _) = instances.acquire(min_size).await;
@@ -218,7 +231,9 @@ impl Call {
             InstancePolicy::Reused => Purpose::HandleAndKeep,
         };
         let is_repeat = self.aborted_at_size.is_some();
-        // Not in `reserve`, where a shutdown would release the message and cost it a delivery.
+        // Before a new instance starts, wait briefly for one that becomes idle. This wait isn't in
+        // `reserve`, because a shutdown interrupts that and returns the message to its broker,
+        // which counts the delivery.
         if purpose == Purpose::HandleAndKeep {
             // A repeated call keeps its slot, which has the memory that it needs.
             if batch.first().may_start_late && !is_repeat {
@@ -281,9 +296,11 @@ impl ReadyCall {
 }
 
 impl ports::Call for ReadyCall {
-    /// Moves a call with a transaction to the sandbox's runtime. Dropping the future aborts it.
+    /// Runs the call. If it has a transaction, it runs on the sandbox's runtime, because the host
+    /// executes its statements. Dropping the future aborts the call.
     fn run_batch(self: Box<Self>, batch: Batch) -> BoxFuture<'static, BatchReport> {
-        // Any other call only waits for its worker, so another thread would only delay it.
+        // A call without a transaction only waits for its worker, so moving it to another thread
+        // would only delay it.
         if batch.first().effects.transaction.is_none() {
             return Box::pin(self.run_inline(batch).in_current_span());
         }

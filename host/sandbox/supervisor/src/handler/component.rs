@@ -1,4 +1,8 @@
-//! A version's component: in memory while it is used, otherwise in the disk cache.
+//! Loads the compiled component of a handler's version when a call needs it.
+//!
+//! The compiled code, called an artifact, stays in memory while it is used, and otherwise only in
+//! the disk cache. If neither has it, the component is compiled again. That also happens after the
+//! operator has reset or erased the tenant, which invalidates all its artifacts.
 
 use std::path::{Path, absolute};
 use std::pin::pin;
@@ -31,7 +35,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const LOG_COMPILATION_AFTER: Duration = Duration::from_secs(1);
 /// How often a running compilation is logged after that.
 const LOG_PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// Measured with Python and JavaScript handlers.
+/// The compiler's speed, for the estimate in the log. Measured with Python and JavaScript handlers.
 const COMPILED_BYTES_PER_SECOND: u64 = 600_000;
 
 type LoadResult = Result<Arc<LoadedComponent>, ComponentError>;
@@ -49,9 +53,13 @@ pub(super) struct HandlerContext {
     pub(super) compiling: parking_lot::Mutex<Option<String>>,
     /// Whether its next compilation goes ahead of others.
     pub(super) has_priority: Arc<AtomicBool>,
-    /// Each new version gets this. It is cancelled and replaced when the handler loses a grant.
+    /// Cancels the last calls, in which instances finish their background work. Each new version
+    /// gets a clone. It is cancelled and replaced when the handler loses a grant, because old
+    /// instances would still have that grant.
     pub(super) cancel_last_calls: parking_lot::Mutex<CancellationToken>,
-    /// Set when the handler is unloaded, so that a late upload can't reach a later tenant's cache.
+    /// The tenant's namespace at the time when the handler was unloaded. An upload that finishes
+    /// later still uses this one, so it can't get into the cache of a new tenant with the same
+    /// name.
     pub(super) final_namespace: OnceLock<Namespace>,
 }
 
@@ -68,7 +76,8 @@ impl HandlerContext {
             return namespace.clone();
         }
 
-        // A reset changes the name first, so a current generation never comes with an old name.
+        // Read the generation before the name, because a reset changes them in the opposite order.
+        // So a current generation never comes with an old name.
         let tenant = &self.owner.tenant;
         let generation = self.resources.workers.tenant(tenant).generation();
         let name = match &self.resources.disk_cache {
@@ -78,8 +87,9 @@ impl HandlerContext {
         Namespace { name, generation }
     }
 
-    /// What successive versions have in common: their path, or the handler's name if each version
-    /// has its own file.
+    /// A name that successive versions have in common, so that the compiler finds the previous
+    /// version's functions. It is the component's path, or the handler's name if versions are
+    /// uploaded and each has its own file.
     fn series(&self) -> String {
         match self.spec.component.as_ref().and_then(|path| absolute(path).ok()) {
             Some(path) => path.display().to_string(),
@@ -88,7 +98,7 @@ impl HandlerContext {
     }
 }
 
-/// What a version keeps of its file.
+/// Describes the file of a version's component.
 #[derive(Clone)]
 pub(super) struct ComponentFile {
     /// Read again if neither cache has the component.
@@ -102,7 +112,7 @@ pub(super) struct ComponentFile {
     /// Identifies the interpreter, if the component has one.
     pub(super) interpreter: Option<Arc<str>>,
     pub(super) bundle: Option<Arc<UnnamedFile>>,
-    /// Applies without `reuse_instances`.
+    /// Whether instances are reused if the handler's configuration has no `reuse_instances`.
     pub(super) default_policy: InstancePolicy,
     pub(super) has_last_call: bool,
     /// The size of an instance when it starts, in bytes.
@@ -210,7 +220,8 @@ impl LazyComponent {
 
     async fn load(self: &Arc<Self>) -> LoadResult {
         loop {
-            // Each reset of the tenant changes the location.
+            // A reset of the tenant changes the location. If one happens during the load, the
+            // result is outdated, and the loop loads again.
             *self.location.lock() = CacheLocation::new(&self.handler, &self.file);
             let result = self.load_or_compile().await;
             if self.generation() == self.handler.namespace().generation {
@@ -231,13 +242,13 @@ impl LazyComponent {
         }
     }
 
-    /// Whether the last load has failed, and another attempt fails too.
+    /// Whether the component can't be loaded. If the last load has failed, this tries again first.
     pub(super) async fn is_broken(self: &Arc<Self>) -> bool {
         let has_failed = self.last_failure.try_lock().is_ok_and(|failure| failure.is_some());
         has_failed && self.get().await.is_err()
     }
 
-    /// Returns `None` if the disk cache has no usable artifact.
+    /// Loads the component from the disk cache. Returns `None` if that has no usable artifact.
     async fn load_from_cache(
         self: &Arc<Self>,
     ) -> Result<Option<Arc<LoadedComponent>>, ComponentError> {
@@ -254,7 +265,8 @@ impl LazyComponent {
         resources.disk_cache.as_ref()?.verified_copy(&self.key(), &owner.tenant.budget)
     }
 
-    /// Returns `None` if the artifact isn't usable.
+    /// Loads an artifact from the disk cache into the worker. Returns `None` if the engine rejects
+    /// it.
     pub(super) async fn load_cached(
         &self,
         artifact: UnnamedFile,
@@ -281,7 +293,8 @@ impl LazyComponent {
         let HandlerContext { resources, spec, owner, .. } = &*self.handler;
         let ComponentFile { path, digest, code_digest, interpreter, .. } = &self.file;
         let (tenant, namespace) = (&owner.tenant, self.location.lock().namespace.name.clone());
-        // After a reload, the previous handler may have started this compilation.
+        // After a reload of the configuration, the handler that this one replaces may be compiling
+        // the same component. It then logs the progress, so this one doesn't.
         let is_logged = resources.compiler.is_compiling(&self.key());
         let series = self.handler.series();
         let request = CompileRequest {
@@ -312,7 +325,8 @@ impl LazyComponent {
         self.load_compiled(output).await
     }
 
-    /// Waits for a slow compilation. Logs nothing while it is queued, because thousands may be.
+    /// Waits for a slow compilation, and logs its progress. Logs nothing while the job is still
+    /// queued, because thousands of jobs may be.
     async fn log_progress(
         &self,
         mut compiling: impl Future<Output = Result<CompileOutput, ComponentError>> + Unpin,
@@ -354,7 +368,8 @@ impl LazyComponent {
         code.map_err(|error| LoadError::Host(error.to_string()))?.load_in_worker().await
     }
 
-    /// Checks and links another handler's component for this one.
+    /// Reuses the compiled code of the handler that this one replaces. The worker checks and links
+    /// it again, for this handler's memory limit.
     pub(super) async fn inherit(&self, previous: &LoadedComponent) -> LoadResult {
         let code = previous.code.with_memory_limit(self.handler.spec.limits.memory);
         Ok(self.keep(code.load_in_worker().await?, previous.is_cached))

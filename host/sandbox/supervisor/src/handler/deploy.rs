@@ -1,4 +1,5 @@
-//! Turns a file into a component: reads, compiles, checks and links it.
+//! Turns a handler's file into a component that can be called: inspects, compiles, checks and links
+//! it. The compiled code is called an artifact.
 
 use std::panic::resume_unwind;
 use std::path::Path;
@@ -25,17 +26,18 @@ use crate::tenant::Tenant;
 /// Larger files are read at low priority. Hashing one takes as much processor time as thousands of
 /// calls, and a tenant may deploy any number of them.
 const LARGE_FILE_BYTES: u64 = 1 << 20;
-/// A compiler reads a file as a whole, so it may have at most a quarter of the host's memory.
+/// A compiler holds the whole file in memory, so a file may be at most a quarter as large as the
+/// host's memory.
 const MEMORY_DIVISOR: u64 = 4;
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Priority {
     Background,
-    /// For a rollback.
+    /// For a rollback, which reads its file at normal priority and doesn't wait behind deployments.
     Urgent,
 }
 
-/// What the disk cache has for a component.
+/// The result of looking for a component in the disk cache.
 enum Cached {
     /// An artifact that is known to be compatible. The first call loads it.
     Compatible,
@@ -114,8 +116,11 @@ pub(super) async fn file_digest(
     .await
 }
 
-/// Runs work that reads a file on a loading thread. A tenant waits for its own earlier reads first,
-/// so however many it requests, only a few are ahead of another tenant's.
+/// Runs `work`, which reads a file, on one of the sandbox's blocking threads.
+///
+/// A read first waits for a permit of its tenant, and only then for one of the host. So however
+/// many reads a tenant requests, only a few are ahead of another tenant's. A rollback skips both
+/// queues, as long as its tenant has time left in its rollback budget.
 async fn read_in_turn<T: Send + 'static>(
     handler: &HandlerContext,
     path: &Path,
@@ -143,7 +148,8 @@ async fn read_in_turn<T: Send + 'static>(
     let host_permit = handler.resources.deploy_limit.clone().acquire_owned().await;
 
     let read = move || {
-        // The thread keeps the permits, because it goes on if the caller stops waiting.
+        // The permits move to the thread, because the read continues even if the caller stops
+        // waiting.
         let _permits = (host_permit, tenant_permit);
         let is_large = Fingerprint::read(&path).size > LARGE_FILE_BYTES;
         if !is_large {
@@ -174,7 +180,8 @@ fn inspect(
     let HandlerContext { resources, spec, owner, .. } = &**handler;
     let Inspection { digest, summary, bundle } =
         resources.compiler.inspect(&owner.tenant, path, memory, cancel)?;
-    // The worker checks the sum of all memories when an instance starts.
+    // This checks only the largest memory. The worker checks the sum of all memories when an
+    // instance starts.
     check_initial_memory(summary.memory_pages, spec.limits.memory)
         .map_err(ComponentError::Incompatible)?;
     let pool = resources.pool(summary.profile).map_err(ComponentError::NoPool)?;
@@ -198,8 +205,9 @@ fn inspect(
     };
     let component = LazyComponent::new(handler, file, pool);
 
-    // If the memory cache is full, leave loading to the first call. Otherwise load now, because the
-    // file may have changed by the time of that call.
+    // Loading now is safer, because by the first call the cache may have lost the artifact and the
+    // file may have changed. But if the memory cache is full and the component is known to be
+    // compatible, leave the loading to that call.
     if resources.memory_cache.is_full()
         && let Some(cache) = &resources.disk_cache
         && cache.is_compatible(&component.key(), &settings_digest(&component))
@@ -227,7 +235,8 @@ fn settings_digest(component: &LazyComponent) -> String {
     sha256(format!("{}/{profile:?}/{}", resources.build_id, spec.limits.memory))
 }
 
-/// Uses a new thread, because a thread can't raise its priority again.
+/// Runs `work` at low priority, and waits for it. Uses a new thread, because a thread can't raise
+/// its priority again.
 fn run_at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     let work = Mutex::new(Some(work));
     let run = || work.lock().take().map(|work| work());

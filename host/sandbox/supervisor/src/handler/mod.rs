@@ -1,4 +1,9 @@
-//! A handler: the version in use, and the steps to the next one.
+//! A handler in the sandbox. It holds the version that gets the messages, and prepares, checks and
+//! activates new versions.
+//!
+//! A version combines a component with the handler's grants, including the values of its secrets
+//! and settings. Before one of its instances ends, it may get a *last call*, in which it finishes
+//! its background work.
 
 mod call;
 mod component;
@@ -35,9 +40,9 @@ use version::NoVersion;
 
 pub use version::{LoadedVersion, PreparedVersion};
 
-/// How often a waiting pump checks whether its handler is still blocked.
+/// How often a waiting subscription checks whether its handler can be called again.
 const BLOCKED_INTERVAL: Duration = Duration::from_millis(500);
-/// How often it tries to load a component that the host has lost.
+/// How often a waiting subscription retries a component that failed to load.
 const BROKEN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A handler in the sandbox. [`Handler::version`] is cheap, and replacing a version never waits for
@@ -46,12 +51,13 @@ pub struct LoadedHandler {
     context: Arc<HandlerContext>,
     /// `None` until there is a usable component.
     current: ArcSwapOption<LoadedVersion>,
-    /// A second version, which gets a share of the messages.
+    /// A second version on trial, which gets a share of the messages.
     canary: ArcSwapOption<RunningCanary>,
     is_unloaded: AtomicBool,
-    /// Why the wanted version isn't in use.
+    /// Why the newest component, from the file or from a deployment, isn't in use.
     problem: Mutex<Option<String>>,
-    /// Also locked while `current` or `canary` changes, so that no version misses new grants.
+    /// The current grants. This is also locked while `current` or `canary` changes, so that no
+    /// version misses new grants.
     grants: Mutex<GrantsState>,
 }
 
@@ -64,9 +70,10 @@ impl fmt::Debug for LoadedHandler {
 struct GrantsState {
     /// The handler's settings, with the latest values of its secrets.
     spec: Arc<HandlerSpec>,
-    /// Why these values may be out of date.
+    /// Why the secrets or settings may be out of date.
     problem: Option<String>,
-    /// The canary's component, which needs a new version whenever the values change.
+    /// The canary's component. Whenever the secrets or settings change, the canary's version is
+    /// created again from it.
     canary: Option<Arc<LazyComponent>>,
 }
 
@@ -105,8 +112,9 @@ impl LoadedHandler {
         }
     }
 
-    /// Waits until the host has this many bytes for an upload, and counts them as the tenant's. Drop
-    /// the reservation before you prepare the version.
+    /// Waits until the host has this many bytes of memory for an upload, and counts them as the
+    /// tenant's. Drop the reservation before you prepare the version, which reserves its own
+    /// memory.
     pub async fn reserve_memory(&self, bytes: u64) -> Reservation {
         self.context.owner.tenant.budget.reserve(bytes).await
     }
@@ -123,8 +131,8 @@ impl LoadedHandler {
         self.context.spec.component.as_deref()
     }
 
-    /// Reads, compiles and checks a component, and starts one instance with the handler's limits and
-    /// current grants. The instance gets no message. The version in use doesn't change.
+    /// Reads, compiles and checks a component, and starts one instance with the handler's limits
+    /// and current grants. The instance gets no message. The version in use doesn't change.
     ///
     /// Keep the file while the version is in use: it is compiled again if the cache loses it.
     /// Dropping the future cancels the work.
@@ -139,7 +147,8 @@ impl LoadedHandler {
     }
 
     /// Like [`Self::prepare_without_start`], but reads the file at normal priority and ahead of
-    /// deployments, unless the tenant has used up its budget for that.
+    /// deployments. A tenant gets only a limited time for such reads, and after that its rollbacks
+    /// are read like deployments.
     ///
     /// # Errors
     /// See [`ComponentError::is_permanent`] for who is to blame.
@@ -147,10 +156,11 @@ impl LoadedHandler {
         deploy::from_file(&self.context, file, Priority::Urgent).await.map(PreparedVersion)
     }
 
-    /// Links the component of an earlier handler's version again, for this handler's limits.
+    /// Prepares a version of the handler that this one replaces, as after a reload of the
+    /// configuration. Its component is linked again, for this handler's limits.
     ///
     /// # Errors
-    /// The component doesn't fit them, or can't be loaded any more.
+    /// The component doesn't fit the limits, or can't be loaded any more.
     pub async fn prepare_again(
         &self,
         previous: &LoadedVersion,
@@ -174,8 +184,9 @@ impl LoadedHandler {
         self.start_instance(version, grants, purpose).await
     }
 
-    /// Like [`Self::check_start`], for a version that was accepted earlier. It may be older than its
-    /// subscription's `batch`, as after a rollback. Its messages can still run alone.
+    /// Like [`Self::check_start`], for a version that was accepted earlier. It doesn't check for
+    /// batches, because the version may be older than its subscription's `batch`, as after a
+    /// rollback. Each message can still get a separate call.
     ///
     /// # Errors
     /// Secrets or keys are missing, or the instance doesn't start.
@@ -226,7 +237,8 @@ impl LoadedHandler {
         deploy::from_file(&self.context, file, Priority::Background).await.map(PreparedVersion)
     }
 
-    /// Moves the handler's waiting or next compilation ahead of others, because messages wait for it.
+    /// Moves the handler's waiting or next compilation ahead of others, because messages wait for
+    /// it.
     pub fn prioritize_compilation(&self) {
         self.context.has_priority.store(true, Ordering::Relaxed);
         tracing::debug!(handler = self.name(), "compilation prioritized");
@@ -240,7 +252,7 @@ impl LoadedHandler {
     /// Like [`Self::switch`], but keeps the grants.
     ///
     /// # Errors
-    /// See there.
+    /// Another handler prepared the version, or the host can't provide the grants.
     pub fn activate(&self, version: PreparedVersion) -> Result<(), ComponentError> {
         let grants = self.grants.lock().spec.grants.clone();
         self.switch(Some(version), grants).map(drop)
@@ -248,7 +260,8 @@ impl LoadedHandler {
 
     /// Gives later calls this version and these values of the secrets and settings, in one step.
     /// Without a version, only the values change. Running calls finish with what they have. A new
-    /// version clears the problem. Returns whether the values have changed.
+    /// version clears the problem that `set_problem` has recorded. Returns whether the values have
+    /// changed.
     ///
     /// # Errors
     /// Another handler prepared the version, or the host can't provide the grants. Nothing has
@@ -266,12 +279,14 @@ impl LoadedHandler {
         }
 
         let mut old_secrets = state.spec.grants.secrets.keys();
+        // Old instances must not use a revoked secret in their last calls.
         if grants.blocked_by.is_some() || old_secrets.any(|name| !grants.secrets.contains_key(name))
         {
             self.cancel_last_calls();
         }
 
-        // New values also need new versions, because a reused instance may remember the old ones.
+        // New values need a new `LoadedVersion` even if the code stays, because a reused instance
+        // may remember the old values.
         let spec = Arc::new(HandlerSpec { grants, ..HandlerSpec::clone(&state.spec) });
         let link = |component| LoadedVersion::new(component, &spec);
         let old = self.current();
@@ -348,7 +363,7 @@ impl LoadedHandler {
         Ok(component)
     }
 
-    /// Records why the wanted version isn't in use, for the status. Logs each new problem once.
+    /// Records why the newest component isn't in use, for the status. Logs each new problem once.
     pub fn set_problem(&self, problem: Option<String>) {
         let previous = std::mem::replace(&mut *self.problem.lock(), problem.clone());
         if let Some(problem) = problem
@@ -402,7 +417,7 @@ impl LoadedHandler {
         self.current().is_some() && self.has_grants()
     }
 
-    /// Whether it has the secrets and keys that [`Self::prepare`] needs.
+    /// Whether the handler has the secrets and cloud credentials that [`Self::prepare`] needs.
     #[must_use]
     pub fn has_grants(&self) -> bool {
         !self.is_blocked() && self.missing_credentials().is_none()
@@ -425,19 +440,21 @@ impl LoadedHandler {
         problem.or_else(|| self.context.identity.as_ref()?.problem())
     }
 
-    /// Aborts the last calls of its versions so far, and starts no more. Call this if it loses a grant.
+    /// Aborts the last calls of all versions that the handler has had so far, and lets them start
+    /// no more. Call this if the handler loses a grant, because their instances could still use it.
     pub fn cancel_last_calls(&self) {
         std::mem::take(&mut *self.context.cancel_last_calls.lock()).cancel();
         self.context.owner.cancel_earlier_last_calls();
     }
 
-    /// Stops listing the handler. It can still be called. A compilation continues
-    /// silently, because the handler's replacement may need the result.
+    /// Stops listing the handler, which can still be called. A running compilation continues
+    /// without logging, because the handler that replaces this one may need the result.
     pub fn unload(&self) {
         self.is_unloaded.store(true, Ordering::Relaxed);
         let _ = self.context.final_namespace.set(self.context.namespace());
-        // A compromised worker could keep the connections of a grant that is gone. The tenant's idle
-        // instances end with that worker, so they get their last calls now.
+        // Replace the tenant's worker process. If it is compromised, it could otherwise keep the
+        // connections of a grant that is gone. The tenant's idle instances end with that worker, so
+        // they get their last calls now.
         let HandlerContext { resources, owner, cancel_last_calls, .. } = &*self.context;
         owner.add_unloaded_handler(cancel_last_calls.lock().clone());
         resources.pools().for_each(|pool| pool.end_idle_of(owner.tenant.id));
@@ -449,7 +466,7 @@ impl LoadedHandler {
         self.is_unloaded.load(Ordering::Relaxed)
     }
 
-    /// Logs nothing, and never replaces a version.
+    /// Activates a version if the handler has none yet. Unlike `switch`, this logs nothing.
     pub(crate) fn set_first_version(&self, version: PreparedVersion) -> Result<(), ComponentError> {
         let grants = self.grants.lock();
         let version = LoadedVersion::new(version.0, &grants.spec)?;
@@ -457,8 +474,8 @@ impl LoadedHandler {
         Ok(())
     }
 
-    /// Warns only about the first of several problems in a row. A file that is written slowly would
-    /// cause many warnings.
+    /// Logs why a component isn't in use. Only the first of several problems in a row is a warning,
+    /// because a file that is written slowly would cause many.
     fn log_rejection(&self, problem: &str, is_first: bool) {
         let handler = self.name();
         let current = self.current();
@@ -491,14 +508,16 @@ impl Handler for LoadedHandler {
 
     fn max_calls(&self) -> Option<usize> {
         let pool = self.current().map_or(usize::MAX, |version| version.component().pool.size);
-        // Each call counts as at least one connection of each rule.
+        // Each call counts as at least one connection for each TCP rule, so a rule's
+        // `max_connections` also limits the calls.
         let connections = self.context.spec.grants.tcp.iter().map(|rule| rule.max_connections);
         Some(connections.fold(max_concurrency(&self.context.spec).min(pool), usize::min))
     }
 
     fn wait_for_room(&self) -> BoxFuture<'_, Option<NonZeroUsize>> {
         Box::pin(async {
-            // Without secrets, code or keys, every call would fail and cost its message a delivery.
+            // Wait until the handler has its secrets, working code and cloud credentials. Until
+            // then, every call would fail, and the broker would count each as a delivery.
             while self.is_blocked() || self.current().is_some_and(|it| it.is_waiting_for_start()) {
                 sleep(BLOCKED_INTERVAL).await;
             }
@@ -511,7 +530,8 @@ impl Handler for LoadedHandler {
                 identity.wait_until_usable().await;
             }
 
-            // Further messages should stay at their broker, where other hosts can get them.
+            // While memory is short, receive only one message at a time. Further messages should
+            // stay at their broker, where other hosts can get them.
             let mut is_short_of_memory = false;
             if let Some(version) = self.current() {
                 is_short_of_memory =

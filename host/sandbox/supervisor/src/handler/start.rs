@@ -1,8 +1,9 @@
-//! Finds out whether a version's instances no longer start.
+//! Notices when new instances of a handler's version fail to start, so that its messages can wait
+//! instead of failing.
 //!
-//! Python and JavaScript import a handler's modules during an instance's first call, so the fault of
-//! that call doesn't show whether its message caused it. Starting another instance, without a
-//! message, does.
+//! Python and JavaScript import a handler's modules during an instance's first call. So if that
+//! call fails, the cause may be either the import or the message. To find out, the host starts
+//! another instance without a message. This is called a check.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,10 +13,12 @@ use parking_lot::Mutex;
 
 use crate::errors::ComponentError;
 
-/// The delay between two attempts doubles up to this. Many failed logins can lock an account.
+/// The delay between two checks doubles up to this. A start may log in to a service, and many
+/// failed logins can lock an account.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
-/// An instance whose import has failed tries it again in its next call. So for this long after a
-/// failed start, a failure in any instance may be another one.
+/// For this long after a failed check, a failed call leads to another check even if its instance
+/// isn't new. An instance whose import has failed tries it again in its next call, so that call may
+/// have failed for the same reason.
 const SUSPICION_TIME: Duration = Duration::from_mins(5);
 
 /// Whether the instances of one version start.
@@ -55,8 +58,8 @@ impl StartMonitor {
         ))
     }
 
-    /// Runs `check` if [`Self::record_failed_call`] has counted a call since the latest check began. Returns
-    /// whether instances fail to start. Cancel-safe.
+    /// Runs `check` if [`Self::record_failed_call`] has counted a call since the latest check
+    /// began. Returns whether instances fail to start. Cancel-safe.
     pub(super) async fn check_if_in_doubt(
         &self,
         handler: &str,
@@ -74,7 +77,8 @@ impl StartMonitor {
         self.failure.lock().is_some()
     }
 
-    /// If instances don't start and the next check is due, returns a guard to hold during that check.
+    /// If instances don't start and the next check is due, returns a guard to hold during that
+    /// check. Returns `None` if another check is running.
     pub(super) fn begin_retry(&self) -> Option<impl Send + use<>> {
         let failure = self.failure.lock();
         let failure = failure.as_ref()?;
@@ -84,7 +88,8 @@ impl StartMonitor {
         self.checked_calls.clone().try_lock_owned().ok()
     }
 
-    /// If the host itself has failed, the check proves nothing, and calls may try again.
+    /// Records the result of a check. If the host itself has failed, the check proves nothing about
+    /// the version. It then clears any earlier failure, so that calls try again.
     pub(super) fn record(&self, handler: &str, result: Result<(), ComponentError>) {
         let mut failure = self.failure.lock();
         let earlier_delay = failure.take().map(|earlier| earlier.retry_delay);

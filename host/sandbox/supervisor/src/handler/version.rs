@@ -101,14 +101,15 @@ impl LoadedVersion {
         Ok(Arc::new(Self { context, logged_faults: Mutex::default() }))
     }
 
-    /// The version's component, for [`LoadedHandler::check_start`](crate::LoadedHandler::check_start).
+    /// The version's component, for
+    /// [`LoadedHandler::check_start`](crate::LoadedHandler::check_start).
     #[must_use]
     pub fn to_prepared(&self) -> PreparedVersion {
         PreparedVersion(self.component().clone())
     }
 
-    /// Whether its instances are known not to start. If so, it checks that again from time to time,
-    /// in the background.
+    /// Whether the version's instances are known not to start. If so, this also begins another
+    /// check in the background when one is due.
     pub(super) fn is_waiting_for_start(&self) -> bool {
         if let Some(guard) = self.context.starts.begin_retry() {
             self.spawn_start_check(guard);
@@ -116,7 +117,8 @@ impl LoadedVersion {
         self.start_problem().is_some()
     }
 
-    /// Starts one instance in the background, and records whether that works. Holds `guard` until then.
+    /// Starts one instance in the background, and records whether that works. Holds `guard` until
+    /// the result is recorded.
     pub(super) fn spawn_start_check(&self, guard: impl Send + 'static) {
         let context = self.context.clone();
         self.component().handler.resources.call_runtime.spawn(async move {

@@ -19,13 +19,14 @@ pub use renewal::{NO_GOOGLE_IAM, NO_STS};
 
 pub(crate) const NO_CREDENTIALS: &str = "its role or service account has no valid credentials yet";
 
-/// All versions of one handler share this. Dropping it ends the renewals.
+/// Keeps a handler's cloud credentials fresh. All versions of the handler share this, and dropping
+/// it ends the renewals.
 pub(crate) struct Identity {
-    /// The part that the tenant's worker gets.
+    /// The credentials that are sent to the tenant's worker process, which runs the handler.
     pub(crate) data: watch::Sender<IdentityData>,
-    /// `None` without a service account.
+    /// Gets further Google tokens when a call asks for them. `None` without a service account.
     pub(crate) tokens: Option<TokenQueue>,
-    /// One for each cloud.
+    /// The status of the renewals, one for each cloud.
     statuses: Vec<watch::Sender<Status>>,
     tasks: Vec<AbortOnDropHandle<()>>,
 }

@@ -1,4 +1,5 @@
-//! Gets the Google tokens that the host can't foresee: ID tokens, and those for other scopes.
+//! Gets the Google tokens that a handler asks for during a call: ID tokens, and access tokens with
+//! unusual scopes. The host renews the usual access token in advance, in `renewal.rs`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -11,9 +12,11 @@ use tokio::time::sleep;
 
 use super::renewal::{MAX_RETRY_DELAY, MIN_RETRY_DELAY, Status};
 
-/// The pause after each token that a handler needs from Google. All tenants share the host's quota.
+/// The pause after each request to Google for one handler. It keeps a handler from using up the
+/// host's quota, which all tenants share.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(100);
-/// A worker waits for one token of each version at a time, but aborted calls leave their requests.
+/// Maximum number of one handler's waiting requests. The tenant's worker process sends only one for
+/// each version at a time, but the requests of aborted calls stay in the queue.
 const MAX_QUEUED_REQUESTS: usize = 16;
 
 const PROBE_AUDIENCE: &str = "https://pumphouse.invalid";
@@ -25,7 +28,8 @@ struct TokenRequest {
     reply: Box<dyn FnOnce(TokenResult) + Send>,
 }
 
-/// Takes the requests of one handler. They can't name an account.
+/// Takes the token requests of one handler. A request can't name an account, so it always gets a
+/// token of the handler's own.
 #[derive(Clone)]
 pub(crate) struct TokenQueue {
     requests: mpsc::Sender<TokenRequest>,
@@ -33,7 +37,8 @@ pub(crate) struct TokenQueue {
 }
 
 impl TokenQueue {
-    /// Also returns the future that answers the requests.
+    /// Returns the queue, and the future that answers its requests. The caller must run that
+    /// future.
     pub(super) fn create(
         handler: String,
         account: String,
@@ -45,7 +50,8 @@ impl TokenQueue {
         (Self { requests, fetcher: fetcher.clone() }, fetcher.run(receiver))
     }
 
-    /// `kind` comes from a worker, and isn't checked yet.
+    /// Queues a request, and later passes the result to `reply`. Checks `kind` first, because it
+    /// comes from an untrusted worker.
     pub(crate) fn request(
         &self,
         kind: GoogleTokenKind,
@@ -60,8 +66,10 @@ impl TokenQueue {
         }
     }
 
-    /// Returns the cause if there is an outage. First waits for a running request, because guests
-    /// give up on a silent server sooner than the host does.
+    /// Returns the cause if Google currently gives this account no tokens.
+    ///
+    /// First waits for a running request. A handler gives up on a silent server sooner than the
+    /// host does, so its call can fail before the host has noticed the outage.
     pub(crate) async fn outage(&self) -> Option<String> {
         let _fetching = self.fetcher.fetching.lock().await;
         self.fetcher.status.borrow().outage.clone()
@@ -98,6 +106,7 @@ impl Fetcher {
             reply(result);
 
             if let Some(error) = outage {
+                // Until Google works again, answer requests from the cache or with the error.
                 let mut recovery = pin!(self.wait_for_recovery(&kind));
                 loop {
                     tokio::select! {
@@ -112,8 +121,12 @@ impl Fetcher {
         }
     }
 
-    /// Finds out whether there is an outage, and updates the status. A sender may have chosen the
-    /// failed request, so this sends a similar one that the host chooses.
+    /// Finds out whether a failed request shows an outage, and updates the status. Returns the
+    /// error if it does.
+    ///
+    /// A message's sender may have chosen the audience or scopes of the failed request, and must
+    /// not be able to fake an outage. So this sends a similar request with values that the host
+    /// chooses.
     async fn probe(&self, failed: &GoogleTokenKind) -> Option<GoogleTokenError> {
         let kind = match failed {
             GoogleTokenKind::Access(_) => GoogleTokenKind::cloud(),
@@ -177,6 +190,7 @@ mod tests {
         let (queue, run) =
             TokenQueue::create(String::new(), String::new(), iam.clone(), watch::Sender::default());
         for number in 0..1_000_usize {
+            // Each audience is requested twice, and the second request hits the cache.
             queue.request(GoogleTokenKind::Id((number / 2).to_string()), move |result| {
                 assert_eq!(result.is_ok(), number < MAX_QUEUED_REQUESTS);
             });

@@ -15,7 +15,8 @@ pub(super) const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 /// Timers stop while a machine sleeps, so long waits check the wall clock this often.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Number of recent credentials to redact. Older ones have expired.
+/// The number of recent credentials to keep, so that the handler's log can mask them. Older ones
+/// have expired.
 const MAX_REDACTED: usize = 3;
 
 /// Why a host without an [`Sts`] gives no handler a role.
@@ -24,7 +25,8 @@ pub const NO_STS: &str = "this build can't assume AWS roles; build it with the f
 pub const NO_GOOGLE_IAM: &str =
     "this build can't impersonate Google service accounts; build it with the feature `pubsub`";
 
-/// A granted identity, and the service that has its credentials.
+/// A granted AWS role or Google service account, and the client that gets its credentials. The
+/// client is `None` if this build lacks it.
 pub(super) enum Provider {
     Aws(AwsRole, Option<Arc<dyn Sts>>),
     Google(String, Option<Arc<dyn GoogleIam>>),
@@ -36,7 +38,7 @@ pub(super) struct Status {
     usable_until: Option<SystemTime>,
     /// Why the last renewal failed.
     error: Option<String>,
-    /// Why calls can't get the tokens that they ask for.
+    /// Why calls can't get the further Google tokens that they ask for. See `on_demand.rs`.
     pub(super) outage: Option<String>,
 }
 
@@ -69,8 +71,8 @@ impl Renewer {
                 Ok(lifetime) => {
                     self.report_success(lifetime);
                     retry_delay = MIN_RETRY_DELAY;
-                    // The SDKs ask again up to 15 minutes before the expiry, and must get new
-                    // credentials by then.
+                    // Renew after half of the lifetime. The SDKs in handlers ask again up to 15
+                    // minutes before the expiry, and must get new credentials by then.
                     sleep_until(SystemTime::now() + lifetime / 2).await;
                 }
                 Err(error) => {
@@ -114,7 +116,8 @@ impl Renewer {
         }
 
         self.status.send_modify(|status| {
-            // Of an hour, this leaves five minutes to the calls that have started.
+            // Stop starting calls before the credentials expire. If they last an hour, the calls
+            // that have started get five more minutes.
             status.usable_until = Some(SystemTime::now() + lifetime / 12 * 11);
             status.error = None;
         });

@@ -5,13 +5,13 @@ use std::fs;
 use pumphouse_protocol::common::OPEN_FILES;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// The artifact's file stays open, because the initial pages of a guest's memory are mapped from
-/// it.
+/// The file with a component's compiled code stays open, because the initial pages of each
+/// instance's memory are mapped from it.
 const FILES_PER_COMPONENT: u64 = 1;
 /// Code, read-only data and writable data have separate mappings.
 const MAPS_PER_COMPONENT: u64 = 4;
-/// For connections, folders, the compiler's pipes, and components that load while others are
-/// evicted.
+/// Further open files, for connections, folders and the compiler's pipes. Also covers the
+/// components that load before the ones that they replace are gone.
 const SPARE_FILES: u64 = 256;
 const SPARE_MAPS: u64 = 4_096;
 
@@ -49,7 +49,7 @@ fn check_open_files(components: u64) -> Option<String> {
     ))
 }
 
-/// Only Linux has this limit.
+/// Checks the limit on memory mappings, which only Linux has.
 fn check_memory_maps(components: u64) -> Option<String> {
     let maps = fs::read("/proc/self/maps").unwrap_or_default();
     let in_use = maps.iter().filter(|byte| **byte == b'\n').count() as u64;

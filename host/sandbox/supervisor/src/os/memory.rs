@@ -6,15 +6,15 @@ use std::path::Path;
 /// Applies if the system doesn't say how much memory it has.
 const UNLIMITED: u64 = 1 << 50;
 
-/// The container's limit or the machine's memory, in bytes. Other systems than Linux count as
-/// unlimited.
+/// The memory that the host may use, in bytes: the machine's memory, or its container's limit if
+/// that is lower. Other systems than Linux count as unlimited.
 #[must_use]
 pub fn host_memory() -> u64 {
     let container = read_cgroup_limit(|path| fs::read_to_string(path).ok());
     machine_memory().min(container.unwrap_or(UNLIMITED))
 }
 
-/// In bytes.
+/// The machine's memory in bytes, regardless of any container's limit.
 pub(crate) fn machine_memory() -> u64 {
     read_machine_memory(|path| fs::read_to_string(path).ok()).unwrap_or(UNLIMITED)
 }
@@ -30,6 +30,7 @@ fn read_cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     groups.lines().find_map(|line| {
         let (_id, rest) = line.split_once(':')?;
+        // The line for cgroup v2 names no controller. With v1, each controller has a line.
         let (mount, group, file) = match rest.split_once(":/")? {
             ("", group) => ("/sys/fs/cgroup", group, "memory.max"),
             ("memory", group) => ("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes"),

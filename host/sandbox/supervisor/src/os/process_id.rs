@@ -41,7 +41,8 @@ impl ProcessId {
         None
     }
 
-    /// In bytes. Leaves out mapped files, which the host has chosen.
+    /// The process's own memory, in bytes. Leaves out mapped files, because those are the compiled
+    /// code that the host has given it. `None` if the process can't be measured.
     pub(crate) fn memory(self) -> Option<u64> {
         // The process chooses its name, which need not be UTF-8.
         let status = fs::read(format!("/proc/{}/status", self.0)).ok()?;
@@ -53,8 +54,8 @@ impl ProcessId {
         kib.reduce(u64::saturating_add).map(|kib| kib * 1024)
     }
 
-    /// Whether its main thread has ended. [`Self::memory`] then finds nothing, although other threads
-    /// may still run.
+    /// Whether its main thread has ended. [`Self::memory`] then finds nothing, although other
+    /// threads may still run.
     pub(crate) fn is_zombie(self) -> bool {
         thread_state(format!("/proc/{}/stat", self.0)) == Some(b'Z')
     }
@@ -67,7 +68,8 @@ impl ProcessId {
     }
 }
 
-/// The file begins with `ID (NAME) STATE`.
+/// Reads a thread's state, such as `R` for running, from a file that begins with `ID (NAME) STATE`.
+/// The name may contain parentheses, so this searches from the end.
 fn thread_state(stat_file: impl AsRef<std::path::Path>) -> Option<u8> {
     let stat = fs::read(stat_file).ok()?;
     stat.rsplit(|byte| *byte == b')').next()?.get(1).copied()

@@ -20,7 +20,7 @@ pub struct ProcessorTimes {
 }
 
 impl ProcessorTimes {
-    /// `None` on other systems than Linux.
+    /// Reads the counters now. Returns `None` on other systems than Linux.
     #[must_use]
     pub fn read() -> Option<Self> {
         let read = |path: &Path| fs::read_to_string(path).ok();
@@ -32,8 +32,8 @@ impl ProcessorTimes {
         })
     }
 
-    /// The unused share of the host's cores, from 0 to 1. It is the lower of the machine's idle time
-    /// and the container's unused quota.
+    /// The unused share of the host's cores, from 0 to 1. It is the lower of the machine's idle
+    /// time and the container's unused quota.
     #[must_use]
     pub fn idle_share_since(&self, earlier: &Self) -> f64 {
         let allowed = (self.at - earlier.at).mul_f64(self.cores as f64);
@@ -43,7 +43,9 @@ impl ProcessorTimes {
     }
 }
 
-/// The first line is `cpu USER NICE SYSTEM IDLE IOWAIT …`. A core that waits for a disk is idle too.
+/// Reads the idle time of all cores. The first line of `/proc/stat` is
+/// `cpu USER NICE SYSTEM IDLE IOWAIT …`. This adds `IOWAIT`, because a core that waits for a disk
+/// is idle too.
 fn read_machine_idle(read: impl Fn(&Path) -> Option<String>) -> Option<Duration> {
     let text = read(Path::new("/proc/stat"))?;
     let idle = text.split_whitespace().skip(4).take(2);
@@ -51,7 +53,7 @@ fn read_machine_idle(read: impl Fn(&Path) -> Option<String>) -> Option<Duration>
     Some(TICK.mul_f64(ticks? as f64))
 }
 
-/// See the kernel's `cgroup-v2.rst`.
+/// Reads the processor time that this process's cgroup has used. See the kernel's `cgroup-v2.rst`.
 fn read_group_usage(read: impl Fn(&Path) -> Option<String>) -> Option<Duration> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let group = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;

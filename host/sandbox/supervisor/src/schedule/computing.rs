@@ -1,4 +1,6 @@
-//! Keeps a version from starting instances that would only wait for a processor. See docs/adr/0076.
+//! Keeps a handler's version from starting instances that would only wait for a processor. While
+//! the running calls keep the tenant's processors busy, a new call waits to reuse one of their
+//! instances. See docs/adr/0076.
 
 use std::time::Duration;
 
@@ -9,7 +11,8 @@ use tokio::time::timeout;
 /// After this time, a call starts its own instance anyway.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
-/// Counts the calls of one version that have a processor or wait for one, from its worker's reports.
+/// Counts the calls of one version that have a processor or wait for one. The number comes from the
+/// reports of the tenant's worker process.
 #[derive(Debug, Default)]
 pub(crate) struct ComputingCalls {
     count: Mutex<CallCount>,
@@ -22,8 +25,8 @@ pub(crate) struct ComputingCalls {
 #[derive(Debug, Default)]
 struct CallCount {
     computing: usize,
-    /// Calls that the host has let start, but that aren't in `computing` yet. Without this number, a
-    /// whole burst would start before the worker's first report.
+    /// Calls that the host has let start, but that aren't in `computing` yet. Without this number,
+    /// a whole burst would start before the worker's first report.
     starting: usize,
 }
 
@@ -33,14 +36,17 @@ impl ComputingCalls {
         self.count.lock().starting += 1;
     }
 
-    /// Takes a worker's report.
+    /// Records the number of computing calls that the worker has reported.
     pub(crate) fn set(&self, computing: usize) {
         *self.count.lock() = CallCount { computing, starting: 0 };
         self.notify();
     }
 
-    /// Waits until fewer than `max_running` calls compute, or until `find` returns something. Calls
-    /// `find` again after each [`Self::notify`]. Cancel-safe.
+    /// Waits until fewer than `max_running` calls compute, or until `find` returns something, such
+    /// as an idle instance. Calls `find` again after each [`Self::notify`]. Cancel-safe.
+    ///
+    /// Returns the result of `find`, or `None` if the call should start a new instance. In both
+    /// cases, the call is counted as starting.
     pub(crate) async fn wait_while_busy<T>(
         &self,
         max_running: usize,

@@ -22,7 +22,8 @@ const MAX_LIMIT: usize = 64;
 pub(crate) struct ConcurrencyLimiter {
     /// Calls that have started and not ended, including those that wait.
     in_flight: AtomicUsize,
-    /// Those of them that wait in a host call and need no processor.
+    /// The calls in `in_flight` that need no processor now, for example because they wait for an
+    /// HTTP response. They don't count towards the limit.
     blocked: AtomicUsize,
     state: Mutex<AdaptiveLimit>,
     /// Lets calls skip the lock if there is no limit.
@@ -56,7 +57,7 @@ impl ConcurrencyLimiter {
         self.in_flight.fetch_add(1, SeqCst);
     }
 
-    /// A call is timely if it hardly waited and didn't run out of time.
+    /// Records the end of a call. A call is timely if it hardly waited and didn't run out of time.
     pub(crate) fn end_call(&self, is_timely: bool) {
         self.in_flight.fetch_sub(1, SeqCst);
         if self.has_limit.load(SeqCst) {
@@ -72,7 +73,8 @@ impl ConcurrencyLimiter {
         state.was_throttled && state.limit.is_some()
     }
 
-    /// A throttled tenant keeps its current limit, because that reflects the real load.
+    /// Applies a new `max_running`, and restarts the limit from its new minimum. A tenant that is
+    /// throttled or has no limit keeps its current state, because that reflects the real load.
     pub(crate) fn set_max_running(&self, max_running: usize) {
         self.update(|state| {
             state.max_running = max_running;
@@ -107,7 +109,8 @@ impl ConcurrencyLimiter {
         self.has_limit.store(state.limit.is_some(), SeqCst);
     }
 
-    /// A call needs no processor until it leaves the host call.
+    /// Records that a call waits for something other than a processor, usually in a function of the
+    /// host. It doesn't count towards the limit until `leave_host_call`.
     pub(crate) fn enter_host_call(&self) {
         self.blocked.fetch_add(1, SeqCst);
         if self.has_limit.load(SeqCst) {
@@ -133,7 +136,8 @@ impl AdaptiveLimit {
         Self { max_running, limit, timely_calls: 0, was_throttled: false }
     }
 
-    /// A limit of N doubles after N timely calls.
+    /// Doubles the limit when as many calls as it allows have ended in time. Lifts it if it would
+    /// exceed `MAX_LIMIT`.
     fn count_timely_call(&mut self) {
         let Some(limit) = self.limit else { return };
         self.timely_calls += 1;

@@ -1,4 +1,5 @@
-//! Decides which call gets the next free slot. Contains only logic: no clock, locks or tasks.
+//! Decides which call gets the next free slot, which is the right to have one instance in a pool.
+//! Contains only logic: no clock, locks or tasks.
 //!
 //! A call takes a free slot immediately, unless its tenant has reached its own limit. Otherwise it
 //! waits. The tenant with the fewest slots relative to its weight goes first, and the calls of one
@@ -126,8 +127,9 @@ impl<W> FairQueue<W> {
         Some(waiter)
     }
 
-    /// Whether a waiting tenant has no slot, or would have no more than this tenant after taking
-    /// one of its slots. Moving a slot for a smaller difference would only reverse it.
+    /// Whether this tenant should give a slot to a waiting tenant. It should if that tenant has no
+    /// slot, or has fewer, by weight, than this one would keep. With a smaller difference, the slot
+    /// would only move back and forth.
     pub(crate) fn is_over_fair_share(&self, tenant: usize) -> bool {
         let (Some(first), Some(state)) = (self.ready.first(), self.tenants.get(tenant)) else {
             return false;

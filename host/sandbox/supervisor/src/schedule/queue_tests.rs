@@ -1,5 +1,7 @@
 use super::*;
 
+/// Creates a queue with `capacity` slots, each of which allows one instance. `limits` has each
+/// tenant's weight and its maximum number of slots.
 fn queue(capacity: usize, limits: &[(u32, usize)]) -> FairQueue<usize> {
     let mut queue = FairQueue::new(capacity);
     for (tenant, (weight, max_slots)) in limits.iter().enumerate() {
@@ -8,7 +10,8 @@ fn queue(capacity: usize, limits: &[(u32, usize)]) -> FairQueue<usize> {
     queue
 }
 
-/// Gives slots to all calls that can have one now.
+/// Gives slots to all calls that can have one now, and returns the values that they were queued
+/// with.
 fn grant_all(queue: &mut FairQueue<usize>) -> Vec<usize> {
     std::iter::from_fn(|| queue.grant_next()).collect()
 }
@@ -107,6 +110,7 @@ fn no_slot_is_lost_or_granted_twice() {
     let mut held = vec![0_usize; limits.len()];
     let mut random = 0x2545_f491_4f6c_dd1d_u64;
     let mut random_below = |below: usize| {
+        // Xorshift, so that every run has the same sequence.
         random ^= random << 13;
         random ^= random >> 7;
         random ^= random << 17;

@@ -1,4 +1,5 @@
-//! The slots of an instance pool.
+//! A semaphore that shares the slots of an instance pool fairly among tenants. Each instance needs
+//! one slot.
 //!
 //! [`FairQueue`] decides which call goes next. This module adds the lock and the wake-ups, and
 //! releases the slot or queue entry of a dropped call.
@@ -18,7 +19,7 @@ const DEFAULT_SHARE_DIVISOR: usize = 4;
 #[derive(Debug)]
 pub(crate) struct FairSemaphore {
     capacity: usize,
-    /// `host.max_instances`, which some pools don't reach.
+    /// `host.max_instances`. Some pools have a lower capacity than this.
     max_instances: usize,
     queue: Mutex<FairQueue<Waker>>,
 }
@@ -35,8 +36,11 @@ impl FairSemaphore {
         self.update(|queue| queue.set_tenant(tenant, limits.weight, max_slots));
     }
 
-    /// Operators choose a tenant's limit as a part of `host.max_instances`. It could fill a smaller
-    /// pool, so it shrinks in proportion, but not below the default share.
+    /// The number of slots that a tenant may have in this pool.
+    ///
+    /// Operators choose a tenant's limit as a part of `host.max_instances`, so one tenant could
+    /// fill a smaller pool. The limit therefore shrinks in proportion to the pool, but not below
+    /// the default share.
     fn max_slots(&self, limits: &TenantLimits) -> usize {
         let default_share = self.capacity / DEFAULT_SHARE_DIVISOR;
         let Some(limit) = limits.instances else { return default_share };
@@ -69,8 +73,8 @@ impl FairSemaphore {
         self.queue.lock().is_over_fair_share(tenant)
     }
 
-    /// Applies a change, then wakes the calls that got a slot. Wakes them after releasing the lock,
-    /// because that runs code of the runtime.
+    /// Applies a change, then wakes the calls that got a slot. It releases the lock first, because
+    /// waking a task runs code of the async runtime.
     fn update<R>(&self, update: impl FnOnce(&mut FairQueue<Waker>) -> R) -> R {
         let mut queue = self.queue.lock();
         let result = update(&mut queue);
@@ -92,7 +96,7 @@ pub(crate) struct Permit {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum PermitState {
     Idle,
-    /// With its ticket in the queue.
+    /// The call is in the queue, with this ticket.
     Waiting(u64),
     Holding,
 }
@@ -194,6 +198,7 @@ mod tests {
 
     #[test]
     fn a_limit_below_max_instances_fills_no_pool() {
+        // `expected` is the number of slots that a tenant with this limit gets.
         for (capacity, max_instances, limit, expected) in [
             (512, 512, 300, 300),
             (256, 512, 10, 10),

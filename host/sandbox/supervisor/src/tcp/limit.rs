@@ -1,4 +1,9 @@
-//! The handles through which versions, calls, instances and connections use a handler's limits.
+//! Enforces `max_connections` for the rules in a handler's `grants.tcp`. Each version, call,
+//! instance and connection holds a handle from this module, which updates the handler's
+//! `ConnectionTable`.
+//!
+//! An instance keeps its connections between calls. If the host closes them to make room, the
+//! instance gets no more calls.
 
 use std::pin::pin;
 use std::sync::{Arc, Weak};
@@ -15,7 +20,8 @@ use crate::abort::AbortSignal;
 #[derive(Default)]
 pub(crate) struct TcpLimits(Mutex<Vec<Weak<HandlerLimit>>>);
 
-/// All versions of a handler share this, also after a reload that keeps the rules.
+/// The rules and connections of one handler. All its versions share this, even after a reload of
+/// the configuration, unless that changes the rules.
 struct HandlerLimit {
     handler: String,
     rules: Vec<TcpRule>,
@@ -51,7 +57,7 @@ impl HandlerLimit {
 }
 
 impl TcpLimits {
-    /// Returns `None` if there are no rules.
+    /// Registers a version of a handler. Returns `None` if it has no rules.
     pub(crate) fn add_version(
         &self,
         handler: &str,
@@ -75,7 +81,8 @@ impl TcpLimits {
         Some(VersionConnections { limit, id })
     }
 
-    /// Closes the connections of all idle instances of the tenants that match. They get no more calls.
+    /// Closes the connections of all idle instances of the tenants that match. Those instances get
+    /// no more calls.
     pub(crate) fn close_idle(&self, must_close: impl Fn(&str) -> bool) {
         for limit in self.0.lock().iter().filter_map(Weak::upgrade) {
             if must_close(tenant_of(&limit.handler)) {
@@ -115,13 +122,14 @@ impl VersionConnections {
         }
     }
 
-    /// Counts a last call without waiting, because its instance has its connections already.
+    /// Counts a last call, in which an instance finishes its background work. It needn't wait for
+    /// room, because the instance has its connections already.
     pub(crate) fn admit_last_call(&self) -> AdmittedCall {
         self.limit.table.lock().add_call(self.id);
         AdmittedCall { limit: self.limit.clone(), version: self.id }
     }
 
-    /// Also begins the instance's first call.
+    /// Registers a new instance, and begins its first call.
     pub(crate) fn add_instance(&self, call: &AbortSignal) -> Arc<InstanceConnections> {
         let id = self.limit.table.lock().add_instance(self.id, call.clone());
         Arc::new(InstanceConnections { limit: self.limit.clone(), id })
@@ -143,7 +151,7 @@ impl Drop for WaitGuard<'_> {
     }
 }
 
-/// Counts a call until it is dropped.
+/// Counts a call towards the limits, until this is dropped.
 pub(crate) struct AdmittedCall {
     limit: Arc<HandlerLimit>,
     version: u64,
@@ -163,12 +171,14 @@ pub(crate) struct InstanceConnections {
 }
 
 impl InstanceConnections {
-    /// Whether the instance may get another message: its connections are neither closed nor suspect.
+    /// Whether the instance may get another message. It may not if its connections were closed, or
+    /// may be broken because a call with connections has failed since it became idle.
     pub(crate) fn is_reusable(&self) -> bool {
         self.limit.table.lock().is_reusable(self.id)
     }
 
-    /// Whether it has been idle for a while, and another instance has had a call since.
+    /// Whether the instance holds connections that aren't needed: it has been idle for a while, and
+    /// another instance has had a call since.
     pub(crate) fn is_surplus(&self) -> bool {
         self.limit.table.lock().is_surplus(self.id)
     }
@@ -183,7 +193,8 @@ impl InstanceConnections {
         self.limit.table.lock().has_connected(self.id)
     }
 
-    /// Other calls may take the connections from now on.
+    /// Ends the instance's call. From now on, the host may close its connections to make room for
+    /// other calls.
     pub(crate) fn end_call(&self, end: CallEnd) {
         self.limit.table.lock().end_call(self.id, end);
     }
@@ -197,7 +208,8 @@ impl InstanceConnections {
         Some(ConnectionPermit { rule: rule.clone(), signal, limit, instance: self.id, id })
     }
 
-    /// If calls keep each other from getting connections, aborts the youngest.
+    /// Aborts the youngest call if several calls hold all of a rule's connections, and each of them
+    /// waits for more.
     pub(crate) fn break_deadlocks(&self) {
         let table = self.limit.table.lock();
         for rule in 0..self.limit.rules.len() {
@@ -217,7 +229,8 @@ impl Drop for InstanceConnections {
     }
 }
 
-/// Waits for a rule's limit, and then counts towards it until it is dropped or revoked.
+/// A request for one connection. It waits until its rule has room, and then counts towards the
+/// rule's limit until it is dropped or revoked.
 pub(crate) struct ConnectionPermit {
     pub(crate) rule: TcpRule,
     /// Changes when the connection may be opened, and closes when it must end.

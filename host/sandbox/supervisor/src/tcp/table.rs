@@ -1,4 +1,10 @@
-//! The connections of one handler's instances, and the requests that wait for one.
+//! Counts the TCP connections of one handler's instances, and the requests that wait for one. Each
+//! rule of the handler's `grants.tcp` has a limit.
+//!
+//! An instance keeps its connections between calls. To make room, the table *retires* an idle
+//! instance: it closes the connections, and the instance is never called again. It avoids that if
+//! the instance has *due work*, such as a timer that fires soon. Such work runs in the instance's
+//! last call, which has no message.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,9 +15,10 @@ use tokio::time::Instant;
 
 use crate::abort::AbortSignal;
 
-/// What a new instance counts as until a call of its version has ended. MongoDB's clients open three.
+/// The number of connections that a new instance is expected to open, until a call of its version
+/// has ended and shown the real number. MongoDB's clients open three.
 const FIRST_COUNT: usize = 3;
-/// After this time, an idle instance with connections ends, unless it is the last that was used.
+/// An idle instance with connections ends after this time, unless it is the most recently used one.
 pub(super) const MAX_SURPLUS_TIME: Duration = Duration::from_secs(10);
 
 /// How a call has left its instance.
@@ -19,20 +26,22 @@ pub(super) const MAX_SURPLUS_TIME: Duration = Duration::from_secs(10);
 pub(crate) enum CallEnd {
     /// It has acknowledged or rejected its message.
     Done,
-    /// The same, but taking the instance's connections would cut off its background work.
+    /// Like `Done`, but the instance has due work, which closing its connections would cut off.
     WithDueWork,
     /// It has deferred its message, or failed. A broken connection may be the cause.
     Failed,
 }
 
-/// Identifies a rule by its index. Ids increase, so they also serve as timestamps.
+/// The connections of one handler. A rule is identified by its index. Versions, instances and
+/// connections get ids from one counter, so the ids also serve as timestamps.
 pub(super) struct ConnectionTable {
-    /// For each rule.
+    /// The limit of each rule.
     max_connections: Vec<usize>,
     versions: BTreeMap<u64, Version>,
     instances: BTreeMap<u64, Instance>,
     last_id: u64,
-    /// When a connected instance's call last ended with [`CallEnd::Failed`].
+    /// The timestamp of the last call that ended with [`CallEnd::Failed`] in an instance that had
+    /// connected.
     last_failure: u64,
     /// Lets most calls skip the search for waiting requests.
     may_have_waiting: bool,
@@ -43,8 +52,8 @@ pub(super) struct ConnectionTable {
 struct Version {
     /// Its calls that were admitted, and haven't ended.
     calls: usize,
-    /// For each rule, what an instance counts as until it has connected and ended a call: the
-    /// connections of the instance that ended a call last.
+    /// For each rule, the number of connections that a new instance is expected to need. It comes
+    /// from the instance that most recently ended a call.
     new_instance: Vec<usize>,
 }
 
@@ -57,7 +66,8 @@ struct Instance {
     is_in_first_call: bool,
     has_connected: bool,
     has_due_work: bool,
-    /// Whether calls wait while it has far more connections than other instances.
+    /// Whether calls were waiting when this instance last ended a call, and it had far more
+    /// connections than the others. It then gets no more messages.
     is_in_the_way: bool,
 }
 
@@ -98,7 +108,8 @@ impl Instance {
         if let State::Idle { id, .. } = self.state { Some(id) } else { None }
     }
 
-    /// Does nothing to an instance without connections.
+    /// Closes the instance's connections, so that it gets no more calls. Does nothing to an
+    /// instance without connections.
     fn retire(&mut self) {
         if !self.connections.is_empty() {
             self.state = State::Retired;
@@ -137,8 +148,9 @@ impl ConnectionTable {
         self.versions.remove(&version);
     }
 
-    /// Counts a call if it has an idle instance, or if every rule has room for a new one. Otherwise,
-    /// sets [`Self::full_rule`].
+    /// Decides whether a call may start, and counts it if so. It may start if no other call runs,
+    /// if its version has an idle instance, or if every rule has room for a new instance.
+    /// Otherwise, this sets [`Self::full_rule`].
     pub(super) fn try_admit(&mut self, version: u64) -> bool {
         let calls = self.versions.get(&version).map_or(0, |it| it.calls);
         let is_only_call = self.versions.values().all(|it| it.calls == 0);
@@ -167,8 +179,9 @@ impl ConnectionTable {
         own.filter(|it| !matches!(it.state, State::Retired))
     }
 
-    /// The connections that a rule needs if this version starts one more call. Leaves out the idle
-    /// instances of other versions that can be retired without a loss.
+    /// Estimates the connections that all versions need for a rule, if the version `asker` starts
+    /// one more call. Leaves out the idle instances of other versions that have no due work,
+    /// because they can be retired without a loss.
     fn with_call_of(&self, asker: u64, rule: usize) -> usize {
         let of_version = |(&id, version): (&u64, &Version)| {
             let new_instance = version.new_instance.get(rule).copied().unwrap_or(1);
@@ -211,8 +224,11 @@ impl ConnectionTable {
         self.allow_waiting();
     }
 
-    /// Whether the instance is idle, and its connections are neither closed nor suspect. A server's
-    /// failover breaks those of all idle instances, and each would fail one message.
+    /// Whether the instance is idle and may get another message.
+    ///
+    /// An instance that has connected may not if a call with connections has failed since this
+    /// instance became idle. A server's failover breaks the connections of all idle instances, and
+    /// each of them would otherwise fail one message.
     pub(super) fn is_reusable(&self, instance: u64) -> bool {
         let Some(instance) = self.instances.get(&instance) else { return false };
         !instance.is_in_the_way
@@ -221,7 +237,8 @@ impl ConnectionTable {
                 .is_some_and(|id| !instance.has_connected || id > self.last_failure)
     }
 
-    /// Whether the instance only keeps connections from the server's other clients, after a burst.
+    /// Whether the instance is left over from a burst: it has been idle for a while, and another
+    /// one was used since. Its connections then only take room from the server's other clients.
     pub(super) fn is_surplus(&self, instance: u64) -> bool {
         let Some(instance) = self.instances.get(&instance) else { return false };
         let State::Idle { id, since } = instance.state else { return false };
@@ -230,7 +247,7 @@ impl ConnectionTable {
             && self.instances.values().any(|other| other.idle_id() > Some(id))
     }
 
-    /// Returns false if the instance is retired.
+    /// Begins another call of an idle instance. Returns false if the instance is retired.
     pub(super) fn begin_call(&mut self, instance: u64, call: AbortSignal) -> bool {
         let instance = self.instances.get_mut(&instance);
         let Some(instance) = instance.filter(|it| it.idle_id().is_some()) else { return false };
@@ -264,15 +281,15 @@ impl ConnectionTable {
         instance.is_in_first_call = false;
         instance.state = State::Idle { id: now, since: Instant::now() };
         instance.is_in_the_way = is_in_the_way;
-        // With due work, it keeps its connections for its last call.
+        // An instance with due work isn't retired, because its last call needs the connections.
         if is_in_the_way && !instance.has_due_work {
             instance.retire();
         }
         self.allow_waiting();
     }
 
-    /// Whether the instance has more than twice the connections of another one. A client's pool keeps
-    /// all that one unusual message has opened.
+    /// Whether the instance has more than twice the connections of another one. That happens after
+    /// one unusual message, because a client's pool keeps every connection that it has opened.
     fn has_far_more(&self, instance: u64, rule: usize) -> bool {
         let Some(instance) = self.instances.get(&instance) else { return false };
         let others = self.usable_instances(instance.version).filter(|it| !it.is_in_first_call);
@@ -314,8 +331,9 @@ impl ConnectionTable {
         running.flat_map(|it| &it.connections).find(|it| !it.is_allowed).map(|it| it.rule)
     }
 
-    /// If several calls have this rule's connections, and all of them wait for more, none may ever
-    /// end. Returns the youngest, unless one is aborted already.
+    /// Looks for a deadlock: several calls hold this rule's connections, and all of them wait for
+    /// more. Returns the youngest of them, which the caller should abort. Returns `None` if one of
+    /// them is aborted already.
     pub(super) fn find_deadlock(&self, rule: usize) -> Option<AbortSignal> {
         let mut calls = Vec::new();
         for instance in self.instances.values().filter(|it| it.count_allowed(rule) > 0) {
@@ -327,8 +345,8 @@ impl ConnectionTable {
         (calls.len() > 1).then(|| AbortSignal::clone(youngest))
     }
 
-    /// The oldest call gets its connections first, so that one call has all that it needs, and not
-    /// every call a part.
+    /// Allows waiting requests as far as their rules have room. The oldest call goes first, so that
+    /// one call gets all the connections that it needs, instead of every call getting a few.
     fn allow_waiting(&mut self) {
         if !std::mem::take(&mut self.may_have_waiting) {
             return;
@@ -357,8 +375,8 @@ impl ConnectionTable {
         }
     }
 
-    /// At the limit, retires the idle instance that has the most connections, if possible one without
-    /// due work. Returns whether the rule has room for one more.
+    /// Returns whether the rule has room for one more connection. At the limit, it makes room by
+    /// retiring the idle instance with the most connections, if possible one without due work.
     fn make_room(&mut self, rule: usize) -> bool {
         let total: usize = self.instances.values().map(|it| it.count_allowed(rule)).sum();
         if self.max_connections.get(rule).is_some_and(|max| total < *max) {

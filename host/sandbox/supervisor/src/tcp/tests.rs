@@ -1,4 +1,8 @@
-//! The limits, without sockets.
+//! Tests the limits on a handler's TCP connections, without real sockets.
+//!
+//! To make room, the host retires an idle instance: it closes the instance's connections, and never
+//! calls it again. An instance has "due work" if some background work, such as a timer, must run
+//! soon.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -32,7 +36,7 @@ impl Call {
         call
     }
 
-    /// An idle instance.
+    /// Runs a call with this many connections to its end, so that its instance is idle.
     fn finished(version: &VersionConnections, connections: usize) -> Self {
         let call = Self::begin(version, connections);
         call.instance.end_call(CallEnd::Done);
@@ -43,6 +47,7 @@ impl Call {
         self.permits.push(self.instance.request("db", 1).unwrap());
     }
 
+    /// The number of the instance's connections that were allowed, and aren't closed yet.
     fn open(&self) -> usize {
         self.permits.iter().filter(|it| it.signal.has_changed().unwrap_or(false)).count()
     }
@@ -52,6 +57,7 @@ impl Call {
     }
 }
 
+/// Admits as many calls as can start without waiting.
 async fn admit_all(version: &VersionConnections) -> Vec<AdmittedCall> {
     let mut calls = Vec::new();
     while let Ok(call) = timeout(Duration::from_millis(1), version.admit()).await {
@@ -75,6 +81,8 @@ async fn one_unusual_call_costs_only_its_own_connections_and_only_until_others_w
     let version = add_version(&limits, 48);
     let (unusual, _ordinary) = (Call::finished(&version, 10), Call::finished(&version, 1));
     let running = admit_all(&version).await;
+    // Two calls get the idle instances, which hold 11 of the 48 connections. Each of the other 37
+    // is expected to open one.
     assert_eq!(running.len(), 39);
 
     assert!(unusual.try_reuse());
@@ -178,6 +186,7 @@ fn a_full_tenant_loses_only_its_idle_connections() {
 #[test]
 fn a_failure_ends_the_connected_instances_that_were_idle_then() {
     let version = add_version(&TcpLimits::default(), 64);
+    // Each pair has a call's number of connections, and how it ends.
     let ends = [(1, CallEnd::Done), (0, CallEnd::Done), (1, CallEnd::Failed), (1, CallEnd::Done)];
     let calls = ends.map(|(connections, end)| {
         let call = Call::begin(&version, connections);

@@ -1,5 +1,6 @@
-//! Writes what a call logs: to the operator's log, within the tenant's rate limit, and to the
-//! tenant's buffer, for `pumphouse logs`. Keeps its failed requests for the status.
+//! Writes the log entries that a tenant's worker process sends for a call. They go to the
+//! operator's log, within the tenant's rate limit, and to the tenant's buffer, for
+//! `pumphouse logs`. Failed requests are also kept for the handler's status.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,11 +23,12 @@ use crate::settings::HandlerSpec;
 const TARGET: &str = "pumphouse::handler";
 const HTTP_TARGET: &str = "pumphouse_outbound";
 
-/// For the other fields of a line in the operator's log.
+/// Maximum size of each field of a log line, other than its text.
 const MAX_FIELD_BYTES: usize = 1024;
 const MAX_KEPT_ID_BYTES: usize = 256;
 
-// Limits for the warnings about one version's missing grants. The guest chooses the names in them.
+// Limits for the warnings about one version's missing grants. They are needed because the handler
+// chooses the names in those warnings.
 const MAX_WARNINGS: usize = 16;
 const MAX_WARNING_BYTES: usize = 600;
 
@@ -59,7 +61,8 @@ impl VersionLog {
     pub(crate) fn failed_requests(&self) -> Vec<FailedRequest> {
         let mut all = self.failed_requests.list(now());
         all.extend(self.owner.background_failures.list(now()));
-        // Denials are at most half of the list, and must stay in it.
+        // If the list is too long, remove the oldest failures, but no request that the host has
+        // denied. Those fill at most half of the list.
         while all.len() > MAX_FAILED_REQUESTS {
             let others = all.iter().enumerate().filter(|(_, it)| !it.is_denied);
             let Some((oldest, _)) = others.min_by_key(|(_, it)| it.at) else { break };
@@ -73,8 +76,9 @@ impl VersionLog {
         self.report_as(Author::Host, problem);
     }
 
-    /// A guest's reports could flood the logs. Like its other lines, they need `grants.logging`, and
-    /// count toward its rate limit.
+    /// Reports a failure of background work. The handler's own reports could flood the logs. So
+    /// like its other lines, they are logged only with `grants.logging`, and count towards the rate
+    /// limit.
     fn report_as(&self, author: Author, problem: &str) {
         let (handler, owner) = (&*self.spec.name, &self.owner);
         let text = format!("{BACKGROUND_FAILED}: {}", escape(problem, MAX_LINE_BYTES));
@@ -92,7 +96,7 @@ impl VersionLog {
         owner.tenant.log_buffer.push(handler, self.to_line(LogLevel::Warn, text));
     }
 
-    /// A line without a message.
+    /// Creates a log line that belongs to no message.
     fn to_line(&self, level: LogLevel, text: String) -> LogLine {
         LogLine {
             at: SystemTime::now(),
@@ -107,7 +111,8 @@ impl VersionLog {
     }
 }
 
-/// The context of the lines that a guest logs while it starts, and in its last call.
+/// The placeholder batch for a call that has no message: one that checks whether an instance
+/// starts, or an instance's last call, in which it finishes its background work.
 pub(crate) fn no_message() -> Batch {
     Batch::from(Invocation {
         message: Arc::default(),
@@ -125,13 +130,15 @@ pub(crate) fn no_message() -> Batch {
 pub(crate) struct CallLog {
     version: Arc<VersionLog>,
     subscription: Arc<str>,
-    /// `None` if the call has several. Its lines can't be attributed to one of them.
+    /// The call's message. `None` if it has several, because its lines can't be attributed to one
+    /// of them.
     message: Option<Arc<Message>>,
     batch_size: usize,
     count: Count,
     /// The context of the delivery's span, if traces are on.
     trace: Option<TraceContext>,
-    /// A worker's entries arrive on another task than the caller's.
+    /// The tracing span in which the call was started. It is kept here, because the worker's
+    /// entries are handled on another task.
     caller: Span,
     usage: Mutex<LogUsage>,
     has_commit: AtomicBool,
@@ -198,7 +205,7 @@ impl CallLog {
         &self.version
     }
 
-    /// Adds a last call to its tenant's usage, together with its lines.
+    /// Adds the resources and log lines of an instance's last call to its tenant's usage.
     pub(crate) fn record_last_call(&self, used: &CallUsage) {
         let lines = self.usage();
         self.version.owner.record(|usage| usage.record_last_call(used, lines));
@@ -208,8 +215,8 @@ impl CallLog {
         *self.usage.lock()
     }
 
-    /// Blames a missed deadline on the last server that failed, unless the call mostly computed. Many
-    /// clients retry until the deadline, so the usual advice to raise it wouldn't help.
+    /// Blames a missed deadline on the last server that failed, unless the call mostly computed.
+    /// Many clients retry until the deadline, so the usual advice to raise it wouldn't help.
     pub(crate) fn explain_deadline(&self, fault: &mut Fault, cpu: Duration) {
         let deadline = self.version.spec.limits.deadline;
         if fault.kind == FaultKind::Deadline
@@ -220,14 +227,16 @@ impl CallLog {
         }
     }
 
-    /// Adds a redacted fault to the tenant's lines. The pump writes it to the operator's log.
+    /// Adds a fault, which is redacted already, to the tenant's buffer. The subscription's code
+    /// writes it to the operator's log.
     pub(crate) fn keep_fault(&self, fault: &Fault) {
         let line = self.to_line(LogLevel::Warn, escape(&fault.detail, MAX_LINE_BYTES));
         let backtrace = fault.frames_to_show().to_vec();
         self.keep(LogLine { fault: Some(fault.kind.label()), backtrace, ..line });
     }
 
-    /// Call this if the call is rolled back. Warns once for each version, if the guest has committed.
+    /// Call this if the call's transaction is rolled back. Warns if the handler believes that it
+    /// has committed, but only once for each version.
     pub(crate) fn warn_if_commit_is_undone(&self) {
         if !self.has_commit.load(Ordering::Relaxed)
             || self.version.warned_commit_undone.swap(true, Ordering::Relaxed)
@@ -238,7 +247,8 @@ impl CallLog {
         let (handler, version) = (&*self.version.spec.name, short_digest(&self.version.digest));
         let _span = self.span().entered();
         tracing::warn!(handler, version, "{COMMIT_UNDONE}");
-        // The tenant knows whether its program relies on the commit.
+        // Show the warning to the tenant too, because only the tenant knows whether its program
+        // relies on the commit.
         self.keep(self.to_line(LogLevel::Warn, COMMIT_UNDONE.to_owned()));
     }
 
@@ -266,7 +276,8 @@ impl CallLog {
         if is_enabled(level) {
             self.emit(level, &context, &text);
         }
-        // The operator's level can add debug lines, but can't hide the others from the tenant.
+        // The tenant always gets the lines from the level `info` up, whatever the level of the
+        // operator's log. It gets debug lines only if the operator's log has them too.
         if level >= LogLevel::Info || is_enabled(level) {
             self.keep(LogLine { context, ..self.to_line(level, text) });
         }

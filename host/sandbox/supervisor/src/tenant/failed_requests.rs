@@ -1,4 +1,5 @@
-//! The recent requests of one version that were denied, or that their servers failed.
+//! Keeps a handler's recent failed requests for its status: those that the host denied, and those
+//! that the server failed.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -22,7 +23,8 @@ const RATE_ADVICE: &str =
 pub(super) struct FailedRequests(Mutex<VecDeque<FailedRequest>>);
 
 impl FailedRequests {
-    /// Denials have half of the list, so that failing servers can't displace them.
+    /// Adds a failure, or counts it again if it is listed already. Denied requests and other
+    /// failures each get half of the list, so that failing servers can't displace the denials.
     pub(super) fn record(&self, is_denied: bool, detail: String, at: Timestamp) {
         let mut all = self.0.lock();
         all.retain(|it| at.since(it.at) <= KEEP_FOR);
@@ -43,7 +45,8 @@ impl FailedRequests {
     }
 }
 
-/// Describes what a worker claims about a server. `None` if no honest worker reports it.
+/// Describes a server's failure, as the tenant's worker process reports it. Returns `None` for an
+/// HTTP status that isn't a failure, which only a compromised worker would report.
 pub(super) fn describe(server: &str, failure: ServerFailure) -> Option<String> {
     let server = escape(server, MAX_SERVER_BYTES);
     Some(match failure {

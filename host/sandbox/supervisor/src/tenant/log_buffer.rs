@@ -82,7 +82,8 @@ impl LogBuffer {
 }
 
 impl BufferedLogs {
-    /// Copies the name only for a handler's first line.
+    /// Changes a handler's log, and creates it if necessary. Looks it up first, to avoid copying
+    /// the name for every line.
     fn update(&mut self, handler: &str, change: impl FnOnce(&mut HandlerLog)) {
         match self.handlers.get_mut(handler) {
             Some(log) => change(log),

@@ -59,7 +59,8 @@ impl LogLimiter {
         allowed
     }
 
-    /// Reports dropped lines after the flood has ended.
+    /// Reports the dropped lines that no later line has reported, for example because the flood has
+    /// ended. Call this regularly.
     pub(crate) fn report(&self, tenant: &str) {
         let dropped = self.0.lock().take_report(Instant::now());
         report(tenant, dropped);
@@ -75,7 +76,7 @@ impl LogAllowance {
     fn take(&mut self, now: Instant, rate: u64, author: Author, bytes: u64) -> bool {
         let burst = match author {
             Author::Handler => BURST,
-            // More, so that a handler's lines never crowd out the host's.
+            // The host's lines get a larger burst, so that a handler's lines never crowd them out.
             Author::Host => BURST * 2,
         };
 

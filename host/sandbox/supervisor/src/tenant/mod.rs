@@ -1,4 +1,7 @@
 //! The tenants of a sandbox, with their limits and usage.
+//!
+//! Some items mention last calls. Such a call has no message, and lets an instance finish its
+//! background work before it ends.
 
 mod call_log;
 mod failed_requests;
@@ -33,7 +36,8 @@ pub use log_buffer::{HandlerLog, LogLine};
 pub(crate) use log_limiter::Author;
 pub(crate) use usage::LogUsage;
 
-/// Maximum number of deployments that read their files concurrently, for one tenant and for all.
+/// Maximum number of deployments that read their files concurrently. The same number limits each
+/// tenant, and the host as a whole.
 pub(crate) const MAX_CONCURRENT_DEPLOYS: usize = 2;
 
 const MAX_UNLOADED_HANDLERS: usize = 64;
@@ -49,7 +53,8 @@ pub(crate) struct Tenant {
     /// Its calls that wait for memory, or for an instance to become idle.
     calls_without_instance: AtomicUsize,
     pub(crate) log_buffer: LogBuffer,
-    /// Limits its deployments that read their files, or wait for the host's own limit.
+    /// Limits how many of the tenant's deployments read their files or wait for the host's permit
+    /// to do so. One tenant therefore can't fill the host's queue.
     pub(crate) deploy_limit: Arc<Semaphore>,
     pub(crate) rollback_budget: RollbackBudget,
     limits: ArcSwap<TenantLimits>,
@@ -128,14 +133,17 @@ impl Drop for BlockedGuard<'_> {
 pub(crate) struct Owner {
     pub(crate) tenant: Arc<Tenant>,
     handler_usage: UsageRecorder,
-    /// Kept here, because a version's last calls run after it was replaced.
+    /// The recent failures of background work. They are kept for the handler instead of the
+    /// version, because a version's last calls run after it was replaced.
     background_failures: FailedRequests,
-    /// These cancel the last calls of the handler's earlier configurations, whose calls may still run.
+    /// One token for each earlier configuration of this handler, whose calls may still run.
+    /// Cancelling a token cancels the last calls of that configuration's instances.
     unloaded_handlers: Mutex<VecDeque<CancellationToken>>,
 }
 
 impl Owner {
-    /// Cancels the oldest one if there are many, so that none is forgotten.
+    /// Keeps the token of an unloaded handler, so that revoking a grant later can still cancel its
+    /// last calls. If there are too many tokens, cancels the oldest instead of just forgetting it.
     pub(crate) fn add_unloaded_handler(&self, cancel_last_calls: CancellationToken) {
         let mut unloaded = self.unloaded_handlers.lock();
         unloaded.push_back(cancel_last_calls);
@@ -248,7 +256,7 @@ impl TenantRegistry {
         self.state.lock().tenants.values().cloned().collect()
     }
 
-    /// A new tenant gets the default limits.
+    /// Returns the tenant with this name. If there is none, creates it with the default limits.
     fn get_or_create(&self, name: &str) -> Arc<Tenant> {
         let mut state = self.state.lock();
         if let Some(tenant) = state.tenants.get(name) {

@@ -1,14 +1,16 @@
-//! Limits the time that a tenant's rollbacks get at normal priority.
+//! Limits the time that a tenant's rollbacks get at normal priority. A rollback reads its component
+//! ahead of all deployments, and a tenant must not use that to take the processors from others.
 
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// Enough for several rollbacks of a large component.
+/// The time that a tenant may use at once. It is enough for several rollbacks of a large component.
 const MAX_BURST: Duration = Duration::from_secs(5);
 /// After the burst, a tenant gets a fiftieth of one processor.
 const REFILL_FACTOR: u32 = 50;
 
+/// A token bucket, stored as the time at which it will be full again.
 #[derive(Debug, Default)]
 pub(crate) struct RollbackBudget {
     full_at: Mutex<Option<Instant>>,

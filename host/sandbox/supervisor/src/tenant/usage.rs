@@ -74,7 +74,8 @@ impl UsageRecorder {
         log.add_to(usage);
     }
 
-    /// Records what a last call has used. It has no message, so it doesn't count as a call.
+    /// Records the usage of a last call, in which an instance finishes its background work. It has
+    /// no message, so it doesn't add to the number of calls.
     pub(crate) fn record_last_call(&self, used: &CallUsage, log: LogUsage) {
         let usage = &mut self.state.lock().usage;
         usage.add_resources(used);
@@ -85,7 +86,8 @@ impl UsageRecorder {
         self.state.lock().usage.background_failures += 1;
     }
 
-    /// Counts a log line about a fault that exceeded the tenant's rate limit.
+    /// Counts one of the host's log lines about a failure that was dropped by the tenant's rate
+    /// limit.
     pub(crate) fn record_dropped_line(&self) {
         self.state.lock().usage.log_dropped += 1;
     }

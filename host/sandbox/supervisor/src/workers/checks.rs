@@ -1,10 +1,11 @@
-//! Checks and handles all that a worker sends. The worker may be compromised.
+//! Checks and handles every event that a worker sends to the host. A worker is the process that
+//! runs one tenant's handlers, and it may be compromised.
 //!
 //! An event names no tenant, handler or database, only ids. The host looks them up in the tables of
-//! this worker, so an event can reach only what the host has given to it. The receiver of a request
-//! then checks its content: `tenant/call_log.rs` for a log line, `dial.rs` and the crate `net` for
-//! a connection, the crate `sql` for a statement, `identity/on_demand.rs` for a token, and the
-//! pump's outbox for a message.
+//! this worker, so an event can reach only what the host has given to that worker. The receiver of
+//! a request then checks its content: `tenant/call_log.rs` for a log line, `dial.rs` and the crate
+//! `net` for a connection, the crate `sql` for a statement, `identity/on_demand.rs` for a token,
+//! and the call's outbox for a published message.
 
 use std::io;
 use std::sync::Arc;
@@ -36,11 +37,12 @@ use super::state::{MemoryRequest, OpenCall};
 use super::worker::Worker;
 use crate::identity::TokenQueue;
 
-/// With this many unwritten replies, the host stops reading. An honest worker asks for at most 1,024
-/// connections for HTTP at a time, and 768 for TCP.
+/// While this many requests await their replies, the host stops reading events. An honest worker
+/// stays below it: it asks for at most 1,024 connections for HTTP at a time, and 768 for TCP.
 const MAX_OPEN_REQUESTS: usize = 2_048;
 const MAX_HOST_NAME_BYTES: usize = 255;
-/// A larger frame counts as its tenant's memory, because the worker may never finish sending it.
+/// A larger frame counts towards its tenant's memory while it is read. The host allocates the whole
+/// buffer first, and the worker may never finish sending.
 const LARGE_FRAME_BYTES: usize = 1 << 20;
 
 /// How long the host works on one worker's events before other tasks get the thread.
@@ -50,7 +52,7 @@ const MAX_DELAY: Duration = Duration::from_millis(u64::MAX);
 /// Limits each count in a call's usage, so that sums of them don't overflow.
 const MAX_COUNT: u64 = 1 << 36;
 
-/// No honest worker sends this event.
+/// The error for an event that no honest worker sends. The host then kills the worker.
 struct Violation;
 
 struct Reader<'a> {
@@ -58,7 +60,8 @@ struct Reader<'a> {
     connections: Connections,
 }
 
-/// Exchanges frames until the worker ends. Returns its processor time since the last check.
+/// Exchanges frames with a worker until it ends. Returns how it ended, and the processor time that
+/// it has used since it was last measured.
 pub(super) async fn run_connection(
     worker: &Arc<Worker>,
     launched: Launched,
@@ -105,8 +108,10 @@ async fn read(worker: &Arc<Worker>, socket: ReadHalf<'_>) -> io::Result<()> {
 }
 
 impl Reader<'_> {
-    /// Events for a call that the host has cancelled are ignored, because they may have been on their
-    /// way.
+    /// Handles one event. `permit` counts a request until its reply is written.
+    ///
+    /// Events for a call that the host has cancelled are ignored. They are no violation, because
+    /// the worker may have sent them before it saw the cancellation.
     fn handle(&mut self, event: Event, permit: OwnedSemaphorePermit) -> Result<(), Violation> {
         match event {
             Event::Ready(_) => return Err(Violation),
@@ -169,14 +174,16 @@ impl Reader<'_> {
         state.last_used = Instant::now();
         let call = state.calls.remove(&id);
         drop(state);
-        // The call's log and effects are dropped before its caller goes on.
+        // Take the sender out of the call first. That drops the call's references to its log,
+        // outboxes and spans before the caller gets the answer and goes on.
         if let Some(caller) = call.map(|call| call.answer) {
             drop(caller.send(answer));
         }
         Ok(())
     }
 
-    /// Returns `None` if the call was cancelled.
+    /// Applies `take` to a running call. Returns `None` if the host has cancelled the call, and a
+    /// violation if the worker has no unfinished task with this id.
     fn with_call<T>(
         &self,
         id: Id,
@@ -189,7 +196,8 @@ impl Reader<'_> {
         Ok(state.calls.get_mut(&id).and_then(take))
     }
 
-    /// Returns `None` unless this worker has an open call, and this version with a service account.
+    /// Returns the queue for a version's Google tokens. Returns `None` unless the worker has an
+    /// open call, has this version, and the version has a service account.
     fn find_tokens(&self, version: Id) -> Option<TokenQueue> {
         let state = self.worker.state.lock();
         if state.calls.is_empty() {
@@ -272,7 +280,8 @@ impl Reader<'_> {
     }
 }
 
-/// `start_child` limits the spans of a delivery.
+/// Starts a child of the delivery's span. Returns `None` if the call has no span, or if
+/// `start_child` refuses because the delivery has too many.
 fn start_span(call: &mut OpenCall, id: Id, operation: &SpanOperation) -> Option<Reply> {
     let span = call.span.as_ref()?.start_child(match operation {
         SpanOperation::Request { method, host, port } => {
@@ -298,7 +307,8 @@ fn to_operation_result(result: &SpanResult) -> OperationResult<'_> {
     }
 }
 
-/// An honest worker may have been frozen after its guest had answered, so the handler isn't blamed.
+/// The fault that replaces an answer that came too late. It is the host's fault and not the
+/// handler's, because an honest worker may have been frozen after the handler had answered.
 fn expired_answer() -> FaultData {
     FaultData {
         kind: FaultKind::Host,
@@ -328,8 +338,9 @@ pub fn check_publication(message: Publication) -> Outgoing {
     Outgoing { headers, content_type, ordering_key, delay, body, ..Outgoing::default() }
 }
 
-/// Caps the sizes and times of a call with this many messages that took `elapsed`. The outcomes, the fault's kind and the
-/// usage remain the worker's claims.
+/// Turns a worker's answer into a report, and caps its sizes and times. The call had this many
+/// `messages`, and took `elapsed`. The host can't verify the outcomes, the fault's kind or the
+/// usage, so they remain the worker's claims.
 pub fn check_answer(answer: Answer, messages: usize, elapsed: Duration) -> BatchReport {
     let result = match answer.result {
         Ok(outcomes) => check_length(outcomes.0.into_iter().map(check_outcome).collect(), messages),

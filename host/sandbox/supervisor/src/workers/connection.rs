@@ -1,4 +1,5 @@
-//! The host's end of the socket to a worker.
+//! The host's end of the socket to a worker, the process that runs one tenant's handlers. The host
+//! writes commands and reads events, each as a frame with a length prefix.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
@@ -17,8 +18,9 @@ pub(super) const BUFFER_BYTES: usize = 32 * 1024;
 
 /// A command that waits to be written.
 ///
-/// The queue needs no limit of its own. A worker can't finish a call before it has read the call's
-/// id, and each reply holds a permit.
+/// The queue of frames is unbounded, but a worker that doesn't read can't make it grow without
+/// limit. It can't finish a call before it has read the call's id, and the number of calls is
+/// limited. Each reply holds one of a limited number of permits.
 pub(super) struct Frame {
     bytes: Vec<u8>,
     file: Option<Arc<dyn AsFd + Send + Sync>>,
@@ -44,7 +46,7 @@ impl Frame {
     }
 }
 
-/// Frames that are queued together share a write.
+/// Writes the queued frames to the socket. Frames that are queued together share a write.
 pub(super) async fn write_frames(
     socket: WriteHalf<'_>,
     mut frames: UnboundedReceiver<Frame>,
@@ -66,7 +68,8 @@ pub(super) async fn write_frames(
     Ok(())
 }
 
-/// Returns how many of the bytes were written.
+/// Sends a file descriptor together with the start of `bytes`. Returns how many of the bytes were
+/// written.
 async fn write_with_file(
     socket: &UnixStream,
     bytes: &[u8],
@@ -86,8 +89,8 @@ async fn write_with_file(
     socket.async_io(Interest::WRITABLE, write).await
 }
 
-/// Reads one frame, without its length. Fails with `InvalidData` if it is too large. Passes its length
-/// to `count` before it takes the memory.
+/// Reads one frame, and returns it without its length prefix. Fails with `InvalidData` if it is too
+/// large. Passes the length to `count` before it allocates the buffer.
 pub(super) async fn read_event_frame(
     input: &mut (impl AsyncRead + Unpin),
     count: impl FnOnce(usize),
@@ -116,7 +119,7 @@ mod tests {
     async fn a_file_waits_for_room_in_the_socket() {
         let (socket, worker) = UnixStream::pair().unwrap();
         let file = tempfile::tempfile().unwrap();
-        // Tokio must still believe that the socket is writable.
+        // Fill the socket behind Tokio's back, so that Tokio still believes that it is writable.
         socket.writable().await.unwrap();
         while rustix::io::write(&socket, &[0]).is_ok() {}
 

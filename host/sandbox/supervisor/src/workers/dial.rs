@@ -1,4 +1,6 @@
-//! Opens the connections that a worker asks for, and ends them.
+//! Opens and ends the connections of a worker, the confined process that runs one tenant's
+//! handlers. A worker can't open sockets, so the host connects, passes the socket on, and keeps a
+//! copy.
 
 use std::collections::HashMap;
 use std::future::pending;
@@ -19,16 +21,18 @@ use super::worker::Worker;
 use crate::tcp::{ConnectionPermit, InstanceConnections};
 
 const MAX_DIAL_TIME: Duration = Duration::from_secs(300);
-/// A request that waits for a connection looks for a deadlock this often. Not immediately, because a
-/// call may end without that connection.
+/// While a request waits for its rule's `max_connections`, it checks this often whether calls are
+/// waiting for each other's connections. It doesn't check immediately, because a call may still end
+/// without the connection that it has asked for.
 const DEADLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The connections of one worker, by the id of their request. Dropping this ends them.
 pub(super) struct Connections {
     worker: Arc<Worker>,
     tasks: JoinMap<Id, ()>,
-    /// A task outlasts the guest's connection. If it held the permit, a guest that reconnects would
-    /// count twice.
+    /// The permits that count TCP connections towards `max_connections`. The tasks don't hold them,
+    /// because a task goes on to drain a socket that the handler has closed. A handler that
+    /// reconnects meanwhile would count twice.
     tcp_permits: HashMap<Id, ConnectionPermit>,
 }
 
@@ -51,6 +55,7 @@ impl Connections {
         let worker = self.worker.clone();
         self.tasks.spawn(id, async move {
             if let Some(_guard) = connect_and_reply(worker, id, connect, reply_permit).await {
+                // Keep the connection open until `close` aborts this task.
                 pending::<()>().await;
             }
         });
@@ -71,7 +76,8 @@ impl Connections {
             return self.worker.send(Frame::new(&reply).holding(reply_permit));
         };
 
-        // Leaves the guest time to handle the failure.
+        // Use at most half of the call's deadline, so that the handler has time to react to a
+        // failure.
         let max_time = (deadline / 2).min(MAX_DIAL_TIME);
         let (rule, mut signal) = (permit.rule.clone(), permit.signal.clone());
         let instance = Arc::downgrade(&instance);
@@ -102,7 +108,8 @@ impl Connections {
     }
 }
 
-/// Returns false if the request is dropped first.
+/// Waits until the connection's rule has room for it. Returns false if the request is dropped
+/// first.
 async fn wait_until_allowed(
     signal: &mut watch::Receiver<()>,
     instance: Weak<InstanceConnections>,
@@ -127,7 +134,7 @@ async fn run_tcp_connection(
     };
     let Some(CloseGuard { worker, socket }) = &guard else { return };
 
-    // If the connection is already broken, the guest's next read reports that.
+    // This can fail if the connection is already broken. The handler's next read then reports that.
     let _ = socket.enable_keepalive();
     wait_until_revoked(&mut signal).await;
     worker.charge(socket.drain()).await;
@@ -137,7 +144,7 @@ async fn wait_until_revoked(signal: &mut watch::Receiver<()>) {
     while signal.changed().await.is_ok() {}
 }
 
-/// Sends the socket or the error to the worker.
+/// Connects, and sends the socket or the error to the worker. Returns `None` after an error.
 async fn connect_and_reply(
     worker: Arc<Worker>,
     id: Id,

@@ -1,4 +1,7 @@
-//! An instance that lives in a worker between its calls.
+//! The host's handle for an instance that stays in a tenant's worker process between its calls.
+//!
+//! Before such an instance ends, it may get a *last call*. That call has no message, and lets the
+//! instance finish its background work, such as timers.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -15,10 +18,12 @@ use crate::abort::AbortSignal;
 use crate::tcp::InstanceConnections;
 use crate::tenant::VersionLog;
 
-/// The memory that the watchdog allows for an instance's stack, tables, handles and requests.
+/// The memory that a worker may use for an instance beyond `limits.memory`, before the host's
+/// watchdog kills it. It covers the instance's stack, tables, handles and requests.
 pub(super) const INSTANCE_OVERHEAD: u64 = 8 * MIB;
 
-/// Our runtimes use the first half of a last call to wait for timers.
+/// Background work that is due within this time would still run in a last call. Our language
+/// runtimes wait for timers during the first half of that call.
 const DUE_SOON: Duration = Duration::from_secs(MAX_LAST_CALL_TIME.as_secs() / 2);
 
 const NO_LAST_CALL: &str = "an instance ended without its last call, or with a short one, so its \
@@ -33,21 +38,25 @@ pub(crate) struct RemoteInstance {
     pub(super) worker: Arc<Worker>,
     pub(super) version: Arc<RemoteVersion>,
     pub(super) log: Arc<VersionLog>,
-    /// Keeps the component loaded for the last call. `None` if there is no such call.
+    /// Keeps the component loaded for the last call. `None` if the instance takes no last call.
     pub(super) code: Option<Arc<RemoteCode>>,
-    /// Whether another tenant waits for its slot, so that it gets only a short last call.
+    /// Whether another tenant waits for this instance's place in the pool. If so, the last call is
+    /// short.
     pub(crate) must_hurry: bool,
     /// When its next background work is due, according to its worker.
     next_due: Option<Instant>,
-    /// Before its first ack, all its messages come again, so nothing can be lost.
+    /// Whether the instance has acknowledged a message. Until then, all its messages will be
+    /// delivered again, so ending it loses no work.
     has_acked: bool,
+    /// Whether the instance must get no more messages, only its last call.
     is_spent: bool,
-    /// Keeps a separate worker running for the last call.
+    /// The worker that the instance's latest call was assigned to. If that worker was started for
+    /// this one message, holding this keeps it running for the last call.
     assignment: Option<Assignment>,
 }
 
 impl RemoteInstance {
-    /// The worker creates the instance in its first call.
+    /// Registers a new instance. The worker creates it during its first call.
     pub(super) fn new(
         code: &Arc<RemoteCode>,
         version: &Arc<RemoteVersion>,
@@ -77,7 +86,8 @@ impl RemoteInstance {
         self.handle.id
     }
 
-    /// Returns false if the host has closed its connections. Many clients never reconnect.
+    /// Begins another call. Returns false if the host has closed the instance's connections. It
+    /// must then not be called, because many clients never reconnect.
     pub(super) fn begin_call(&self, abort: &AbortSignal) -> bool {
         self.tcp.as_ref().is_none_or(|tcp| tcp.begin_call(abort))
     }

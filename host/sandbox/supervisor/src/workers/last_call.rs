@@ -1,4 +1,5 @@
-//! Lets an instance finish its background work before a planned end. See docs/adr/0118.
+//! Gives an instance a last call before a planned end. That call has no message, and lets the
+//! instance finish its background work, such as timers. See docs/adr/0118.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,14 +17,15 @@ use crate::budget::InstanceReservation;
 use crate::tcp::VersionConnections;
 use crate::tenant::{CallLog, no_message};
 
-/// The time limit if another tenant waits for the slot.
+/// The time limit of a last call if another tenant waits for the instance's place in the pool.
 const SHORT_TIME_LIMIT: Duration = Duration::from_millis(250);
-/// The host stops waiting for such a call after this time, even if its worker doesn't obey.
+/// The host stops waiting for such a short last call after this time, even if the tenant's worker
+/// process ignores the time limit.
 const MAX_SHORT_WAIT: Duration = Duration::from_millis(500);
 
 impl RemoteInstance {
-    /// Gives the instance its last call in the background, if it can have one. Calls `then` when the
-    /// instance and its memory are gone.
+    /// Gives the instance its last call in the background, if it can have one. Calls `then` when
+    /// the instance and its memory are gone.
     pub(crate) fn end(
         mut self,
         mut memory: Option<InstanceReservation>,
@@ -48,7 +50,9 @@ impl RemoteInstance {
         launcher.last_calls.spawn_on(task, &launcher.runtime);
     }
 
-    /// Keeps its worker and its connections from being taken away before the call starts.
+    /// Returns the code for the last call, or `None` if the instance can't have one. Also marks the
+    /// instance's worker and connections as in use, so that the host doesn't end them as idle
+    /// before the call starts.
     fn begin_last_call(&mut self, abort: &AbortSignal) -> Option<Arc<RemoteCode>> {
         let code = self.code.take()?;
         let is_possible = !self.version.cancel_last_calls.is_cancelled()
@@ -72,22 +76,25 @@ impl RemoteInstance {
 
         let _running = self.worker.tenant.count_last_call();
         let data = code.describe_call(&call, Some(self), memory.as_deref(), started);
-        // Without an answer, dropping the instance reports the work that was due.
+        // If there is no answer, `next_due` stays set, so dropping the instance reports the lost
+        // work.
         let Ok(Some(answer)) = exchange(&self.worker, &call, data, self.tcp.clone(), memory).await
         else {
             return;
         };
 
-        // A full last call has fired the timers that were due soon. What is left are heartbeats.
+        // A last call of full length has fired the timers that were due soon. Any that remain are
+        // repeating ones, such as heartbeats, so they aren't reported as lost.
         self.set_next_due(if self.must_hurry { answer.next_due } else { None });
         let report = check_answer(*answer, batch.size(), started.elapsed());
         call.log.record_last_call(&report.usage);
         let Err(fault) = report.result else { return };
 
         let problem = match fault.kind {
-            // On a busy host, that also happens to instances without any work.
+            // On a busy host, a short last call may get no processor even if the instance has
+            // nothing to do. So this isn't reported as a failure.
             FaultKind::Starved if self.must_hurry => return,
-            // The usual advice, to raise `limits.deadline`, wouldn't help.
+            // Replace the fault's usual advice to raise `limits.deadline`, which wouldn't help.
             FaultKind::Deadline => {
                 let cause =
                     if self.must_hurry { ", because another tenant needed its place" } else { "" };

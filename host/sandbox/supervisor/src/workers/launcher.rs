@@ -1,4 +1,4 @@
-//! Starts workers.
+//! Starts workers. A worker runs one tenant's handlers, normally in a confined process.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,10 +28,12 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Everything that is the same for all workers.
 pub(super) struct Launcher {
-    /// Without it, `linked_worker` runs on threads.
+    /// The program for workers' processes. Without it, `linked_worker` runs them on threads of the
+    /// host.
     pub(super) program: Option<WorkerProgram>,
     linked_worker: Arc<dyn LinkedWorker>,
-    /// The number of guest threads that such workers share.
+    /// If workers run on threads of the host, the number of threads that they share for running
+    /// handlers.
     shared_threads: usize,
     requires_seccomp: bool,
     pools: PoolSizes,
@@ -39,12 +41,14 @@ pub(super) struct Launcher {
     pub(super) cores: usize,
     pub(super) idle_timeout: Duration,
     pub(super) runtime: Handle,
-    /// The last calls that run on `runtime`.
+    /// Tracks the last calls, in which instances finish their background work. They run on
+    /// `runtime`.
     pub(super) last_calls: TaskTracker,
     pub(super) network: Network,
     /// Keeps a thousand tenants from starting their workers at the same moment.
     starts: Semaphore,
-    /// The parts of the confinement that any worker has lacked. `None` before the first worker.
+    /// The parts of the confinement, such as seccomp, that the system has refused to any worker so
+    /// far. `None` before the first worker.
     missing: Mutex<Option<Vec<MissingPart>>>,
 }
 
@@ -61,7 +65,8 @@ impl Launcher {
         runtime: Handle,
     ) -> Self {
         let machine_cores = std::thread::available_parallelism().map_or(1, usize::from);
-        // A worker can't find out which addresses belong to this machine.
+        // A confined worker can't find out which addresses belong to this machine. So it gets
+        // localhost in place of an unspecified address such as `0.0.0.0`.
         let mut admin_addresses = settings.admin_addresses.clone();
         for address in admin_addresses.iter_mut().filter(|it| it.ip().is_unspecified()) {
             address.set_ip(Ipv4Addr::LOCALHOST.into());
@@ -84,7 +89,8 @@ impl Launcher {
         }
     }
 
-    /// Call this only on the sandbox's runtime: Linux kills the process when the calling thread ends.
+    /// Starts a worker, and waits until it is ready. Call this only on the sandbox's runtime, whose
+    /// threads last: Linux kills the worker when the thread that started it ends.
     pub(super) async fn launch(
         &self,
         tenant: &str,
@@ -135,7 +141,8 @@ impl Launcher {
         Ok(Launched { process, socket: UnixStream::from_std(socket)? })
     }
 
-    /// Returns the missing parts of the confinement.
+    /// Sends the setup to a new worker. Returns the parts of the confinement that it lacks, or
+    /// `None` if it doesn't report that it is ready.
     async fn set_up(
         &self,
         socket: &mut UnixStream,
@@ -172,7 +179,8 @@ impl Launcher {
 }
 
 fn network(settings: &SandboxSettings) -> Network {
-    // The supervisor and the worker each have a copy of a socket. Threads share the host's limit.
+    // The host and the worker each have a descriptor for every connection. If the worker runs on
+    // threads of the host, both count towards the host's limit on open files.
     let copies = if settings.workers.is_some() { 1 } else { 2 };
     let max_open_files = settings.max_open_files.or(getrlimit(Resource::Nofile).current);
     let network = NetworkSettings {

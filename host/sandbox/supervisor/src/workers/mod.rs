@@ -1,9 +1,11 @@
-//! The host's side of its workers. See docs/adr/0062.
+//! The host's side of its workers. A worker is the process that runs one tenant's handlers. See
+//! docs/adr/0062.
 //!
-//! A call starts in `remote`. It gets a `worker` from its `tenant`, which starts a `process` if there
-//! is none. The worker keeps the call's `objects`, and its `instance` until the `last_call`.
-//! `connection` carries the frames, and `checks` checks what the worker sends. One thread measures all
-//! workers: `watchdog` and `reclaim` decide which to kill, and `sharing` which to pause.
+//! A call starts in the module `remote`. It gets a `worker` from its `tenant`, which starts a
+//! `process` if there is none. The worker keeps the call's component and version (`objects`), and
+//! keeps its `instance` until the `last_call`. `connection` carries commands and events, and
+//! `checks` checks what the worker sends. One thread measures all workers: `watchdog` and `reclaim`
+//! decide which to kill, and `sharing` which to pause.
 
 mod checks;
 mod connection;
@@ -53,9 +55,9 @@ pub(crate) use remote::{FinishedCall, GuestCall};
 
 /// How often workers are measured.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// The same while several tenants are busy.
+/// How often workers are measured while several tenants are busy.
 const BUSY_INTERVAL: Duration = Duration::from_millis(20);
-/// The same if little memory is left.
+/// The shortest time between two measurements, which applies if little memory is left.
 const MIN_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The workers of all tenants. They end when the sandbox's runtime stops.
@@ -66,7 +68,7 @@ pub(crate) struct Workers {
 }
 
 impl Workers {
-    /// Starts no worker yet.
+    /// Starts the thread that measures workers. Each worker starts later, when its tenant needs it.
     pub(crate) fn start(
         settings: &SandboxSettings,
         linked_worker: Arc<dyn LinkedWorker>,
@@ -104,7 +106,8 @@ impl Workers {
         &self.launcher.network
     }
 
-    /// Starts and ends a worker without a tenant.
+    /// Starts and ends a worker without a tenant, to find out whether workers can start on this
+    /// system.
     pub(crate) async fn try_worker(&self) -> Result<(), SandboxError> {
         let launcher = self.launcher.clone();
         let task = self.launcher.runtime.spawn(async move {
@@ -114,9 +117,9 @@ impl Workers {
         task.await.map_err(|error| SandboxError::Worker(TextError::new(error)))?
     }
 
-    /// Waits until no last call is running.
+    /// Waits until no instance is finishing its background work in a last call.
     pub(crate) async fn wait_for_last_calls(&self) {
-        // A closed tracker still takes new tasks.
+        // `wait` returns only if the tracker is closed. A closed tracker still takes new tasks.
         self.launcher.last_calls.close();
         self.launcher.last_calls.wait().await;
     }
@@ -153,6 +156,7 @@ impl Workers {
 
 fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
     let (mut interval, mut last_round) = (INTERVAL, Instant::now());
+    // How soon the free memory could be used up. The next round must come before that.
     let mut time_to_fill = Duration::ZERO;
     loop {
         thread::sleep(time_to_fill.clamp(MIN_INTERVAL, interval));
@@ -168,7 +172,9 @@ fn watch(all: &Weak<Workers>, mut sharing: Sharing, mut reclaimer: Reclaimer) {
 
         let workers: Vec<_> = active.iter().flat_map(|tenant| tenant.workers()).collect();
         time_to_fill = reclaimer.run(&workers);
-        // Closing an idle TCP connection costs an instance. One for HTTP costs only a handshake.
+        // An instance must end if its TCP connections are closed, so only the tenants with many
+        // connections lose their idle ones. Reopening an HTTP connection costs only a handshake, so
+        // all tenants lose those when the host has reached its limit.
         let largest = LazyCell::new(|| all.network().tenants_to_reclaim_from());
         all.tcp_limits.close_idle(|tenant| largest.contains(tenant));
         if all.network().is_full() {

@@ -1,7 +1,9 @@
-//! Components and versions that live in a worker.
+//! The host's handles for components and versions. These *objects* live in a worker, the process
+//! that runs one tenant's handlers.
 //!
-//! The host decides how long each exists, so its limits hold for all workers together. A worker gets
-//! a component or a version with the first call that needs it. That also restores a replaced worker.
+//! The host decides how long each object exists, so the host's limits hold for all workers
+//! together. A worker gets an object with the first call that needs it. So a worker that replaces a
+//! failed one needs no special setup.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::io;
@@ -30,7 +32,8 @@ use crate::identity::Identity;
 use crate::schedule::ComputingCalls;
 use crate::tcp::VersionConnections;
 
-// The memory that the watchdog allows in addition to `limits.memory`.
+// The host's watchdog kills a worker that uses more memory than it can need. The next three
+// constants estimate that need, in addition to `limits.memory`.
 /// For the pages that the engine keeps ready for a component's next instances.
 const COMPONENT_OVERHEAD: u64 = 4 * MIB;
 /// For masking the tokens of a Google service account.
@@ -42,13 +45,14 @@ pub(crate) const WAS_RESET: &str = "its tenant was just reset or erased";
 
 pub(super) static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
-/// A worker can't guess an id, and learns nothing about other tenants from it.
+/// Returns a random-looking id for an object or a call. A worker can't guess the next one, and
+/// can't tell from its ids how busy other tenants are.
 pub(super) fn new_id() -> Id {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     HASHER.hash_one(COUNT.fetch_add(1, Relaxed))
 }
 
-/// Dropping this drops an object in all of its tenant's workers.
+/// The id of an object. Dropping the handle drops the object in all of its tenant's workers.
 pub(crate) struct ObjectHandle {
     pub(super) id: Id,
     pub(super) workers: Arc<TenantWorkers>,
@@ -66,12 +70,13 @@ impl Drop for ObjectHandle {
     }
 }
 
-/// What a worker gets for a version, and what the supervisor needs for its requests.
+/// A version of a handler: the data that a worker gets for it, and what the host needs to answer
+/// the worker's requests for it.
 pub(crate) struct RemoteVersion {
     pub(crate) handle: ObjectHandle,
     pub(crate) spec: VersionSpec,
     pub(crate) digest: Arc<str>,
-    /// Its bundled files, as the compiler has listed them.
+    /// The files that came with the component, with the compiler's index of them.
     pub(crate) bundle: Option<Arc<UnnamedFile>>,
     /// The trusted certificate authorities.
     pub(crate) roots: Vec<Bytes>,
@@ -80,24 +85,27 @@ pub(crate) struct RemoteVersion {
     /// `None` without `grants.tcp`.
     pub(crate) tcp: Option<VersionConnections>,
     pub(crate) computing: Arc<ComputingCalls>,
-    /// Whether its component exports `last-call`.
+    /// Whether the component exports `last-call`, with which an instance finishes its background
+    /// work before it ends.
     pub(crate) has_last_call: bool,
-    /// Cancelled if it has lost a grant, which a last call must not use, or if a stop can't wait.
+    /// Cancels the last calls of this version's instances. That happens if the handler loses a
+    /// grant that they could still use, or if a shutdown can't wait for them.
     pub(crate) cancel_last_calls: CancellationToken,
 }
 
-/// A compiled component. The host holds its file, but never maps it.
+/// A compiled component. The host holds the file with its machine code, but only workers load it.
 pub(crate) struct RemoteCode {
     pub(super) handle: ObjectHandle,
     artifact: Arc<UnnamedFile>,
-    /// See [`TenantWorkers::generation`].
+    /// How often the tenant had been reset when this was compiled. See
+    /// [`TenantWorkers::generation`].
     generation: u64,
     profile: Profile,
     pub(super) max_memory: u64,
 }
 
 impl RemoteCode {
-    /// Blocks.
+    /// Prepares the file with a component's machine code for the tenant's workers. Blocks.
     pub(crate) fn new(
         workers: Arc<TenantWorkers>,
         mut artifact: UnnamedFile,
@@ -115,8 +123,8 @@ impl RemoteCode {
         Self { handle, artifact: self.artifact.clone(), max_memory, ..*self }
     }
 
-    /// Whether the tenant was reset since this was compiled. Ask after choosing a worker: if the
-    /// reset comes later, it ends that worker.
+    /// Whether the operator has reset the tenant since this was compiled. Such code must not run.
+    /// Check this after choosing a worker, because a reset after the check then ends that worker.
     pub(crate) fn is_outdated(&self) -> bool {
         self.generation != self.handle.workers.generation()
     }
@@ -132,7 +140,8 @@ impl RemoteCode {
         Ok(self)
     }
 
-    /// Prepares the tenant's worker, so that a call doesn't wait for it with an open transaction.
+    /// Starts the tenant's worker, and loads the component and the version into it. This happens
+    /// before the call, so that the call doesn't wait for it while its transaction is open.
     pub(crate) async fn warm_up(&self, version: &RemoteVersion) -> Result<(), Fault> {
         let worker = self.handle.workers.main_worker().await.map_err(host_fault)?;
         self.create_objects(&worker, version).await
@@ -154,7 +163,8 @@ impl RemoteCode {
         };
 
         result.await.map_err(|error| {
-            // Another worker has loaded this component, so the next one may succeed.
+            // The component has loaded before, so this worker is probably broken. End it, so that
+            // the next call gets a new one.
             worker.end(Some(WorkerFailure::Crashed));
             let (LoadError::Rejected(reason)
             | LoadError::Incompatible(reason)
@@ -164,6 +174,7 @@ impl RemoteCode {
         })
     }
 
+    /// Returns the command that creates the component in a worker, and the host's record of it.
     fn describe(&self) -> (Frame, ObjectEntry) {
         let component = Object::Component { profile: self.profile, max_memory: self.max_memory };
         let frame = Frame::new(&Command::Create(self.handle.id, component));
@@ -173,6 +184,7 @@ impl RemoteCode {
 }
 
 impl RemoteVersion {
+    /// Returns the command that creates the version in a worker, and the host's record of it.
     fn describe(&self, worker: &Arc<Worker>) -> (Frame, ObjectEntry) {
         let ObjectHandle { id, workers } = &self.handle;
         let mut data = VersionData {
@@ -217,7 +229,8 @@ async fn forward_identity(
 ) {
     while updates.changed().await.is_ok() {
         let frame = Frame::new(&Command::SetIdentity(version, updates.borrow_and_update().clone()));
-        // Waits until `Worker::create` has queued the version itself.
+        // `Worker::create` holds this lock until it has queued the version itself. Taking it keeps
+        // the update from arriving before the version.
         let _state = worker.state.lock();
         worker.send(frame);
     }

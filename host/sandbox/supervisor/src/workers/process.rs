@@ -1,4 +1,5 @@
-//! The process of a worker, or the threads that take its place.
+//! Starts and ends the process of a worker, which runs one tenant's handlers. Without isolation,
+//! threads of the host take the place of that process.
 
 use std::io;
 use std::net::Shutdown;
@@ -29,7 +30,8 @@ pub(super) enum Process {
     Threads { socket: ShutdownGuard, error: oneshot::Receiver<io::Error> },
 }
 
-/// The socket of a worker on threads. Dropping this closes it for all who share it.
+/// The socket of a worker on threads. Dropping the guard shuts the socket down, even if other
+/// references to it remain.
 pub(super) struct ShutdownGuard(Arc<UnixStream>);
 
 impl Drop for ShutdownGuard {
@@ -43,7 +45,7 @@ pub(super) struct Exit {
     pub(super) status: Option<ExitStatus>,
     /// The beginning of its error output, escaped.
     output: String,
-    /// What it lacked, if that ended it.
+    /// The resource that the worker lacked, if a shortage ended it.
     pub(super) shortage: Option<Shortage>,
 }
 
@@ -83,7 +85,7 @@ impl Process {
         Ok(Self::Threads { socket: ShutdownGuard(socket), error })
     }
 
-    /// `None` for threads, which the supervisor can't measure, pause or kill.
+    /// The process's id. `None` for threads, which the host can't measure, pause or kill.
     pub(super) fn id(&self) -> Option<ProcessId> {
         match self {
             Self::Child(child) => child.id().map(ProcessId),

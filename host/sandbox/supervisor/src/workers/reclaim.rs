@@ -1,6 +1,9 @@
-//! Ends processes if memory, threads or open files run short. For memory, the budget first aborts
-//! calls. If that isn't enough, idle workers end, and then the processes of tenants above their share.
-//! This must happen before the kernel kills one, because Kubernetes then ends the whole container.
+//! Ends processes if memory, threads or open files run short. Each tenant has a worker process, and
+//! may also have compilers.
+//!
+//! For memory, the budget first aborts calls. If that isn't enough, idle workers end, and then the
+//! processes of the tenants that use more than an equal share. This must happen before the kernel
+//! kills a process for lack of memory, because Kubernetes then ends the whole container.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,10 +16,11 @@ use super::worker::Worker;
 use crate::budget::Budget;
 use crate::settings::MAX_COMPILER_THREADS;
 
-/// Linux lets TCP use about 9% of the machine's memory. Above that, all connections stall.
+/// The part of the machine's memory that all workers' sockets may use. Linux lets TCP use about 9%,
+/// and above that, all connections stall.
 const MAX_SOCKET_PERCENT: u64 = 8;
-/// While there are too few threads or files for all tenants' workers, the oldest is retired at this
-/// interval.
+/// While there are too few threads or files for all tenants' workers, the tenants take turns. At
+/// this interval, the oldest worker is retired: it finishes its calls, and gets no new ones.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(5);
 /// How fast one thread can fill memory.
 const BYTES_PER_MILLISECOND: u64 = 2 << 20;
@@ -32,7 +36,8 @@ impl Reclaimer {
         Self { budget, cores, rotated_at: Instant::now() }
     }
 
-    /// Returns how soon the memory could run out.
+    /// Ends the processes that must go. Returns how soon the remaining memory could run out, so
+    /// that the caller can check again in time.
     pub(super) fn run(&mut self, workers: &[Arc<Worker>]) -> Duration {
         self.limit_sockets(workers);
         let headroom = self.limit_memory(workers);
@@ -57,7 +62,8 @@ impl Reclaimer {
         }
     }
 
-    /// Returns the bytes that are left.
+    /// Ends processes until the measured memory is within its limit. Returns how many more bytes
+    /// may then be used.
     fn limit_memory(&self, workers: &[Arc<Worker>]) -> u64 {
         loop {
             let mut by_tenant = HashMap::new();
@@ -81,7 +87,8 @@ impl Reclaimer {
         }
     }
 
-    /// Frees threads and files without interrupting a call.
+    /// If threads or files are short, frees some without interrupting a call. Ends an idle worker,
+    /// or else retires the oldest one.
     fn rotate(&mut self, workers: &[Arc<Worker>]) {
         let is_short = self.budget.is_short_of(Shortage::Threads)
             || self.budget.is_short_of(Shortage::OpenFiles);
@@ -97,13 +104,13 @@ impl Reclaimer {
     }
 }
 
-/// Returns whether there was one.
+/// Ends the idle worker with the largest `size`. Returns whether there was one.
 fn end_largest_idle(workers: &[Arc<Worker>], size: fn(MemoryUsage) -> u64) -> bool {
     let idle = workers.iter().filter(|worker| !worker.is_busy());
     largest(idle, size).is_some_and(|worker| worker.end_if_idle())
 }
 
-/// Returns whether there was one.
+/// Kills the worker with the largest `size`, even if it is busy. Returns whether there was one.
 fn kill_largest(workers: &[Arc<Worker>], size: fn(MemoryUsage) -> u64) -> bool {
     let Some(worker) = largest(workers.iter(), size) else { return false };
     worker.end(Some(WorkerFailure::OutOfMemory));

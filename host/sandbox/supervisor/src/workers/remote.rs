@@ -1,4 +1,8 @@
-//! Runs a call in a worker.
+//! Runs a call in a worker, the process that runs one tenant's handlers. The host sends the call,
+//! answers its requests for SQL and memory, and waits for the worker's answer.
+//!
+//! The host's watchdog kills a worker that ignores its limits, so each call also tells the watchdog
+//! how much time and memory it may use.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -28,7 +32,7 @@ use crate::tenant::CallLog;
 /// The memory that the watchdog allows for the copies of a call's outgoing messages, statements and
 /// rows.
 const EFFECTS_OVERHEAD: u64 = 64 * MIB;
-/// The processor time that it allows in addition to a call's limit.
+/// The processor time that the watchdog allows in addition to a call's limit.
 const CPU_OVERHEAD: Duration = Duration::from_millis(50);
 
 /// The input of one call.
@@ -49,7 +53,8 @@ pub(crate) struct FinishedCall {
 }
 
 impl RemoteCode {
-    /// Runs a call. Returns its instance if that gets another call. Dropping the future cancels the call.
+    /// Runs a call. Returns its instance if that gets another call. Dropping the future cancels the
+    /// call.
     pub(crate) async fn run(
         self: &Arc<Self>,
         call: GuestCall<'_>,
@@ -69,7 +74,8 @@ impl RemoteCode {
                 (FinishedCall { report, is_late }, instance)
             }
             Err(fault) => {
-                // Also if the worker was killed before it could obey.
+                // If the host has aborted the call, report that as the cause, even if the worker
+                // was killed before it could end the call.
                 let reason = call.abort.reason();
                 let fault = reason.map_or(fault, |it| Fault::new(FaultKind::Starved, it));
                 let was_aborted = reason.is_some();
@@ -87,8 +93,9 @@ impl RemoteCode {
         created: Instant,
     ) -> Result<(Box<Answer>, Option<RemoteInstance>), Fault> {
         let workers = &self.handle.workers;
-        // A batch is never repeated, so a worker's death is remembered only for a message that ran
-        // alone.
+        // If the worker dies during the call, the host remembers that under this hash, and gives
+        // the message a separate worker when it returns. A batch never returns as the same batch,
+        // so it gets a unique hash.
         let id = call.batch.only().map(|invocation| &invocation.message.id);
         let batch = id.is_none().then(new_id);
         let message = HASHER.hash_one((&call.version.spec.name, id, batch));
@@ -106,6 +113,7 @@ impl RemoteCode {
             return Err(workers.blame(message, &assignment));
         };
         workers.forget_interruption(message);
+        // A spent instance gets no more messages, only a last call for its background work.
         answer.is_spent |= assignment.is_separate || call.purpose != Purpose::HandleAndKeep;
         if let Some(instance) = &mut instance {
             instance.record_answer(&answer, assignment);
@@ -114,7 +122,9 @@ impl RemoteCode {
         if let Some(tcp) = tcp {
             let has_failed =
                 answer.result.as_ref().map_or(true, |it| it.0.iter().any(Outcome::is_deferral));
-            // The worker checks this too, but doesn't know if its answer came too late.
+            // After a failure, the instance's connections may be broken, so it must not be reused.
+            // The worker checks this too, but doesn't know if the host has turned a late answer
+            // into a fault.
             answer.keeps_instance &= !(has_failed && tcp.has_connected());
             tcp.end_call(match &instance {
                 _ if has_failed => CallEnd::Failed,
@@ -149,7 +159,8 @@ impl RemoteCode {
         }
     }
 
-    /// Returns `None` if the instance won't outlive the call.
+    /// Returns the reused instance if it can run this call, or else a new one. Returns `None` if
+    /// the instance won't outlive the call, so that the host needs no handle for it.
     fn choose_instance(
         self: &Arc<Self>,
         worker: &Arc<Worker>,
@@ -277,7 +288,8 @@ async fn run_statements(
         };
         let frame = worker.charge(query).await;
 
-        // A worker that doesn't read must not make the host collect results.
+        // Wait until the reply leaves the queue, which drops `permit`. Otherwise a worker that
+        // doesn't read could make the host collect results without limit.
         let (permit, dequeued) = oneshot::channel::<Infallible>();
         worker.send(frame.holding(permit));
         let _ = dequeued.await;
@@ -285,11 +297,13 @@ async fn run_statements(
     pending().await
 }
 
-/// An instance that outlives its call has its own limit for memory.
+/// The limits that the watchdog allows for a call. They leave out the instance's memory if the
+/// instance outlives the call, because it then has a separate limit.
 fn task_limits(call: &GuestCall<'_>, keeps_instance: bool) -> TaskLimits {
     let GuestCall { version, batch, .. } = call;
     let limits = &version.spec.limits;
-    // A response can need half of the limit again, and its buffer grows by doubling.
+    // The first `limits.memory` is for an HTTP response. The worker may buffer up to half of the
+    // limit for one, and the buffer grows by doubling.
     let messages: usize = batch.iter().map(|it| it.message.footprint()).sum();
     let mut memory = limits.memory + messages as u64 * EXPANSION;
     if !keeps_instance {

@@ -1,21 +1,25 @@
-//! Shares the processors among the tenants' workers, by weight.
+//! Shares the processors among the tenants' worker processes, by each tenant's weight.
 //!
-//! The kernel gives every thread the same share. So the host pauses a tenant that has used more than
-//! others, as long as those can keep all processors busy. A worker can't ignore that.
+//! The kernel gives every thread the same share, whatever its tenant's weight. So the host pauses a
+//! tenant that has used more than others, as long as the others can keep all processors busy. It
+//! pauses the process with a signal, which a worker can't ignore.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// A tenant is busy if it uses more than a twentieth of a processor. Others are never paused.
+/// A tenant is busy if it uses more than a twentieth of a processor. Only busy tenants are paused.
 const BUSY_DIVISOR: u32 = 20;
-/// It stays busy for this long. On a crowded machine, it may get no processor for several rounds.
+/// How long a tenant still counts as busy after it was last seen busy. On a crowded machine, it may
+/// get no processor for several measurements in a row.
 const BUSY_TIME: Duration = Duration::from_millis(300);
 
 /// Usage is scaled so that a tenant with this weight counts its real time.
 const DEFAULT_WEIGHT: u32 = 100;
-/// How far a tenant's usage can fall behind. Unused time can't be saved up.
+/// How far a tenant's usage can fall behind `Sharing::fair_usage`. So an idle tenant can't save up
+/// time.
 const MAX_CREDIT: Duration = Duration::from_millis(20);
-/// How far it can be ahead without being paused. Tenants that use about the same run together.
+/// How far a tenant's usage can be ahead of `Sharing::fair_usage` before it is paused. So tenants
+/// that use about the same run together.
 const MAX_LEAD: Duration = Duration::from_millis(30);
 
 /// A tenant that has workers.
@@ -32,7 +36,8 @@ pub(super) trait Contender {
 
 pub(super) struct Sharing {
     cores: usize,
-    /// The highest usage of any tenant that was needed to keep the processors busy.
+    /// The usage that the tenants are compared with. Tenants get the processors in the order of
+    /// their usage, and this is the highest usage of any tenant that has got one.
     fair_usage: Duration,
     tenants: HashMap<usize, Share>,
 }
@@ -41,7 +46,7 @@ pub(super) struct Sharing {
 struct Share {
     /// Processor time, divided by the weight.
     usage: Duration,
-    /// If the tenant is paused, its demand before that.
+    /// If the tenant is paused, the number of processors that it could use before the pause.
     paused_demand: Option<usize>,
     /// How much longer the tenant counts as busy.
     busy_for: Duration,
@@ -52,8 +57,8 @@ impl Sharing {
         Self { cores, fair_usage: Duration::ZERO, tenants: HashMap::new() }
     }
 
-    /// Takes each tenant's processor time during `elapsed`, and pauses or resumes it. Returns whether
-    /// several are busy.
+    /// Pauses or resumes each tenant. `samples` has the processor time that each has used during
+    /// `elapsed`. Returns whether several tenants are busy.
     pub(super) fn update(
         &mut self,
         samples: &[(&impl Contender, Duration)],
@@ -132,8 +137,8 @@ mod tests {
         }
     }
 
-    /// Takes each tenant's weight and threads. Returns its percentage of the machine, with a kernel
-    /// that treats all threads alike.
+    /// Simulates tenants with these weights and numbers of threads, on a kernel that treats all
+    /// threads alike. Returns the percentage of the machine that each tenant gets.
     fn shares(tenants: &[(u32, u32)]) -> Vec<u32> {
         let new =
             |(id, &(weight, threads))| BusyTenant { id, weight, threads, is_paused: false.into() };

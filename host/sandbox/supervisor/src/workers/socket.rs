@@ -1,4 +1,5 @@
-//! The connections that the host has opened for a worker.
+//! The connections that the host has opened for a worker, the confined process that runs one
+//! tenant's handlers. The host keeps a copy of each socket, to measure its buffers and to end it.
 
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, TcpStream};
@@ -11,18 +12,22 @@ use rustix::net::{RecvFlags, recv, sockopt};
 use tokio::task::yield_now;
 use tokio::time::{sleep, timeout};
 
-/// A closed socket may keep this much, which is enough to end the connection in good order.
+/// A closed socket may keep this much data in the kernel's buffers, which is enough for an orderly
+/// shutdown. With more, the connection is reset when the host drops the socket.
 const MAX_LEFTOVER_BYTES: u64 = 4 * 1024;
-/// How long a closed socket may go on sending. A server may answer before it has read the request.
+/// How long a socket may go on sending after the worker has closed it. A server may answer before
+/// it has read the whole request, so the call can end during an upload.
 pub(super) const MAX_LINGER: Duration = Duration::from_secs(30);
 
-/// Below the idle timeouts of the usual NAT gateways and load balancers.
+/// The time between keepalive probes. It is below the idle timeouts of the usual NAT gateways and
+/// load balancers.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
 const KEEPALIVE_RETRIES: u32 = 3;
 
 const MAX_DRAIN_TIME: Duration = Duration::from_secs(10);
 const MAX_DRAIN_BYTES: usize = 4 * 1024 * 1024;
-/// The pause doubles while the server is silent. All pauses together take about a second.
+/// The first pause between two reads while a socket is drained. It doubles while the server is
+/// silent, and all pauses together take about a second.
 const MIN_DRAIN_PAUSE: Duration = Duration::from_millis(1);
 const MAX_DRAIN_PAUSE: Duration = Duration::from_millis(512);
 
@@ -30,7 +35,7 @@ const MAX_DRAIN_PAUSE: Duration = Duration::from_millis(512);
 #[derive(Default)]
 pub(super) struct Sockets {
     all: Vec<Weak<WorkerSocket>>,
-    /// Those that still send, and when the worker closed them.
+    /// The closed sockets that are still sending, each with the time when the worker closed it.
     lingering: Vec<(Arc<WorkerSocket>, Instant)>,
 }
 
@@ -41,7 +46,8 @@ impl Sockets {
 
     pub(super) fn close(&mut self, socket: &Arc<WorkerSocket>) {
         let is_sending = socket.is_sending();
-        // If the worker doesn't read, its queued reply keeps the socket from being dropped.
+        // Shut the socket down explicitly. If the worker doesn't read, the queued reply that
+        // carries the socket would keep it from being dropped.
         let _ = socket.stream.shutdown(Shutdown::Both);
         if is_sending {
             self.lingering.push((socket.clone(), Instant::now()));
@@ -60,7 +66,7 @@ impl Sockets {
         !self.lingering.is_empty()
     }
 
-    /// Forgets those that have ended. Returns the memory of the others, in bytes.
+    /// Forgets the sockets that have ended. Returns the kernel's memory for the others, in bytes.
     pub(super) fn measure(&mut self) -> u64 {
         self.lingering
             .retain(|(socket, since)| socket.is_sending() && since.elapsed() < MAX_LINGER);
@@ -81,7 +87,8 @@ impl WorkerSocket {
         Self { stream, _permit: permit }
     }
 
-    /// An idle instance sends no heartbeats, and NAT gateways silently drop idle connections.
+    /// Turns on TCP keepalive. An idle instance sends no heartbeats, and NAT gateways silently drop
+    /// idle connections.
     pub(super) fn enable_keepalive(&self) -> rustix::io::Result<()> {
         sockopt::set_socket_keepalive(self, true)?;
         sockopt::set_tcp_keepidle(self, KEEPALIVE_INTERVAL)?;
@@ -89,14 +96,16 @@ impl WorkerSocket {
         sockopt::set_tcp_keepcnt(self, KEEPALIVE_RETRIES)
     }
 
-    /// Ends the output, and discards input until the server closes too. A reply to a closed socket
-    /// would reset the connection, and the server would lose the commands that it hasn't read yet.
+    /// Ends the output, and discards input until the server closes too. If the socket were simply
+    /// closed, the server's next reply would reset the connection, and the server would lose the
+    /// commands that it hasn't read yet.
     pub(super) async fn drain(&self) {
         let _ = self.stream.shutdown(Shutdown::Write);
         let _ = timeout(MAX_DRAIN_TIME, self.discard_input()).await;
     }
 
-    /// Polls, because Tokio would need another descriptor to wait for this socket.
+    /// Discards input until the server closes or falls silent. Polls, because Tokio would need
+    /// another descriptor to wait for this socket.
     async fn discard_input(&self) {
         let (mut discarded, mut pause) = (0, MIN_DRAIN_PAUSE);
         while discarded < MAX_DRAIN_BYTES {
@@ -117,11 +126,14 @@ impl WorkerSocket {
     }
 
     fn discard_once(&self) -> io::Result<usize> {
-        // The worker shares the socket's mode, so don't rely on it.
+        // Pass `DONTWAIT`, because the worker's copy shares the non-blocking mode, which the worker
+        // could have turned off.
         Ok(recv(self, &mut [0_u8; 16 * 1024], RecvFlags::DONTWAIT)?.0)
     }
 
-    /// False if the worker has left data unread. The kernel would reset such a connection too.
+    /// Whether the socket has much unsent data that is worth waiting for. It hasn't if the worker
+    /// has also left much data unread, because the kernel would reset such a connection when it is
+    /// closed.
     fn is_sending(&self) -> bool {
         let (unread, unsent) = self.buffers();
         unsent > MAX_LEFTOVER_BYTES && unread <= MAX_LEFTOVER_BYTES
@@ -181,7 +193,7 @@ mod tests {
 
     use super::*;
 
-    /// Also returns the server's end.
+    /// Opens a local connection, and returns the host's end and the server's end.
     fn connect() -> (Arc<WorkerSocket>, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();

@@ -1,4 +1,5 @@
-//! What the supervisor knows about one worker: its objects, its calls and its usage.
+//! The host's records about one worker, the process that runs a tenant's handlers: its objects, its
+//! calls and its usage. Objects are components, versions and instances.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -22,9 +23,11 @@ use crate::tenant::CallLog;
 
 /// How long a worker without instances waits for another message.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// The same if it has only checked deployments, is retired, or has no components left.
+/// The timeout for a worker that expects no message: it has only checked deployments, is retired,
+/// or has no objects left.
 const SHORT_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The same if it is retired, but has instances. Their last calls start within a second.
+/// The timeout for a retired worker that still has instances. It leaves time for their last calls,
+/// in which they finish their background work. Those start within a second.
 const RETIRED_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often a worker's sockets are measured. Each costs a system call.
 const SOCKET_INTERVAL: Duration = Duration::from_millis(400);
@@ -38,34 +41,38 @@ pub(super) struct WorkerState {
     pub(super) calls: HashMap<Id, OpenCall>,
     pub(super) watchdog: Watchdog,
     pub(super) last_used: Instant,
-    /// Whether it has had a message.
+    /// Whether the worker has had a call other than a check of a version.
     pub(super) was_called: bool,
     /// A retired worker gets no new work.
     pub(super) is_retired: bool,
     pub(super) paused_since: Option<Instant>,
-    /// Once this is set, the process's id may belong to another one.
+    /// How the worker ended. Once this is set, its process id may belong to another process, so
+    /// don't signal or measure it.
     pub(super) end: Option<End>,
     /// The number of its calls that need no processor now.
     pub(super) in_host_call: usize,
-    /// The host's own processor time for its events and requests, since the last check.
+    /// The processor time that the host has spent on this worker's events and requests, since the
+    /// last check.
     pub(super) host_cpu: Duration,
     cpu: Duration,
     pub(super) memory: MemoryUsage,
-    /// When the process's memory was read, and the processor time until then.
+    /// When the process's memory was last read, and its total processor time at that moment.
     memory_read_at: (Instant, Duration),
     pub(super) sockets: Sockets,
     sockets_read_at: Instant,
 }
 
-/// What a worker's events may use while a call runs.
+/// The host's side of a running call. The worker's events for the call can reach only these.
 pub(super) struct OpenCall {
     pub(super) answer: oneshot::Sender<Option<Box<Answer>>>,
     pub(super) log: Arc<CallLog>,
-    /// One for each message. Empty without `grants.publish`.
+    /// The outboxes, which collect the messages that the call publishes. Each incoming message has
+    /// one. Empty without `grants.publish`.
     pub(super) outboxes: Vec<Arc<dyn Outbox>>,
     /// `None` if traces are off.
     pub(super) span: Option<Arc<dyn ParentSpan>>,
-    /// `None` without a transaction.
+    /// Takes the call's SQL statements, each with the id of its request. `None` without a
+    /// transaction.
     pub(super) queries: Option<mpsc::Sender<(Id, Statement)>>,
     pub(super) memory_requests: Arc<MemoryRequests>,
     pub(super) spans: HashMap<Id, Box<dyn ChildSpan>>,
@@ -112,7 +119,7 @@ impl MemoryRequests {
     }
 }
 
-/// In bytes.
+/// The memory of a worker's process and of its sockets' buffers, in bytes.
 #[derive(Clone, Copy, Default)]
 pub(super) struct MemoryUsage {
     process: u64,
@@ -130,7 +137,7 @@ impl MemoryUsage {
 pub(super) struct End {
     /// `None` if the host no longer needed it.
     pub(super) failure: Option<WorkerFailure>,
-    /// The number of tasks that it was working on.
+    /// The number of calls and creations of objects that it was working on.
     pub(super) tasks: usize,
 }
 
@@ -139,15 +146,15 @@ pub(super) struct End {
 pub(super) struct ObjectEntry {
     /// How much memory it may need, in bytes.
     pub(super) memory: u64,
-    /// `None` for an instance, which its first call creates.
+    /// The result of creating the object. `None` for an instance, which its first call creates.
     pub(super) creation: Option<Creation>,
-    /// Connects for a version.
+    /// Opens a version's connections. `None` for other objects.
     pub(super) connector: Option<Arc<Connector>>,
-    /// Takes the worker's reports about a version.
+    /// Takes the worker's reports of how many of a version's calls are computing.
     pub(super) computing: Option<Arc<ComputingCalls>>,
     /// Gets the tokens of a version's service account.
     pub(super) tokens: Option<TokenQueue>,
-    /// Sends a version's new credentials.
+    /// The task that sends a version's new cloud credentials to the worker.
     pub(super) _identity_updates: Option<AbortOnDropHandle<()>>,
 }
 
@@ -193,7 +200,8 @@ impl WorkerState {
         self.objects.insert(id, object);
     }
 
-    /// Does nothing if another caller has already begun a new attempt.
+    /// Forgets an object whose creation has failed, so that it can be created again. Does nothing
+    /// if another caller has already begun a new attempt.
     pub(super) fn forget_creation(&mut self, id: Id, failed: &Creation) {
         let current = self.objects.get(&id).and_then(|object| object.creation.as_ref());
         if current.is_some_and(|current| Arc::ptr_eq(current, failed))
@@ -203,17 +211,20 @@ impl WorkerState {
         }
     }
 
-    /// Keeps the first reason.
+    /// Records why the worker has ended, unless a reason was recorded before.
     pub(super) fn record_end(&mut self, failure: Option<WorkerFailure>) {
         self.end.get_or_insert(End { failure, tasks: self.watchdog.tasks() });
     }
 
+    /// Returns the process's processor time since the previous call of this function.
     pub(super) fn take_cpu(&mut self, pid: Option<ProcessId>) -> Duration {
         let before = self.cpu;
         self.cpu = pid.and_then(ProcessId::cpu_time).unwrap_or(before);
         self.cpu.saturating_sub(before)
     }
 
+    /// Returns the process's memory in bytes. Measures it again only if `interval` has passed, and
+    /// the process has run since the last measurement. Fails if its main thread has ended.
     pub(super) fn read_memory(
         &mut self,
         pid: Option<ProcessId>,
@@ -244,7 +255,9 @@ impl WorkerState {
     pub(super) fn is_busy(&self) -> bool {
         self.watchdog.tasks() > 0
             || self.last_used.elapsed() < SHORT_IDLE_TIMEOUT
-            // Otherwise a retired worker could stay for hours, by closing one socket after another.
+            // A worker stays while its closed sockets are still sending, but only for a limited
+            // time after its last use. Otherwise a retired worker could stay for hours, by closing
+            // one socket after another.
 || (self.sockets.has_lingering() && self.last_used.elapsed() < MAX_LINGER)
     }
 

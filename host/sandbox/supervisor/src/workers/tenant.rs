@@ -1,8 +1,8 @@
-//! The workers of one tenant.
+//! The workers of one tenant, which are the processes that run its handlers.
 //!
-//! All its calls usually run in its main worker. If that fails, the host can't know which call is to blame.
-//! So each interrupted message gets a separate worker when it returns. A failure
-//! counts against a message only if no other call can have caused it.
+//! All the tenant's calls usually run in its main worker. If that fails, the host can't know which
+//! call is to blame. So when the broker delivers an interrupted message again, it gets a separate
+//! worker. A failure counts against a message only if no other call can have caused it.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -24,12 +24,14 @@ use super::worker::Worker;
 use crate::errors::SandboxError;
 use crate::tenant::Tenant;
 
-/// The time between two starts of the main worker, if the first has failed.
+/// The minimum time between two starts of the main worker, so that a failing one doesn't restart in
+/// a tight loop.
 const RESTART_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many interrupted messages of one tenant run concurrently.
 const MAX_SEPARATE_WORKERS: usize = 2;
-/// Other hosts may handle interrupted messages, so this one forgets them if there are more.
+/// The host forgets all interrupted messages when it has this many. The list could otherwise grow
+/// forever, because other hosts may handle those messages.
 const MAX_INTERRUPTED: usize = 10_000;
 
 /// Identifies a message and its handler.
@@ -47,9 +49,11 @@ pub(crate) struct TenantWorkers {
 
 #[derive(Default)]
 struct WorkerSet {
-    /// The number of resets so far. Code from before a reset never reaches a later worker.
+    /// How often the operator has reset the tenant. Compiled code remembers this number, so that
+    /// code from before a reset never reaches a later worker.
     generation: u64,
-    /// Includes separate workers, and retired ones that finish their calls.
+    /// All running workers. Includes separate workers, and retired ones, which only finish their
+    /// calls.
     workers: Vec<Arc<Worker>>,
     main_worker: Option<Arc<Worker>>,
     /// The main worker doesn't start again before this.
@@ -70,7 +74,7 @@ enum NextWorker {
     Separate,
 }
 
-/// The worker for one call. Dropping this ends a separate one.
+/// The worker for one call. If it is a separate worker, dropping this ends it.
 pub(super) struct Assignment {
     pub(super) worker: Arc<Worker>,
     pub(super) is_separate: bool,
@@ -162,7 +166,8 @@ impl TenantWorkers {
         self.state.lock().generation
     }
 
-    /// Waits until this generation is over.
+    /// Waits until the tenant is reset. Returns immediately if that has happened since
+    /// `generation`.
     pub(crate) async fn wait_for_reset(&self, generation: u64) {
         let was_reset = self.was_reset.notified();
         if self.generation() == generation {
@@ -170,7 +175,7 @@ impl TenantWorkers {
         }
     }
 
-    /// Ends all workers immediately.
+    /// Ends all workers immediately, and makes the code that was compiled so far unusable.
     pub(super) fn reset(&self) {
         let mut state = self.state.lock();
         state.generation += 1;
@@ -179,7 +184,7 @@ impl TenantWorkers {
         self.was_reset.notify_waiters();
     }
 
-    /// The work goes on if the caller stops waiting.
+    /// Runs `work` on the sandbox's runtime. It goes on even if the caller stops waiting.
     async fn on_runtime<T: Send + 'static>(
         &self,
         work: impl Future<Output = Result<T, TextError>> + Send + 'static,
@@ -187,7 +192,7 @@ impl TenantWorkers {
         self.launcher.runtime.spawn(work).await.map_err(|_| TextError::new(End::default()))?
     }
 
-    /// Holds `permit` until the worker has ended.
+    /// Starts a worker, and holds `permit` until that worker has ended.
     async fn start(
         self: &Arc<Self>,
         max_running: usize,
@@ -238,7 +243,7 @@ impl TenantWorkers {
             interrupted = tasks,
             "worker failed"
         );
-        // Fewer calls are then interrupted if it happens again.
+        // Reduce the tenant's concurrent calls, so that another failure interrupts fewer of them.
         self.tenant.concurrency.throttle();
 
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -247,14 +252,16 @@ impl TenantWorkers {
         state.last_failure = Some((failure, Timestamp(now.as_millis() as u64)));
     }
 
-    /// Returns the fault of a call that was running when its worker ended.
+    /// Returns the fault of a call that was running when its worker ended. Also decides in which
+    /// worker the message runs next time.
     pub(super) fn blame(&self, message: MessageHash, assignment: &Assignment) -> Fault {
         let end = assignment.worker.how_it_ended().unwrap_or_default();
         let Some(failure) = end.failure else {
             return Fault::new(FaultKind::Host, end.to_string());
         };
 
-        // These usually have a cause outside the worker, so a message gets a second chance.
+        // These failures usually have a cause outside the worker. So after the first one, the
+        // message may still run in the main worker.
         let is_external = matches!(
             failure,
             WorkerFailure::Killed | WorkerFailure::OutOfMemory | WorkerFailure::Unresponsive
@@ -270,7 +277,7 @@ impl TenantWorkers {
         let is_only_cause = assignment.is_separate || (end.tasks == 1 && !is_external);
         let kind = match failure {
             _ if !is_only_cause => FaultKind::Host,
-            // Other tenants may have used up the memory.
+            // This isn't the handler's fault, because other tenants may have used up the memory.
             WorkerFailure::OutOfMemory => FaultKind::Host,
             WorkerFailure::Deadline | WorkerFailure::Unresponsive => FaultKind::Deadline,
             WorkerFailure::Cpu => FaultKind::Cpu,
@@ -297,7 +304,8 @@ impl TenantWorkers {
         !self.state.lock().workers.is_empty()
     }
 
-    /// Runs each worker's watchdog. Returns the tenant's processor time since the last check.
+    /// Checks that each worker keeps to its limits. Returns the tenant's processor time since the
+    /// last check. `time_to_fill` is how soon the host's free memory could run out.
     pub(super) fn check(&self, elapsed: Duration, time_to_fill: Duration) -> Duration {
         let idle_timeout = self.launcher.idle_timeout;
         let used = self
@@ -313,7 +321,9 @@ impl TenantWorkers {
 
     pub(super) fn add_status(&self, status: &mut TenantStatus) {
         let state = self.state.lock();
-        // The kernel's figure includes the calls, but may be one check old.
+        // There are two figures: the sum of what the calls have reported, and the kernel's for the
+        // whole workers. The kernel's includes the calls, but may be one check old, so take the
+        // larger.
         status.usage.cpu = status.usage.cpu.max(state.cpu);
         status.workers = WorkerStatus {
             failures: state.failures.clone().into_iter().collect(),

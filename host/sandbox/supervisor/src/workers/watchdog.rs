@@ -1,7 +1,8 @@
-//! Decides when a worker has ignored its limits. Contains only logic: no clock, locks or processes.
+//! Decides when a worker, the process that runs one tenant's handlers, has ignored its limits.
+//! Contains only logic: no clock, locks or processes.
 //!
-//! The limits of a call are enforced inside the worker. Those here are wider, so that only a broken
-//! or compromised worker reaches them.
+//! The worker itself enforces the limits of each call. The limits here are wider, so that only a
+//! broken or compromised worker reaches them.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -11,26 +12,30 @@ use pumphouse_protocol::Id;
 
 pub(super) const MIB: u64 = 1024 * 1024;
 
-/// How long a worker may take to answer after a deadline or a cancellation. In the worker, a deadline
-/// can end up to `MAX_START_DELAY` later than here.
+/// How long a worker may take to answer after a deadline or a cancellation. In the worker, a
+/// deadline can end up to `MAX_START_DELAY` later than here.
 const GRACE: Duration = Duration::from_millis(1_500);
-/// An aborted task gets this time before [`GRACE`] begins. Its worker is often busy filling the memory
-/// of many calls. Meanwhile the memory budget still kills a worker that endangers the host.
+/// A task that the host has aborted for lack of memory or connections gets this time before
+/// [`GRACE`] begins. Its worker is often slow, because it is filling the memory of many calls.
+/// Meanwhile the memory budget still kills a worker that endangers the host.
 const ABORT_TIME: Duration = Duration::from_secs(5);
-/// If two checks are further apart, the host was frozen or overloaded. Answers may be waiting unread,
-/// so the rest of that time doesn't count.
+/// The most time that one check adds to the watchdog's clock. If two checks are further apart, the
+/// host was frozen or overloaded. Answers may be waiting unread, so the rest of that time doesn't
+/// count against the worker.
 const MAX_STEP: Duration = Duration::from_millis(200);
 
-/// A worker that used less time while it was overdue wasn't computing.
+/// A worker that has used less processor time than this while a task was overdue wasn't computing.
+/// It counts as unresponsive instead.
 const MIN_OVERDUE_CPU: Duration = Duration::from_millis(100);
 /// Processor time that a worker may use in addition to the limits of its tasks.
 const SPARE_CPU: Duration = Duration::from_secs(1);
-/// It may also always use a twentieth of a processor, for cleaning up.
+/// A worker may also always use a twentieth of a processor, for cleaning up.
 const BACKGROUND_DIVISOR: u32 = 20;
 
-/// For the worker's own data and its idle connections.
+/// The memory that every worker may use for its own data and its idle connections.
 const BASE_MEMORY: u64 = 128 * MIB;
-/// The engine's pool keeps 2 MiB ready in each of 100 unused slots, even if their components are gone.
+/// The most memory that released components can leave behind. The engine's instance pool keeps 2
+/// MiB ready in each of 100 unused slots, even if their components are gone.
 const MAX_LEFTOVER_MEMORY: u64 = 200 * MIB;
 
 /// What a worker may use for one task: a call, or the creation of an object.
@@ -43,20 +48,22 @@ pub(super) struct TaskLimits {
 
 #[derive(Debug, Default)]
 pub(super) struct Watchdog {
-    /// The sum of the steps so far.
+    /// The watchdog's clock: the time of all checks so far, with at most `MAX_STEP` for each.
     now: Duration,
-    /// Each with its deadline.
+    /// The unfinished tasks, each with its deadline on that clock.
     tasks: HashMap<Id, (TaskLimits, Duration)>,
     /// Processor time that no finished task explains.
     unexplained_cpu: Duration,
-    /// The processor time that the tasks that finished since the last check were allowed to use.
+    /// The sum of the processor time limits of the tasks that have finished since the last check.
     finished_cpu: Duration,
     /// The processor time since a task became overdue. `None` if none is.
     overdue_cpu: Option<Duration>,
     allowed_memory: u64,
-    /// The limit follows the peak, because allocators keep freed memory.
+    /// The highest `allowed_memory` so far. The worker's limit is based on this peak, because
+    /// allocators keep freed memory.
     peak_allowed_memory: u64,
-    /// For the pages that released components have left in the engine's pool.
+    /// Further memory that is allowed for the pages that released components have left in the
+    /// engine's pool.
     leftover_memory: u64,
 }
 
@@ -66,12 +73,12 @@ impl Watchdog {
         self.allow_memory(limits.memory);
     }
 
-    /// The worker must now end the task.
+    /// Moves the task's deadline to now, because its caller has cancelled it.
     pub(super) fn cancel_task(&mut self, id: Id) {
         self.shorten_deadline(id, self.now);
     }
 
-    /// The worker must soon end the task, because memory is short.
+    /// Moves the task's deadline to a few seconds from now, because the host has aborted it.
     pub(super) fn abort_task(&mut self, id: Id) {
         self.shorten_deadline(id, self.now + ABORT_TIME);
     }
@@ -82,7 +89,7 @@ impl Watchdog {
         }
     }
 
-    /// Returns false if there is no such task.
+    /// Removes a finished task. Returns false if there is no such task.
     pub(super) fn finish_task(&mut self, id: Id) -> bool {
         let Some((limits, _)) = self.tasks.remove(&id) else { return false };
         self.finished_cpu += limits.cpu;
@@ -98,7 +105,7 @@ impl Watchdog {
         self.tasks.contains_key(&id)
     }
 
-    /// Whether the worker has used up half of [`GRACE`].
+    /// Whether a task is overdue by more than half of [`GRACE`].
     pub(super) fn must_answer_soon(&self) -> bool {
         self.longest_delay().is_some_and(|delay| delay > GRACE / 2)
     }
@@ -108,7 +115,7 @@ impl Watchdog {
         self.tasks.get(&id).is_some_and(|(_, deadline)| self.now > *deadline + GRACE / 2)
     }
 
-    /// `None` if no task is overdue.
+    /// How long ago the earliest deadline passed. `None` if no task is overdue.
     fn longest_delay(&self) -> Option<Duration> {
         self.now.checked_sub(self.tasks.values().map(|(_, deadline)| *deadline).min()?)
     }
@@ -122,13 +129,16 @@ impl Watchdog {
         self.allowed_memory -= bytes;
     }
 
-    /// Call this when a component is released. Its instances can't have left more than the peak.
+    /// Allows more memory for the pages that a released component leaves in the engine's pool. Its
+    /// instances can't have left more than the worker was allowed at its peak.
     pub(super) fn allow_leftovers(&mut self) {
         self.leftover_memory =
             (self.leftover_memory + self.peak_allowed_memory).min(MAX_LEFTOVER_MEMORY);
     }
 
-    /// Takes the time and the worker's processor time since the last check, and its current memory.
+    /// Advances the clock, and fails if the worker has exceeded a limit. `elapsed` and `cpu` are
+    /// the time and the worker's processor time since the last check. `memory` is its current size
+    /// in bytes.
     pub(super) fn check(
         &mut self,
         elapsed: Duration,
@@ -149,7 +159,8 @@ impl Watchdog {
             return Ok(());
         };
 
-        // Leave out the step in which the deadline passed.
+        // Don't count the processor time of the step in which the deadline passed, because the
+        // worker may have used it before the deadline.
         let overdue_cpu = self.overdue_cpu.map_or(Duration::ZERO, |before| before + cpu);
         self.overdue_cpu = Some(overdue_cpu);
         if delay <= GRACE {
@@ -184,7 +195,8 @@ mod tests {
         watchdog
     }
 
-    /// Returns the first failure and its time, for a worker that uses `cpu` in each step.
+    /// Runs checks until one fails, for a worker that uses `cpu` in each step. Returns the failure,
+    /// and its time in milliseconds.
     fn first_failure(mut watchdog: Watchdog, cpu: Duration) -> Option<(WorkerFailure, u128)> {
         (1..1_000).find_map(|n| Some((watchdog.check(STEP, cpu, 0).err()?, (STEP * n).as_millis())))
     }

@@ -1,4 +1,8 @@
-//! Gives one worker its tasks, and decides whether it may go on.
+//! The host's handle for one worker, the process that runs a tenant's handlers. It gives the worker
+//! its tasks, and ends it if it is idle or ignores its limits.
+//!
+//! A task is a call, or the creation of an object: a component or a version. A *retired* worker
+//! gets no new messages, and ends when its work is done.
 
 use std::future::poll_fn;
 use std::io;
@@ -24,21 +28,23 @@ use super::watchdog::TaskLimits;
 use crate::os::ProcessId;
 use crate::tenant::Tenant;
 
-/// The longest pause of a worker that must answer soon. It then runs until the next check.
+/// The host pauses workers to share the processors fairly. A worker with an overdue task is paused
+/// for at most this long, and then runs until the next check, so that it can answer.
 const MAX_OVERDUE_PAUSE: Duration = Duration::from_millis(80);
 
 /// How often a worker's memory is read, while plenty is left.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(80);
 
 const FILE_RETRY_DELAY: Duration = Duration::from_millis(100);
-/// Loading a large component takes about a second.
+/// The limits for creating an object. Loading a large component takes about a second.
 const CREATION: TaskLimits =
     TaskLimits { time: Duration::from_secs(30), cpu: Duration::from_secs(30), memory: 0 };
 
 pub(super) struct Worker {
     pub(super) tenant: Arc<Tenant>,
     pub(super) pid: Option<ProcessId>,
-    /// Its threads are fixed, so a new `limits.max_running` needs a new worker.
+    /// The tenant's `limits.max_running` when the worker started. The worker can't start more
+    /// threads, so a new value needs a new worker.
     pub(super) max_running: usize,
     pub(super) started_at: Instant,
     commands: UnboundedSender<Frame>,
@@ -64,8 +70,8 @@ impl Worker {
         )
     }
 
-    /// Ends the process after its socket's `result`, and records why. Returns its processor time
-    /// since the last check.
+    /// Ends the process after the exchange on its socket has ended with `result`, and records why.
+    /// Returns how it exited, and its processor time since the last check.
     pub(super) async fn finish(
         &self,
         process: Process,
@@ -77,7 +83,8 @@ impl Worker {
         let used = self.state.lock().take_cpu(self.pid);
 
         let exit = process.end().await;
-        // A closed socket doesn't say why the process has ended.
+        // A closed socket doesn't say why the process has ended, so `Killed` was a guess. Unless
+        // the exit status shows `SIGKILL`, the worker has crashed.
         if let Some(End { failure: Some(failure @ WorkerFailure::Killed), .. }) =
             &mut self.state.lock().end
             && exit.status.is_none_or(|status| status.signal() != Some(Signal::KILL.as_raw()))
@@ -92,7 +99,7 @@ impl Worker {
         self.end_locked(&mut self.state.lock(), failure);
     }
 
-    /// Returns whether this has ended it.
+    /// Ends the worker if it is idle. Returns whether it did.
     pub(super) fn end_if_idle(&self) -> bool {
         let mut state = self.state.lock();
         let is_idle = state.end.is_none() && !state.is_busy();
@@ -107,7 +114,8 @@ impl Worker {
         self.state.lock().watchdog.tasks().min(self.max_running)
     }
 
-    /// A server may answer before it has read a request, so an upload can outlast its call.
+    /// Ends the worker, or only retires it if one of its sockets is still sending. A server may
+    /// answer before it has read a request, so an upload can outlast its call.
     pub(super) fn end_after_uploads(&self) {
         let mut state = self.state.lock();
         if state.sockets.is_sending() {
@@ -119,7 +127,8 @@ impl Worker {
 
     fn end_locked(&self, state: &mut WorkerState, failure: Option<WorkerFailure>) {
         if state.end.is_none() {
-            // `finish` kills it too, but a worker can keep that task busy, and grow in the meantime.
+            // `finish` kills the process too. But a worker can delay the task that calls `finish`
+            // by flooding it with events, and grow in the meantime.
             self.signal(Signal::KILL);
             state.record_end(failure);
         }
@@ -153,7 +162,7 @@ impl Worker {
         }
     }
 
-    /// Zero if it has ended.
+    /// The worker's memory at its last measurement. Zero if it has ended.
     pub(super) fn memory(&self) -> MemoryUsage {
         let state = self.state.lock();
         if state.end.is_none() { state.memory } else { MemoryUsage::default() }
@@ -171,7 +180,8 @@ impl Worker {
         .await
     }
 
-    /// Wakes everything that waits for an ended worker.
+    /// Call this when the worker has ended. Fails its unfinished calls and creations, and closes
+    /// its sockets.
     pub(super) fn abandon_tasks(&self) {
         let mut state = self.state.lock();
         state.calls.clear();
@@ -198,7 +208,8 @@ impl Worker {
     pub(super) fn retire(&self) {
         let mut state = self.state.lock();
         state.is_retired = true;
-        // Leaves time for the last calls of its idle instances.
+        // Restart the idle timeout, so that the idle instances can still finish their background
+        // work.
         if state.objects.values().any(ObjectEntry::is_instance) {
             state.last_used = Instant::now();
         }
@@ -209,15 +220,15 @@ impl Worker {
         state.end.is_none() && !state.is_retired
     }
 
-    /// Keeps it from ending as idle in the next moment, even if it is retired. Returns false if it
-    /// has ended.
+    /// Restarts the worker's idle timeout, even if it is retired. Returns false if it has ended.
     pub(super) fn keep_running(&self) -> bool {
         let mut state = self.state.lock();
         state.last_used = Instant::now();
         state.end.is_none()
     }
 
-    /// Returns whether the worker takes new work. If so, it won't end as idle in the next moment.
+    /// Returns whether the worker takes new work. If so, restarts its idle timeout, so that it
+    /// doesn't end before that work arrives.
     pub(super) fn try_use(&self) -> bool {
         let mut state = self.state.lock();
         let is_usable = state.end.is_none() && !state.is_retired;
@@ -227,12 +238,14 @@ impl Worker {
         is_usable
     }
 
-    /// Does nothing if the worker has ended.
+    /// Queues a command. Does nothing if the worker has ended.
     pub(super) fn send(&self, frame: Frame) {
         drop(self.commands.send(frame));
     }
 
-    /// Waits until the worker has a component or a version. Only the first caller describes it.
+    /// Waits until the worker has created a component or a version. `describe` returns the command
+    /// for that, and is called only if the worker doesn't have the object and isn't creating it
+    /// yet.
     pub(super) async fn create(
         &self,
         id: Id,
@@ -241,7 +254,8 @@ impl Worker {
         loop {
             let creation = self.start_creation(id, &describe)?;
             match creation.wait().await {
-                // A worker on threads shares the host's open files.
+                // A worker on threads shares the host's limit on open files, so the shortage may
+                // pass. Wait and try again.
                 Err(LoadError::NoFile(_)) if self.pid.is_none() => {}
                 result => return result.clone(),
             }
@@ -284,7 +298,7 @@ impl Worker {
         self.send(Frame::new(&Command::Release(id)));
     }
 
-    /// Returns false if the worker has ended.
+    /// Sends a call to the worker. Returns false if the worker has ended.
     pub(super) fn start_call(
         &self,
         id: Id,
@@ -301,14 +315,15 @@ impl Worker {
         state.end.is_none()
     }
 
-    /// Like [`Self::cancel_call`], but the caller still gets the answer. That shows when the call's
-    /// memory is free.
+    /// Like [`Self::cancel_call`], but the caller still gets the answer. The answer shows that the
+    /// call's memory is free.
     pub(super) fn abort_call(&self, id: Id) {
         self.state.lock().watchdog.abort_task(id);
         self.send(Frame::new(&Command::Cancel(id)));
     }
 
-    /// Does nothing if the call has finished.
+    /// Tells the worker to stop a call whose caller no longer waits. Does nothing if the call has
+    /// finished.
     pub(super) fn cancel_call(&self, id: Id) {
         let mut state = self.state.lock();
         if state.calls.remove(&id).is_some() {
@@ -317,13 +332,17 @@ impl Worker {
         }
     }
 
+    /// Records how many of the worker's calls wait for something other than a processor, such as an
+    /// HTTP response. Those don't count towards the tenant's limit on unfinished calls.
     pub(super) fn set_in_host_call(&self, state: &mut WorkerState, calls: usize) {
         let before = std::mem::replace(&mut state.in_host_call, calls);
         (before..calls).for_each(|_| self.tenant.concurrency.enter_host_call());
         (calls..before).for_each(|_| self.tenant.concurrency.leave_host_call());
     }
 
-    /// A worker must be able to answer, but must not gain much time by answering late.
+    /// Pauses or resumes the process. A worker with an overdue task is resumed briefly after each
+    /// `MAX_OVERDUE_PAUSE`. That lets it answer, but gains it little processor time if it answers
+    /// late on purpose.
     pub(super) fn set_paused(&self, is_paused: bool) {
         let mut state = self.state.lock();
         let has_waited =
@@ -348,7 +367,8 @@ impl Worker {
             return Duration::ZERO;
         }
 
-        // A pause doesn't use up the rest of the time to answer.
+        // Stop the watchdog's clock while an overdue worker is paused. Otherwise the host would
+        // kill it for a delay that the host has caused.
         let is_excused = state.paused_since.is_some() && state.watchdog.must_answer_soon();
         let elapsed = if is_excused { Duration::ZERO } else { elapsed };
 
