@@ -1,9 +1,12 @@
-//! Compiles and runs guests. **The host doesn't trust this crate**: a guest that escapes from the
-//! engine controls all of it. The host relies only on `process` and `confine`, which lock the process
-//! in before it has seen anything of a tenant.
+//! The worker, which compiles components and runs their instances, called guests. It gets its
+//! commands from the supervisor, which is the sandbox's part of the host.
 //!
-//! To follow a call, read `server/call.rs` and `executor/call.rs`. Each module uses only those in the
-//! rows below it:
+//! **The host doesn't trust this crate**: a guest that escapes from the engine controls all of it.
+//! The host relies only on `process` and `confine`, which lock the process in before it has seen
+//! anything of a tenant.
+//!
+//! To follow a call, read `server/call.rs` and `executor/call.rs`. Each module uses only those in
+//! the rows below it:
 //!
 //! | module | purpose |
 //! |---|---|
@@ -31,7 +34,8 @@ mod server;
 mod threads;
 mod worlds;
 
-// Lets all builds of the workspace share wasmtime.
+// `pumphouse_features` has no code. It only fixes the features of dependencies, so that all builds
+// of the workspace share one compiled wasmtime.
 use pumphouse_features as _;
 
 pub use compiler::inspect;

@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 #[derive(Debug, Default)]
 pub(crate) struct InstanceMemory {
     max: u64,
-    /// The part of `max` that the supervisor has reserved for this call.
+    /// The part of `max` that the host has reserved for this call. Beyond it, the call must pause
+    /// and ask for more.
     allowance: AtomicU64,
     used: AtomicU64,
     used_before_call: AtomicU64,
@@ -47,7 +48,8 @@ impl InstanceMemory {
         fits
     }
 
-    /// Returns whether the bytes fit into the limit. If so, they count only towards the peak.
+    /// Returns whether the bytes fit into the limit. If so, they raise the peak, but don't count as
+    /// used. If not, the denial is recorded.
     #[must_use]
     pub(crate) fn has_room_for(&self, bytes: u64) -> bool {
         let requested = self.used.load(Relaxed).saturating_add(bytes);
@@ -64,8 +66,9 @@ impl InstanceMemory {
         self.used.fetch_sub(bytes, Relaxed);
     }
 
-    /// How much of a response the host may hold for the guest: the rest of the limit, but at least
-    /// half of it. A linear memory never shrinks, so it may have room that counts as used.
+    /// How much of an HTTP response the host may hold for the instance: the rest of the limit, but
+    /// at least half of the limit. A linear memory never shrinks, so much of the used memory may
+    /// really be free.
     pub(crate) fn max_response_bytes(&self) -> u64 {
         (self.max - self.used.load(Relaxed)).max(self.max / 2)
     }

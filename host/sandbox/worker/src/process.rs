@@ -1,4 +1,5 @@
-//! The main function of a worker's process. It confines itself before it reads anything of a tenant.
+//! The main function of a process that runs one tenant's handlers (a worker), or compiles one
+//! component. The process confines itself before it reads anything of a tenant.
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -22,26 +23,27 @@ use crate::server::{GuestThreads, Input, Server};
 /// The exit status if the worker was started wrongly or its host is gone.
 const EXIT_USAGE: u8 = 64;
 
-/// Lower than the host's priority, and higher than the compiler's.
+/// Gives a worker a lower priority than the host, and a higher one than a low-priority compiler.
 const NICENESS: i32 = 2;
 
-/// For the tenant's connections, components and bundles.
+/// A worker's limit on open files, for the tenant's connections, components and bundled files.
 const MAX_OPEN_FILES: u64 = 8_192;
 
-/// Gives a low-priority worker a quarter of a processor that it shares with a busy thread.
+/// Gives a low-priority compiler a quarter of a processor that it shares with a busy thread.
 const COMPILER_NICENESS: i32 = 5;
 
-/// As much as a main thread usually has, so that it doesn't matter which thread compiles a function.
+/// The stack of the compiler's helper threads. It is as large as a main thread's usually is, so
+/// that it doesn't matter which thread compiles a function.
 const COMPILER_STACK_BYTES: usize = 8 << 20;
 
 /// Standard input, output and error, and the few that confining the process needs.
 const MAX_COMPILER_FILES: u64 = 16;
 
-/// The main function of a `WorkerProgram`. Compiles a component or runs a
-/// tenant's handlers, as the arguments that the sandbox added say.
+/// The main function of a `WorkerProgram`. The arguments that the sandbox has added decide whether
+/// it compiles a component or runs a tenant's handlers.
 ///
-/// Call it before the program starts a thread or opens a file, and exit when it returns: it confines
-/// the process permanently.
+/// Call it before the program starts a thread or opens a file, and exit when it returns: it
+/// confines the process permanently.
 #[must_use]
 pub fn run_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     let mut arguments = arguments.into_iter().peekable();
@@ -60,7 +62,7 @@ pub fn run_worker(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 fn serve() -> io::Result<()> {
-    // Otherwise `top` shows "exe".
+    // Name the process. It was started as `/proc/self/exe`, so `top` would show "exe".
     #[cfg(target_os = "linux")]
     let _ = rustix::thread::set_name(c"pumphouse-work");
     ignore_requests_to_stop();
@@ -73,19 +75,21 @@ fn serve() -> io::Result<()> {
     set_batch_scheduling(false);
 
     let confinement = Confinement::begin();
-    // If Tokio can't start one of its threads, it panics and then waits for that thread forever.
+    // If Tokio can't start one of its threads, it panics and then waits for that thread forever. So
+    // exit on a panic during the start.
     panic::set_hook(Box::new(|_| std::process::exit(EXIT_NO_THREADS.into())));
     let threads = GuestThreads::start(&setup).map_err(io::Error::other)?;
     drop(panic::take_hook());
 
-    // Never dropped: the socket must stay open until the process has printed its error.
+    // The threads and the server are never dropped. Dropping the server would close the socket, and
+    // the host would then kill the process before it has printed its error.
     let threads = Box::leak(Box::new(threads));
     let server = Server::start(setup, input, threads, None).map_err(io::Error::other)?;
     Err(Box::leak(Box::new(server)).run(confinement.finish()))
 }
 
-/// A service manager may signal all of a service's processes. The host still needs its workers to
-/// finish their calls.
+/// Ignores the signals that ask a process to stop. A service manager may send them to all of a
+/// service's processes, but the host still needs its workers to finish their calls.
 #[expect(unsafe_code, reason = "the standard library can't ignore a signal")]
 fn ignore_requests_to_stop() {
     for signal in [libc::SIGHUP, libc::SIGINT, libc::SIGTERM] {
@@ -105,7 +109,8 @@ fn compile(arguments: impl IntoIterator<Item = OsString>) -> io::Result<()> {
         start_compiler_pool(args.threads);
     }
 
-    // The host learns from its tenants' workers which parts this system refuses.
+    // A compiler doesn't report the parts of the confinement that this system refuses. The host
+    // learns that from its tenants' workers.
     let missing = confinement.finish();
     if args.requires_seccomp
         && let Some(seccomp) = missing.iter().find(|it| it.part == ConfinementPart::Seccomp)
@@ -131,7 +136,7 @@ fn start_compiler_pool(threads: usize) {
 }
 
 fn limit_compiler(args: CompilerArgs) -> io::Result<()> {
-    // If the system can't do this, the limit on processor time ends an orphaned worker.
+    // This works only on Linux. Elsewhere, the limit on processor time ends an orphaned compiler.
     die_with_parent(args.host_pid)?;
 
     // A new session receives no signals from a terminal. This fails only if the process already

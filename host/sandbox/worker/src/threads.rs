@@ -1,4 +1,5 @@
-//! Workers on threads of the host. Only the engine separates their guests from the host.
+//! Runs tenants' handlers on threads of the host, instead of in confined worker processes. Only the
+//! WebAssembly engine then separates the handlers from the host.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -12,11 +13,11 @@ use pumphouse_protocol::{LinkedWorker, PoolSizes, Profile, Setup, read_frame};
 use crate::server::{GuestThreads, Input, Server};
 use crate::{compiler, engine};
 
-/// Runs the workers of one sandbox in its own process.
+/// Runs the workers of all tenants of one sandbox inside the host's process.
 pub struct ThreadWorkers {
     http_mock: Option<Arc<dyn HttpMock>>,
-    /// The first worker starts them. All share them, because the instance pools of many tenants
-    /// wouldn't fit into one address space.
+    /// The threads and instance pools, which the first worker starts. All workers share them,
+    /// because separate pools for many tenants wouldn't fit into one address space.
     threads: Mutex<Option<GuestThreads>>,
 }
 

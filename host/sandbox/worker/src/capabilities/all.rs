@@ -1,4 +1,5 @@
-//! Lists and links all capabilities.
+//! Lists and links all capabilities, which are the groups of functions that a handler's component
+//! can import.
 
 use wasmtime::component::Linker;
 
@@ -8,7 +9,7 @@ use super::{
 };
 use crate::guest::Guest;
 
-/// In the order of linking: a later row may replace functions of an earlier one.
+/// All capabilities, in the order of linking. A later one may replace functions of an earlier one.
 const ALL: &[Capability] = &[
     wasi::CAPABILITY,
     filesystem::CAPABILITY,

@@ -1,4 +1,5 @@
-//! Takes a handler's reports about its background work.
+//! Takes a handler's reports about its background work, such as timers: when the next work is due,
+//! that some has failed, or that the instance should get no more messages (`retire`).
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! The event of Cloud Run functions for Pub/Sub (ADR 104).
+//! Turns a message into the event that a Cloud Run function gets from Pub/Sub. On other brokers,
+//! made-up names stand in for the project, topic and subscription. See docs/adr/0104.
 
 use std::collections::BTreeMap;
 
@@ -77,7 +78,8 @@ fn cloud_event(call: &Invocation) -> Value {
     })
 }
 
-/// Functions use the id to make their work safe to repeat, so a redrive must not change it.
+/// The message's id. For a redriven dead letter, it is the id of the original message, because
+/// functions use the id to recognize work that they have done already.
 fn original_id(message: &Message) -> &str {
     match message.headers.text(names::FIRST_MESSAGE_ID) {
         Some(id) if is_redriven(message) => id,
@@ -85,6 +87,7 @@ fn original_id(message: &Message) -> &str {
     }
 }
 
+/// The message's attributes, without the headers that Pumphouse has added.
 fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
     let mut attributes: BTreeMap<&str, String> =
         message_attributes(call).into_iter().map(|(name, it)| (name, it.value)).collect();
@@ -95,7 +98,8 @@ fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
         }
     }
 
-    // The Pub/Sub source copies the trace context of Google's clients to its W3C names.
+    // Our Pub/Sub source copies the trace context of Google's clients to the W3C header names. The
+    // sender didn't set those copies, so leave them out.
     for (original, copy) in
         [("googclient_traceparent", TRACEPARENT), ("googclient_tracestate", TRACESTATE)]
     {
@@ -106,7 +110,8 @@ fn sender_attributes(call: &Invocation) -> BTreeMap<&str, String> {
     attributes
 }
 
-/// Returns full names. Stand-ins have the same form, because functions split them.
+/// Returns the full names of the topic and the subscription. A made-up name has the same form,
+/// because functions split these names at their slashes.
 fn topic_and_subscription(call: &Invocation) -> (String, String) {
     match call.event_source.as_deref() {
         Some(EventSource::Pubsub { subscription, topic: Some(topic) }) => {
@@ -116,7 +121,7 @@ fn topic_and_subscription(call: &Invocation) -> (String, String) {
             (subscription.replacen("/subscriptions/", "/topics/", 1), subscription.clone())
         }
         Some(EventSource::Sqs(_)) | None => {
-            // A message from a file may have no source.
+            // A test message from a file may have no source.
             let name =
                 if call.source.is_empty() { &*call.subscription } else { short_source_name(call) };
             (

@@ -32,6 +32,7 @@ impl store::Host for Guest {
     }
 
     fn get_all(&mut self) -> wasmtime::Result<Result<Vec<(String, String)>, store::Error>> {
+        // The guest has asked for no particular setting, so a warning shows a placeholder.
         let all = self.settings("NAME").into_iter().flatten();
         let all: Vec<_> = all.map(|(name, value)| (name.clone(), value.clone())).collect();
         let bytes = all.iter().map(|(name, value)| name.len() + value.len());
@@ -41,8 +42,8 @@ impl store::Host for Guest {
 }
 
 impl Guest {
-    /// Warns only if the handler has no settings at all, because a single missing one may be
-    /// optional.
+    /// Returns the handler's settings. If it has none at all, warns that `name` is missing. There
+    /// is no warning if only one setting is missing, because that may be optional.
     fn settings(&self, name: &str) -> Option<&BTreeMap<String, String>> {
         let settings = self.services().spec.grants.config.as_ref();
         if settings.is_none() {

@@ -1,4 +1,4 @@
-//! What the events of AWS Lambda and Cloud Run functions have in common.
+//! Builds the fields that the events for AWS Lambda and Cloud Run functions have in common.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;
@@ -10,13 +10,14 @@ use pumphouse_contract::lambda::TYPES_HEADER;
 use pumphouse_contract::ports::Invocation;
 use pumphouse_contract::{HeaderValue, Message, Timestamp, is_content_type};
 
-/// The attribute that a source turns into a message's media type.
+/// The name of the attribute that a source turns into a message's media type. The event turns the
+/// media type back into this attribute.
 const CONTENT_TYPE: &str = "content-type";
 
 pub(super) struct Attribute {
     /// `String`, `Number` or `Binary`, optionally with a dot and a custom label.
     pub(super) data_type: String,
-    /// Bytes are in base64.
+    /// The value as text. A binary value is in base64.
     pub(super) value: String,
 }
 
@@ -28,7 +29,8 @@ impl Attribute {
             HeaderValue::Binary(bytes) => ("Binary", BASE64.encode(bytes)),
         };
 
-        // A sender can set the header too, so a custom type must fit the value.
+        // Custom types come from a header that a sender can also set. So use one only if it fits
+        // the value.
         let fits = |custom_type: &&str| custom_type.split('.').next() == Some(data_type);
         Self { data_type: custom_type.filter(fits).unwrap_or(data_type).to_owned(), value }
     }
@@ -54,7 +56,8 @@ pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute>
         attributes.remove(name.as_str());
     }
 
-    // A media type with another spelling, such as `Content-Type`, is still among the headers.
+    // Add the media type as an attribute, unless the headers still have it. They do if the sender
+    // spelled its name differently, as in `Content-Type`.
     if let Some(text) = content_type
         && !attributes.iter().any(|(name, it)| is_content_type(name) && it.value == *text)
     {
@@ -63,18 +66,23 @@ pub(super) fn message_attributes(call: &Invocation) -> BTreeMap<&str, Attribute>
     attributes
 }
 
-/// The source's name without the rest of its URL or ARN, for stand-ins.
+/// The source's name without the rest of its URL or ARN. Events use it to make up the names that
+/// the broker doesn't have.
 pub(super) fn short_source_name(call: &Invocation) -> &str {
     call.source.rsplit(['/', ':']).next().unwrap_or_default()
 }
 
-/// False for a dead letter, because a function that reads those needs all their metadata.
+/// Whether the message is a former dead letter that was given to its handler again. False if it has
+/// since become a dead letter again, because a function that reads dead letters needs all their
+/// metadata.
 pub(super) fn is_redriven(message: &Message) -> bool {
     message.headers.get(names::REDRIVEN_FROM).is_some() && !is_dead_letter(&message.headers)
 }
 
-/// Many functions acknowledge an old event without doing its work. So a redriven message has the
-/// current time, and so has one whose time is unknown.
+/// The time that an event shows for the message, which is usually when it was published.
+///
+/// Many functions acknowledge an old event without doing its work. So a redriven message gets the
+/// current time, and so does one whose time is unknown.
 pub(super) fn event_time(message: &Message) -> Timestamp {
     match message.published_at {
         Some(time) if !is_redriven(message) => time,

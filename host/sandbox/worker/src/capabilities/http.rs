@@ -1,4 +1,5 @@
-//! Outgoing HTTP: `wasi:http`, `pumphouse:requests` and `fetch`. `pumphouse_outbound` does the work.
+//! Outgoing HTTP: `wasi:http`, `pumphouse:requests` and `fetch`. `pumphouse_outbound` does the
+//! work.
 
 use pumphouse_outbound::{CallTrace, FetchRequest, FetchResponse, HttpGuest, HttpState};
 use wasmtime::component::{HasSelf, ResourceTable};
@@ -29,7 +30,8 @@ pub(super) const FETCH: Capability = Capability {
     link: |linker| http::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
 
-/// The parts of `wasi:http` that only web servers offer.
+/// The interfaces of `wasi:http` that receive requests. Only web servers offer them, so the host
+/// refuses a component that imports one.
 pub(super) const SERVER_INTERFACES: [&str; 2] = ["wasi:http/incoming-handler", "wasi:http/handler"];
 
 impl WasiHttpView for Guest {
@@ -69,12 +71,14 @@ impl http::Host for Guest {
 }
 
 impl Guest {
-    /// Creates the state at the call's first request. `wasi:http` borrows the table along with it.
+    /// Returns the call's HTTP state, which is created at its first request. Also returns the
+    /// resource table, because `wasi:http` needs to borrow both together.
     fn http_state(&mut self) -> (&mut HttpState, &mut ResourceTable) {
         let Self { http, table, log, requests, batch, deadline, .. } = self;
         let state = http.get_or_insert_with(|| {
             let client = log.services.http.clone();
-            // The requests of a batch belong to no single sender's trace.
+            // A request continues the trace of the call's message. A batch has several senders, so
+            // it uses an empty message instead.
             let message = batch.only().map(|only| only.message.clone()).unwrap_or_default();
             let trace = CallTrace::new(&message, batch.first().effects.span.clone());
             let (requests, log) = (requests.clone(), log.clone());

@@ -1,7 +1,8 @@
-//! What guests can import. Each module implements one capability, and has a row in `all.rs`.
+//! The functions that a guest, which is a running component, can import. Each module implements one
+//! group of them, a capability, and has an entry in `all.rs`.
 //!
-//! Every capability is always linked, because toolchains import many that a handler never calls.
-//! Each call checks its grant.
+//! Every capability is always linked, even without a grant, because toolchains import many that a
+//! handler never calls. The functions check the grant when they are called.
 
 mod all;
 mod background;
@@ -33,8 +34,8 @@ pub(crate) const WIT_VERSION: &str = "1.0.0";
 
 /// A group of functions that guests can import.
 pub(crate) struct Capability {
-    /// Its interfaces, as `namespace:package/interface`, or whole packages. The first is the
-    /// current name, if the others are former ones.
+    /// The capability's interfaces, as `namespace:package/interface`, or whole packages. If an
+    /// interface was renamed, its current name comes first.
     pub(crate) names: &'static [&'static str],
     pub(crate) versions: Versions,
     /// The key in `grants` without which its calls return nothing or fail.

@@ -1,4 +1,7 @@
-//! Lets a handler add messages to the outboxes of its call. Each incoming message has one.
+//! Lets a handler publish messages. They go into an outbox, and the host sends them later.
+//!
+//! Each incoming message of the call has its own outbox. In a batch, the handler must therefore
+//! name the incoming message that is the *cause* of each outgoing one.
 
 use std::time::Duration;
 
@@ -25,7 +28,7 @@ pub(super) const FOR_BATCHES: Capability = Capability {
     link: link_for_batches,
 };
 
-/// Why a batch has failed whose handler has used the plain `publish`.
+/// The error for a handler that uses the plain `publish`, which names no cause, in a batch.
 pub(crate) const MISSING_CAUSE: &str = "a message that is published in a batch must name the message that has caused it, as with \
     `causedBy` in JavaScript; see docs/guides/batches.md";
 
@@ -49,7 +52,8 @@ impl publisher::Host for Guest {
         message: OutgoingMessage,
     ) -> wasmtime::Result<Result<(), String>> {
         if self.batch.size() > 1 {
-            // The call fails even if the guest catches the error, so that its messages run alone.
+            // The call fails even if the guest catches the error. The host then gives each of the
+            // messages a separate call, in which the plain `publish` works.
             self.has_published_without_cause = true;
             return Ok(Err(MISSING_CAUSE.to_owned()));
         }
@@ -58,7 +62,8 @@ impl publisher::Host for Guest {
 }
 
 impl Guest {
-    /// `cause` is the position of an incoming message in the call's batch.
+    /// Adds a message to the outbox of the incoming message at the position `cause` in the call's
+    /// batch.
     fn add_to_outbox(
         &mut self,
         cause: usize,

@@ -1,4 +1,5 @@
-//! Lets a handler hold its subscription.
+//! Lets a handler ask for a hold: its subscription then starts no calls for a while, for example
+//! because a service is overloaded.
 
 use std::time::Duration;
 

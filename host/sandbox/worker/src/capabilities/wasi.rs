@@ -20,8 +20,9 @@ const MAX_RANDOM_BYTES: u64 = 64 * 1024;
 const WRITE_CHUNK: usize = 64 * 1024;
 /// A finer clock would let a guest time the processor's caches and spy on other guests.
 const CLOCK_RESOLUTION: Duration = Duration::from_millis(1);
-/// The monotonic clock of a new instance. A machine's clock counts from its boot, so code takes zero
-/// for "long ago". guests/python/engine/recorder.py has the same value.
+/// The value of a new instance's monotonic clock. It isn't zero, because a real machine's clock
+/// counts from its boot, and programs use zero to mean "long ago". guests/python/engine/recorder.py
+/// has the same value.
 const CLOCK_START: Duration = Duration::from_hours(7 * 24);
 
 pub(super) const CAPABILITY: Capability = Capability {
@@ -40,7 +41,8 @@ impl WasiView for Guest {
     }
 }
 
-/// Gives access to none of the host's variables, arguments, folders or network.
+/// Creates an instance's WASI context, which has access to none of the host's variables, arguments,
+/// folders or network.
 fn wasi_context(log: &Arc<GuestLog>, clocks: CoarseClocks) -> WasiCtx {
     WasiCtx::builder()
         .envs(&environment::variables(&log.services.spec, log.services.identity.as_deref()))
@@ -84,7 +86,8 @@ impl AsyncWrite for StdioStream {
         _: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        // The guest may pass its whole memory, and a tick can't interrupt this function.
+        // Take only one chunk. The guest may pass its whole memory, and the host can't interrupt
+        // this function at the call's deadline.
         let chunk = bytes.get(..WRITE_CHUNK).unwrap_or(bytes);
         self.log.print(self.stream, chunk);
         Poll::Ready(Ok(chunk.len()))
@@ -101,7 +104,8 @@ impl AsyncWrite for StdioStream {
 
 impl OutputStream for StdioStream {
     fn write(&mut self, bytes: bytes::Bytes) -> StreamResult<()> {
-        // The engine doesn't enforce `check_write`, and no tick can interrupt a write.
+        // The engine doesn't enforce the size that `check_write` allows, so check it here. The host
+        // can't interrupt a large write at the call's deadline.
         if bytes.len() > WRITE_CHUNK {
             return Err(StreamError::trap("a write is larger than `check-write` allows"));
         }

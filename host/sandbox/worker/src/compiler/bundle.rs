@@ -1,7 +1,7 @@
-//! The files that come with a component.
+//! Finds and lists a component's bundle, which is the set of read-only files that come with it.
 //!
-//! They are a tar archive in a custom section. It isn't compressed, because the host
-//! would have to unpack it in calls that no tick can interrupt.
+//! The files are a tar archive in a custom section. The archive isn't compressed, because the host
+//! would have to unpack it during calls, in its own code, which a deadline can't interrupt.
 
 use std::io;
 
@@ -17,6 +17,7 @@ use wasmparser::{Parser, Payload};
 const MAX_ENTRIES: usize = 50_000;
 const MAX_TOTAL_PATH_BYTES: usize = 4 * 1024 * 1024;
 
+/// The magic bytes and the version, with which a component starts.
 const HEADER_BYTES: usize = 8;
 const MAX_SHOWN_BYTES: usize = 200;
 
@@ -28,7 +29,8 @@ const SEVERAL_ARCHIVES: &str = "several of its parts have bundled files, but a h
 /// Only an archive at the very end can be cut off, which is where a build puts it. After a tool has
 /// composed or extended the component, the code still contains the archive.
 ///
-/// Parse the component's `Requirements` first, because they limit its depth.
+/// Parse the component's `Requirements` first, because that refuses components that are nested too
+/// deeply.
 pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), CompileError> {
     let (mut code, mut archive) = (component, None);
     let mut depth = 0;
@@ -58,7 +60,8 @@ pub(crate) fn split(component: &[u8]) -> Result<(&[u8], Option<&[u8]>), CompileE
     Ok((code, archive))
 }
 
-/// Returns the file of a bundle: the list of the archive's files, and then the archive.
+/// Returns a bundle as the host stores it: an index of the archive's files, followed by the
+/// archive.
 pub(super) fn with_index(archive: &[u8]) -> Result<Vec<u8>, CompileError> {
     let index = refuse_sparse_files(archive).and_then(|()| list(archive)).map_err(|error| {
         let problem = escape(&error.to_string(), MAX_SHOWN_BYTES);
@@ -67,10 +70,12 @@ pub(super) fn with_index(archive: &[u8]) -> Result<Vec<u8>, CompileError> {
     Ok([&encode(&index), archive].concat())
 }
 
-/// `tar` would first read all the holes of such a file, which takes several times their size.
+/// Fails if the archive has a sparse file. This must come before `list`, in which the crate `tar`
+/// would read the file's whole list of holes. That needs several times the list's size in memory.
 fn refuse_sparse_files(archive: &[u8]) -> io::Result<()> {
     let mut archive = tar::Archive::new(io::Cursor::new(archive));
-    // A raw entry lacks its PAX size, so an error here may be none. `list` finds the real ones.
+    // Ignore errors here. Raw entries disregard the sizes in PAX headers, so a valid archive can
+    // cause one. `list` finds the real errors.
     for entry in archive.entries_with_seek()?.raw(true).map_while(Result::ok) {
         if entry.header().entry_type().is_gnu_sparse() {
             let name = String::from_utf8_lossy(&entry.header().path_bytes()).into_owned();
@@ -85,7 +90,8 @@ fn list(archive: &[u8]) -> io::Result<BundleIndex> {
     let mut path_bytes = 0;
     for entry in tar::Archive::new(io::Cursor::new(archive)).entries_with_seek()? {
         let entry = entry?;
-        // A name can fill the whole archive, and each copy of it may be three times as large.
+        // Cut the name before copying it. It can be as long as the whole archive, and replacing
+        // invalid UTF-8 can triple its size.
         let bytes = entry.path_bytes();
         let name = String::from_utf8_lossy(bytes.get(..=MAX_PATH_BYTES).unwrap_or(&bytes));
         let refuse = |problem: &str| io::Error::other(format!("{problem}: {name}"));
@@ -206,7 +212,8 @@ mod tests {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::GNUSparse);
         header.set_size(0);
-        // The header announces a list of holes, but none follows. Reading it would fail differently.
+        // The header announces a list of holes, but none follows. Reading it would fail
+        // differently.
         header.as_gnu_mut().unwrap().isextended = [1];
         header.set_cksum();
 

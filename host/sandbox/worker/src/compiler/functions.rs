@@ -11,14 +11,15 @@ use parking_lot::Mutex;
 use pumphouse_protocol::compile::MAX_FUNCTIONS_BYTES;
 use wasmtime::CacheStore;
 
-/// Compiled functions, by a hash of their source. They are stored as alternating keys and values,
-/// each after its length.
+/// Compiled functions, by a hash of their source. `previous` and `current` hold alternating keys
+/// and values, and each is preceded by its length in eight bytes.
 #[derive(Debug)]
 pub(super) struct FunctionCache {
     previous: Vec<u8>,
     /// Where each value is in `previous`.
     index: HashMap<Vec<u8>, Range<usize>>,
-    /// Only the functions of the current version, so that the cache doesn't grow with each version.
+    /// The functions for the next version to reuse. Has only those of the current version, so that
+    /// the cache doesn't grow with each version.
     current: Mutex<Vec<u8>>,
 }
 

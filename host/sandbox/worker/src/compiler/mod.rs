@@ -1,4 +1,5 @@
-//! Inspects or compiles one component.
+//! The compiler, which inspects or compiles one component for the host. It normally runs in a
+//! confined process, because the component is untrusted.
 
 mod bundle;
 mod functions;
@@ -18,7 +19,7 @@ use requirements::{Requirements, interpreter_functions};
 /// Smaller components compile so quickly that their functions aren't worth storing.
 const MIN_INCREMENTAL_BYTES: usize = 1024 * 1024;
 
-/// See [`pumphouse_protocol::compile`] for the input and the output.
+/// Performs one task. See [`pumphouse_protocol::compile`] for the input and the output.
 pub(crate) fn run(
     mut input: impl Read,
     mut output: impl Write,
@@ -46,7 +47,8 @@ pub(crate) fn run(
     write_frame(&mut output, artifact)
 }
 
-/// Returns a component's summary, and the file of its bundle. Compiles nothing.
+/// Returns a component's summary, and the files that are bundled with it, preceded by their index.
+/// The bytes are empty if it has no such files. Compiles nothing.
 ///
 /// # Errors
 /// It isn't a component, or its bundled files are invalid.

@@ -1,4 +1,8 @@
 //! Finds out what a component needs, from the outline of its sections.
+//!
+//! That decides which pool gets its instances: the *lean* one for small, compiled handlers, the
+//! *heavy* one for those with an interpreter, or the one for handlers that are *composed* of
+//! several components, their parts.
 
 use pumphouse_protocol::compile::CompileError;
 use pumphouse_protocol::{LAST_CALL_EXPORT, LOAD_EXPORT, Profile};
@@ -6,11 +10,14 @@ use wasmparser::{ComponentInstance, Encoding, Instance, Parser, Payload};
 
 const MIB: usize = 1024 * 1024;
 
-/// Compiled guests have less code and data than this, interpreters have more.
+/// The most code and data that a lean component has. Compiled handlers usually have less than this,
+/// and interpreters have more.
 const MAX_LEAN_BYTES: usize = MIB;
-/// Each level needs a dozen bytes in the file, but twenty times that in the parser.
+/// Maximum depth of nested components. Each level needs only a dozen bytes in the file, but twenty
+/// times that in the parser.
 const MAX_DEPTH: usize = 100;
-/// The engine's default for the image of one sparse memory.
+/// The engine stores a memory's initial content as an image, including the gaps in its data. This
+/// is its default limit for the image of a sparse memory, one that is mostly gaps.
 const MAX_SPARSE_IMAGE_BYTES: usize = 16 * MIB;
 /// All sparse images together may be this many times as large as their component.
 const MAX_IMAGE_RATIO: usize = 8;
@@ -34,12 +41,14 @@ pub(crate) struct Requirements {
     /// Whether a nested component has a module. The counts may then be too low, because a part
     /// that is defined once can be instantiated many times.
     is_composed: bool,
-    /// Whether the outermost component exports `last-call`.
+    /// Whether the outermost component exports `last-call`, with which an instance finishes its
+    /// background work.
     pub(super) has_last_call: bool,
 }
 
 impl Requirements {
-    /// Stops at the first invalid part. The compiler reports the error later.
+    /// Reads a component's requirements. Stops without an error at the first invalid section,
+    /// because the compilation reports that later.
     pub(crate) fn parse(component: &[u8]) -> Result<Self, CompileError> {
         check_header(component)
             .map_err(|problem| CompileError::NotAComponent(problem.to_owned()))?;
@@ -73,8 +82,9 @@ impl Requirements {
         Ok(requirements)
     }
 
-    /// An image includes the gaps in its memory's data. Without this limit, two bytes that are far
-    /// apart would take 16 MiB in the compiler and in the cache, for each memory.
+    /// The largest image that each of the component's sparse memories may have. Without this limit,
+    /// two bytes that are far apart would take 16 MiB in the compiler and in the cache, for each
+    /// memory.
     pub(super) fn max_sparse_image_bytes(&self, component_bytes: usize) -> u64 {
         let for_each = (component_bytes * MAX_IMAGE_RATIO) as u64 / self.memories.max(1);
         for_each.min(MAX_SPARSE_IMAGE_BYTES as u64)
@@ -83,7 +93,8 @@ impl Requirements {
     /// Chooses the pool. The engine checks the exact limits when it loads the code.
     pub(crate) fn profile(&self) -> Profile {
         if self.is_composed && self.has_large_module() && self.parts_fit_heavy_pool() {
-            // Every JavaScript handler is such a component, and this pool has more slots.
+            // Every JavaScript handler is such a component. The heavy pool can hold more instances
+            // than the one for composed components.
             Profile::Heavy
         } else if self.is_composed {
             Profile::Composed
@@ -94,8 +105,9 @@ impl Requirements {
         }
     }
 
-    /// What applies without `reuse_instances`. Small middleware doesn't change whether a handler
-    /// keeps its state between messages.
+    /// Whether instances are reused if the handler's configuration has no `reuse_instances`. For a
+    /// composed component, the largest part decides. So adding small middleware doesn't change
+    /// whether a handler keeps its state between messages.
     pub(crate) fn reuses_instances(&self) -> bool {
         match self.profile() {
             Profile::Heavy => true,
@@ -162,8 +174,8 @@ impl Requirements {
     }
 }
 
-/// A WebAssembly file starts with four magic bytes. The next four tell components from core
-/// modules.
+/// Checks that a file is a component. A WebAssembly file starts with four magic bytes. The next
+/// four tell components from core modules.
 fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     match bytes.strip_prefix(b"\0asm").and_then(|rest| rest.get(..4)) {
         Some([0x0d, 0, 1, 0]) => Ok(()),
@@ -175,12 +187,13 @@ fn check_header(bytes: &[u8]) -> Result<(), &'static str> {
     }
 }
 
-/// Identifies the interpreter of a Python or JavaScript handler. Our runtimes always export a
-/// loader, so this returns `None` for a component without one.
+/// Returns bytes that identify the interpreter of a Python or JavaScript handler. Our runtimes
+/// always export `pumphouse:load/loader`, so this returns `None` for a component without that
+/// export.
 ///
-/// Returns the list of functions in the module with the most code. The code itself differs, because
-/// a JavaScript build writes its snapshot's addresses into a function. A wrong match only costs
-/// time: the compiler looks up each function by its content.
+/// The bytes are the list of functions in the module with the most code. The code itself can't
+/// serve, because a JavaScript build writes its snapshot's addresses into a function. Mistaking one
+/// interpreter for another only costs time: the compiler looks up each function by its content.
 pub(crate) fn interpreter_functions(component: &[u8]) -> Option<&[u8]> {
     let mut has_interpreter = false;
     let mut max_code_bytes = 0;

@@ -1,4 +1,5 @@
-//! The limits and the priority of a worker's process.
+//! Sets the resource limits and the priority of a process that runs or compiles a tenant's
+//! handlers.
 
 use std::io;
 

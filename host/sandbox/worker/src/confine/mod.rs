@@ -1,4 +1,5 @@
-//! Takes away a process's access to files, sockets and other processes. None of it needs privileges.
+//! Takes away a process's access to files, sockets and other processes. None of it needs
+//! privileges.
 //!
 //! seccomp allows only the system calls for computing, and for using descriptors that the process
 //! already has. Landlock denies files, connections and signals a second time.
@@ -36,15 +37,16 @@ mod linux {
 }
 
 thread_local! {
-    /// What the next attempt to open a file returns in a confined process. See [`with_path`].
+    /// The descriptor that the next attempt to open a file gets in a confined process. See
+    /// [`with_path`].
     static NEXT_FILE: Cell<Option<RawFd>> = const { Cell::new(None) };
 }
 
-/// Gives `open` a path that leads to the file, even in a confined process. The engine can map a
-/// component only by its path.
+/// Calls `open` with a path that leads to the file, even in a confined process, and returns its
+/// result. This is needed because the engine can map a component only by its path.
 ///
-/// In a confined process, opening the path takes over the file's descriptor. Otherwise the file is
-/// returned.
+/// In a confined process, opening the path takes over the file's descriptor. If that hasn't
+/// happened, the file is returned too.
 pub(crate) fn with_path<T>(file: File, open: impl FnOnce(&str) -> T) -> (T, Option<File>) {
     let file = std::mem::ManuallyDrop::new(file);
     NEXT_FILE.set(Some(file.as_raw_fd()));

@@ -1,4 +1,5 @@
-//! Applies the parts of the confinement in order, and records those that fail.
+//! Confines this process, so that it can't reach files, sockets or other processes. Applies the
+//! parts of the confinement in order, and records those that fail.
 
 use std::io;
 
@@ -15,7 +16,8 @@ pub(crate) struct Confinement {
 }
 
 impl Confinement {
-    /// The process must have only one thread, and need no descriptor except the standard three.
+    /// Applies every part except seccomp. The process must have only one thread, and need no
+    /// descriptor except the standard three.
     pub(crate) fn begin() -> Self {
         let confinement = Self { missing: Vec::new() };
         confinement

@@ -6,9 +6,9 @@ use wasmparser::{
 };
 use wasmtime::Engine;
 
-/// The proposals that the supported toolchains need. Each further one is more code that a tenant
-/// can attack, so an update of the engine must not enable any. Tail calls and typed function
-/// references would also need support in `time_checks`.
+/// The WebAssembly proposals that the supported toolchains need. Each further one is more code that
+/// a tenant can attack, so an update of the engine must not enable any. Tail calls and typed
+/// function references would also need support in the module `time_checks`.
 pub(super) const ALLOWED: WasmFeatures = WasmFeatures::WASM2
     .union(WasmFeatures::EXTENDED_CONST)
     .union(WasmFeatures::EXCEPTIONS)
@@ -25,7 +25,8 @@ const MAX_TYPE_BYTES: usize = 1024 * 1024;
 ///
 /// Call this only where the compiler runs: a hostile component can overflow the validator's stack.
 pub(crate) fn explain_error(engine: &Engine, component: &[u8], error: &wasmtime::Error) -> String {
-    // The engine's own error doesn't keep the feature, and the added time checks shift its offsets.
+    // Validate the original component again. The engine's own error doesn't name the missing
+    // feature, and its offsets refer to the code after `time_checks` has changed it.
     let result = Validator::new_with_features(engine.get_wasm_features()).validate_all(component);
     let Err(invalid) = result else { return format!("{error:#}") };
     let Some(feature) = invalid.missing_wasm_feature() else { return invalid.to_string() };
@@ -74,8 +75,10 @@ fn is_async_function(function: &CanonicalFunction) -> bool {
     }
 }
 
-/// Reads nested types in a loop. The parser would recurse without a limit, and `pumphouse check`
-/// runs this in its own process.
+/// Whether a type section declares an async function, a future or a stream.
+///
+/// Reads nested types in a loop, because the parser would recurse without a limit. A hostile
+/// component could then overflow the stack of `pumphouse check`, which runs this unconfined.
 fn has_async_type(section: &[u8]) -> wasmparser::Result<bool> {
     const TYPE_DECLARATION: u8 = 0x01;
     const COMPONENT: u8 = 0x41;
@@ -136,6 +139,7 @@ mod tests {
 
     #[test]
     fn deeply_nested_types_do_not_overflow_the_stack() {
+        // One type: 100,000 nested instance types, with an async function innermost.
         let section = [&[1][..], &[0x42, 1, 1].repeat(100_000), &[0x43]].concat();
         assert!(has_async_type(&section).unwrap());
     }

@@ -1,5 +1,6 @@
-//! Configures the engines and their instance pools. The values were measured; docs/adr/0003 and
-//! 0014 say which ones matter.
+//! Configures the wasmtime engines. One engine compiles components, and each of the others runs one
+//! kind of them, with a pool that has a slot for each instance. The values were measured, and
+//! docs/adr/0003 and 0014 say which ones matter.
 
 mod features;
 mod ticker;
@@ -22,17 +23,22 @@ pub(crate) const MAX_BACKTRACE_FRAMES: usize = 32;
 pub(crate) const GUEST_STACK_BYTES: usize = 512 * 1024;
 /// Stack that host functions need in addition to the guest's.
 const HOST_STACK_BYTES: usize = 1024 * 1024;
-/// The highest `limits.memory`. A slot reserves this much address space in any case, so one size
-/// fits every handler. Each instance's limiter enforces its own limit.
+/// The highest `limits.memory`. Each linear memory reserves this much address space in any case, so
+/// one size fits every handler. Each instance's limiter enforces its own limit.
 const MAX_MEMORY_BYTES: u64 = 4 << 30;
-/// Each memory reserves 4 GiB of address space. Many more than these don't fit into a process.
+/// Each memory reserves 4 GiB of address space, so not many more than this number fit into a
+/// process.
 const MAX_MEMORIES: u32 = 20_000;
-/// The engine's own state for one instance. Each function of a Go program takes 32 bytes, so the
-/// default of 1 MiB is too little for several of Google's clients.
+/// Maximum size of the engine's own state for one instance. Each function of a Go program takes 32
+/// bytes, so the default of 1 MiB is too little for several of Google's client libraries.
 const MAX_INSTANCE_STATE_BYTES: usize = 2 * 1024 * 1024;
 
-/// Compiles a component, or says why that is impossible. A memory whose initial data is mostly gaps
-/// becomes an image only up to `max_sparse_image_bytes`. Otherwise each instance copies the data.
+/// Compiles a component, or says why that is impossible. `functions` has compiled functions to
+/// reuse.
+///
+/// The engine stores a memory's initial data as an image that all instances map. If the data is
+/// mostly gaps, it does so only up to `max_sparse_image_bytes`. Otherwise each instance copies the
+/// data.
 pub(crate) fn compile(
     component: &[u8],
     max_sparse_image_bytes: u64,
@@ -48,7 +54,7 @@ pub(crate) fn compile(
 /// A hash of everything that affects the compiled code.
 pub(crate) fn compatibility_hash() -> u64 {
     let mut hasher = DefaultHasher::new();
-    // If this fails, nothing compiles either.
+    // Ignore a failure here, because nothing would compile then, so the hash wouldn't be used.
     if let Ok(engine) = without_pool(0, None) {
         engine.precompile_compatibility_hash().hash(&mut hasher);
     }
@@ -77,11 +83,12 @@ fn compiler_config() -> Config {
         .cranelift_opt_level(OptLevel::Speed)
         .epoch_interruption(true)
         .memory_init_cow(true)
-        // Compile in parallel only inside a compiler's pool. Otherwise, the engine would start a thread
-        // for each core.
+        // Compile in parallel only if this thread belongs to the compiler's thread pool. Otherwise,
+        // the engine would start a thread for each core.
         .parallel_compilation(rayon_core::current_thread_index().is_some())
         .wasm_features(features::ALLOWED.complement(), false)
-        // With line numbers, the host would have to parse a guest's debugging information.
+        // Backtraces have no line numbers, because the engine would have to parse a guest's
+        // debugging information for them.
         .wasm_backtrace_details(WasmBacktraceDetails::Disable)
         // The engine's thread for Mach ports aborts the process if a signal such as SIGCHLD
         // interrupts it. All engines of a process must agree on this setting.
@@ -117,11 +124,13 @@ fn pool_config(profile: Profile, size: usize) -> wasmtime::Result<PoolingAllocat
         );
     }
 
-    // Without pagemap scan, keeping much memory resident is slower than keeping none.
+    // The pagemap scan tells the engine which pages an instance has changed, so that it resets only
+    // those. Without it, keeping much memory resident is slower than keeping none.
     let resident = if can_scan { limits.resident_bytes } else { 0 };
     let memories = size.saturating_mul(limits.memories);
 
-    // The heap for exceptions takes the place of one more memory.
+    // An instance that uses exceptions needs a heap for them, which takes the place of one more
+    // memory in the pool.
     let heaps = size.min(MAX_MEMORIES.saturating_sub(memories));
     let mut pool = PoolingAllocationConfig::new();
     pool.pagemap_scan(if can_scan { Enabled::Yes } else { Enabled::No })
@@ -147,7 +156,8 @@ fn pool_config(profile: Profile, size: usize) -> wasmtime::Result<PoolingAllocat
 mod tests {
     use super::*;
 
-    /// A global takes 16 bytes, and compiles much faster than a function.
+    /// The test fills the state with globals instead of functions. Each takes 16 bytes, and
+    /// compiles much faster.
     #[test]
     fn the_state_of_an_instance_may_have_two_mebibytes() {
         let sizes = PoolSizes { lean_instances: 1, heavy_instances: 1 };

@@ -1,4 +1,8 @@
-//! Interrupts guests regularly. Its thread ticks while a guest computes, and sleeps otherwise.
+//! Interrupts running WebAssembly code (guests) regularly, so that their deadlines can be checked
+//! and they can take turns.
+//!
+//! Each tick advances the engines' epoch. The thread ticks while a guest computes, and sleeps
+//! otherwise.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -15,8 +19,9 @@ use wasmtime::{Engine, EngineWeak};
 /// from a guest.
 const TICK: Duration = Duration::from_millis(5);
 
-/// Ticks without a computing guest before the thread sleeps. Waking it costs a call some
-/// microseconds, but every worker has such a thread, so it must not tick for long.
+/// The number of ticks without a computing guest after which the thread sleeps. Waking it costs a
+/// call some microseconds. But each tenant's process has such a thread, so it must not tick for
+/// long without need.
 const IDLE_TICKS: u32 = 2;
 
 /// The ticking thread. Dropping this stops it.
@@ -28,7 +33,7 @@ pub(crate) struct Ticker {
 #[derive(Default)]
 struct TickerState {
     engines: Mutex<Vec<EngineWeak>>,
-    /// The calls that compute.
+    /// The number of calls that are computing now.
     calls: AtomicUsize,
     is_parked: AtomicBool,
     is_stopped: AtomicBool,
@@ -49,7 +54,7 @@ impl Ticker {
         self.state.engines.lock().push(engine.weak());
     }
 
-    /// Runs a guest, and ticks whenever it is polled.
+    /// Runs a guest's future, and keeps the thread ticking during each poll.
     pub(crate) async fn run<F: Future>(&self, mut guest: Pin<&mut F>) -> F::Output {
         poll_fn(|cx| {
             let _ticking = self.keep_ticking();

@@ -1,9 +1,10 @@
-//! Adds checks of the time to a component before it is compiled.
+//! Adds checks of the time to a component before it is compiled, so that it can't overrun its
+//! deadline.
 //!
-//! The engine checks the time on entering a function or a loop. A guest can avoid both for minutes:
-//! it computes while it returns from a deep recursion, or it calls the host a million times without
-//! a loop. Between two of the added checks, no instruction runs twice, and the guest calls the host
-//! at most once.
+//! The engine checks the time on entering a function or a loop. A hostile component can avoid both
+//! for minutes: it computes while it returns from a deep recursion, or it calls the host a million
+//! times without a loop. So this module adds checks after calls. Between two checks, no instruction
+//! then runs twice, and the component calls the host at most once.
 
 use wasm_encoder::{BlockType, CodeSection, ComponentSectionId, Encode, InstructionSink, Section};
 use wasmparser::{
@@ -69,7 +70,8 @@ fn count_functions(imports: ImportSectionReader<'_>) -> wasmparser::Result<u64> 
     imports.into_imports().map(|import| Ok(u64::from(matches!(import?.ty, TypeRef::Func(_))))).sum()
 }
 
-/// A module's imports have the first indexes, and the functions of this section follow.
+/// Returns a code section with the added checks. `first_index` is the index of its first function,
+/// which follows those that the module imports.
 fn add_to_section(section: &[u8], first_index: u64) -> wasmparser::Result<CodeSection> {
     let mut output = CodeSection::new();
     let functions = CodeSectionReader::new(BinaryReader::new(section, 0))?;
@@ -90,13 +92,14 @@ fn add_to_function(
 
     while !operators.eof() {
         let position = match operators.read_with_offset()? {
-            // Every recursion includes a call to the same or an earlier function, and imports count as
-            // earlier. Skipping the other calls saves most of the cost.
+            // A call to a function with a higher index needs no check. Every recursion also
+            // includes a call to the same or a lower index, and imports have the lowest. Skipping
+            // these calls saves most of the cost.
             (Operator::Call { function_index }, _) if u64::from(function_index) > index => continue,
             (Operator::Call { .. } | Operator::CallIndirect { .. }, _) => {
                 operators.original_position()
             }
-            // An exception skips the check after the call.
+            // An exception would skip the check after the call, so add a check before the throw.
             (Operator::Throw { .. } | Operator::ThrowRef, start) => start,
             _ => continue,
         };

@@ -1,8 +1,9 @@
-//! Adds advice to a fault that shows a typical mistake.
+//! Adds advice to a failed call's fault if the error shows a typical mistake.
 //!
-//! Most advice depends on the errors of the guest's language, because host calls can't show these
-//! mistakes: standard libraries ask for variables only once, a missing file is often expected, and
-//! Go simulates sockets.
+//! Most advice depends on the error texts of the handler's language, because the host can't see
+//! these mistakes in the functions that the handler calls. Standard libraries read all environment
+//! variables at once, a missing file is often expected, and Go simulates sockets without asking the
+//! host.
 
 use pumphouse_contract::lambda::LambdaTrigger;
 use pumphouse_contract::{Fault, FaultKind, MissingGrant};
@@ -24,7 +25,7 @@ const MISSING_VARIABLE_OF_UPLOAD: &str =
 const NO_SOCKETS_IN_GO: &str =
     "Go's packages net and net/http work only if you build with `pumphouse build`";
 
-/// Errors of standard libraries, as they are spelled on WASI.
+/// Errors of standard libraries, as they are spelled on WASI, each with its advice.
 const KNOWN_ERRORS: [(&str, &str); 12] = [
     // Python
     ("[Errno 51] No space left", NO_SPACE),
@@ -65,7 +66,8 @@ const GRANT_SERVICE_ACCOUNT: &str =
 /// Rust's errors for a missing variable, with `?` and with `unwrap`.
 const MISSING_VARIABLE_ERRORS: [&str; 2] = ["environment variable not found", ": NotPresent"];
 
-/// WASI has another number for a missing file, so this error was quoted from a server.
+/// A missing file has the number 2 on Linux, but 44 on WASI. So an error with this text was quoted
+/// from a server, and isn't about the handler's own files.
 const MISSING_FILE_ELSEWHERE: &str = "(os error 2)";
 
 /// Parts of the errors of a function for SNS that gets the event of SQS.
@@ -140,7 +142,8 @@ pub(super) fn add_advice(
     fault
 }
 
-/// A tenant that uploads can't edit the configuration, so it gets a command instead.
+/// Returns advice if the error text shows a missing setting or secret. A tenant that uploads its
+/// component can't edit the configuration, so it gets a command to run instead of a key to add.
 fn advise_value(text: &str, spec: &VersionSpec, missing: Option<&MissingValue>) -> Option<String> {
     // The value may be optional, so it counts as the cause only if the guest's error names it.
     if let Some(value) = missing
@@ -169,11 +172,12 @@ fn has_quoted(text: &str, name: &str) -> bool {
     text.split(['"', '\'', '`', '\\']).any(|part| part == name)
 }
 
-/// Adds why the host refused a request, unless the fault says so. With `wasi:http`, the guest gets
-/// only a code.
+/// Adds why the host refused a request, unless the fault says so already. With `wasi:http`, the
+/// handler gets only an error code, so its own error can't explain that.
 pub(super) fn add_refusal(mut fault: Fault, refusal: Option<String>) -> Fault {
     if let Some(refusal) = refusal.filter(|refusal| !fault.detail.contains(refusal)) {
-        // Clients retry until the deadline, so a longer one rarely helps.
+        // For a missed deadline, put the refusal first. Clients retry until the deadline, so the
+        // usual advice to raise it rarely helps.
         fault.detail = if fault.kind == FaultKind::Deadline {
             format!("the host refused a request: {refusal}; after that, {}", fault.detail)
         } else {
@@ -193,7 +197,8 @@ fn find_advice(text: &str) -> Option<String> {
         return Some(GRANT_SERVICE_ACCOUNT.to_owned());
     }
 
-    // Go names the file. A server's error can have the same words.
+    // Go's error names the file. Require a path in `/tmp`, because an error that was quoted from a
+    // server can have the same words.
     if text.contains(" /tmp/") && text.contains(": No space left on device") {
         return Some(NO_SPACE.to_owned());
     }
@@ -207,7 +212,8 @@ fn advise_trigger(text: &str, spec: &VersionSpec) -> Option<String> {
     (expects_sns && spec.lambda_trigger != LambdaTrigger::Sns).then(|| SET_SNS_TRIGGER.to_owned())
 }
 
-/// Adds advice if a function seems to expect the other service's event.
+/// Adds advice if a function has got Lambda's event but seems to expect Google's, or the other way
+/// round.
 pub(super) fn add_event_advice(mut fault: Fault, received: Option<EventFormat>) -> Fault {
     let (errors, advice) = match received {
         Some(EventFormat::Lambda) => (MISSING_GOOGLE_EVENT.as_slice(), USE_GOOGLE_ENTRY),
@@ -220,7 +226,8 @@ pub(super) fn add_event_advice(mut fault: Fault, received: Option<EventFormat>) 
     fault
 }
 
-/// Lists both secrets and settings, because they are easy to confuse.
+/// Lists the names of the handler's secrets and settings, or returns `None` if it has none.
+/// Includes both kinds, because they are easy to confuse.
 fn granted_names(grants: &VersionGrants) -> Option<String> {
     let secrets = grants.secrets.keys().map(|name| format!("secrets.{name}"));
     let settings = grants.config.iter().flatten().map(|(name, _)| format!("settings.{name}"));

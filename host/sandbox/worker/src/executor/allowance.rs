@@ -1,4 +1,5 @@
-//! Holds a guest back while it needs more memory than the supervisor has reserved for it.
+//! Pauses a running instance (a guest) while it exceeds its allowance, which is the memory that the
+//! host has reserved for it.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -6,8 +7,8 @@ use std::task::{Context, Poll, ready};
 
 use crate::memory::InstanceMemory;
 
-/// Runs the guest. If it exceeds its allowance, awaits a new one from `request` first. The supervisor
-/// grants that, or aborts the call.
+/// Runs the guest's future. Whenever the guest exceeds its allowance, this first awaits a new one
+/// from `request`, which gets the size in bytes. The host either grants that, or aborts the call.
 pub(super) async fn run_within_allowance<F: Future, R: Future<Output = u64>>(
     mut guest: Pin<&mut F>,
     memory: &InstanceMemory,

@@ -1,4 +1,5 @@
-//! Runs a guest within its limits, and reports its answer or its fault.
+//! Runs one call of a guest, which is an instance of a handler's component, within its limits.
+//! Reports its answer or its fault, and decides whether the instance is kept.
 
 use std::pin::pin;
 use std::time::{Duration, Instant};
@@ -17,7 +18,8 @@ use crate::guest::{Guest, Services, run_with_requests};
 use crate::schedule::{Meter, Overrun, TimeSlicer};
 
 impl Code {
-    /// Runs a call whose slicer has started. Returns its instance if that gets another call.
+    /// Runs a call, and returns the answer for the host. `slicer` limits and measures its time, and
+    /// must have started. Also returns the instance if that gets another call.
     pub(crate) async fn run<R: Future<Output = u64>>(
         &self,
         call: GuestCall<'_>,
@@ -68,6 +70,9 @@ impl Code {
         let has_returned =
             matches!(report.result, Ok(_) | Err(Fault { kind: FaultKind::Error, .. }));
         instance.end_call();
+        // An instance may be called again if the handler has returned, and its connections allow
+        // that. A spent instance gets no more messages, and is kept only for a last call, in which
+        // it finishes its background work.
         let is_sound = !matches!(call.purpose, Purpose::LastCall(_))
             && has_returned
             && match &report.result {
@@ -80,7 +85,8 @@ impl Code {
         let keeps_instance = is_sound && (!is_spent || instance.has_last_call());
         let next_due = instance.guest().next_due;
         let next_due = next_due.map(|due| due.saturating_duration_since(Instant::now()));
-        // Dropped before the slicer finishes, so that the tenant pays for that.
+        // Drop the connections and an unneeded instance before the slicer finishes, so that the
+        // cleanup counts as this call's processor time.
         drop(tcp);
         let instance = keeps_instance.then_some(instance);
 
@@ -90,7 +96,7 @@ impl Code {
     }
 }
 
-/// The answer of a call without a message that has succeeded.
+/// The outcome that stands for success in a call without a message, such as a check.
 fn ack((): ()) -> Vec<Outcome> {
     vec![Outcome::Ack]
 }
@@ -123,7 +129,7 @@ fn report(
             let fault = add_refusal(fault, guest.tcp.last_refusal());
             add_refusal(fault, guest.http.as_ref().and_then(|http| http.last_refusal()))
         }),
-        // Many clients try to connect until the deadline.
+        // Mention a refused connection here too, because many clients retry until the deadline.
         Err(overrun) => {
             Err(add_refusal(context().overrun_fault(overrun), guest.tcp.last_refusal()))
         }
@@ -147,7 +153,8 @@ fn report(
     }
 }
 
-/// Leaves the fields about the instance empty.
+/// Converts a report to the answer for the host. The caller must fill in the fields about the
+/// instance.
 fn to_answer(report: BatchReport, slicer: &TimeSlicer<'_>) -> Answer {
     let CallReport { result, usage, waited, output, hold, .. } = report;
     let result = result.map(Bounded::truncated).map_err(|fault| FaultData {

@@ -23,7 +23,7 @@ impl DropQueue {
         Ok(Self(sender))
     }
 
-    /// If the queue is full, drops the component on this thread.
+    /// Queues a component to be dropped. If the queue is full, drops it on this thread.
     pub(crate) fn push(&self, component: Component) {
         drop(self.0.try_send(component));
     }

@@ -3,9 +3,10 @@
 use pumphouse_protocol::common::escape;
 
 pub(super) const MAX_DETAIL_BYTES: usize = 600;
-/// With the message and the host's own words, it fits into a dead letter's description.
+/// Maximum size of an error's cause. Together with the error's message and the host's own words, it
+/// fits into a dead letter's description.
 const MAX_CAUSE_BYTES: usize = 300;
-/// A shortened text keeps its end, which has the file and line.
+/// A shortened text keeps this many bytes of its end, which has the file and line.
 const END_BYTES: usize = 100;
 
 const CAUSED_BY: &str = "caused by ";
@@ -24,7 +25,8 @@ pub(super) fn summarize<'a>(lines: &'a [&'a str]) -> (String, &'a [&'a str]) {
     (format!("{message}; {cause}"), rest)
 }
 
-/// Joins the lines up to the next stack frame or cause.
+/// Joins the lines up to the next stack frame or cause. Returns that text, shortened to
+/// `max_bytes`, and the remaining lines.
 fn split_message<'a>(lines: &'a [&'a str], max_bytes: usize) -> (String, &'a [&'a str]) {
     let end = lines.iter().skip(1).position(|line| is_frame(line) || line.starts_with(CAUSED_BY));
     let (message, rest) = lines.split_at(end.map_or(lines.len(), |index| index + 1));
@@ -38,7 +40,7 @@ fn is_frame(line: &str) -> bool {
     number.is_some_and(|(_, digits)| digits.parse::<u32>().is_ok())
 }
 
-/// Also escapes the text.
+/// Escapes a text, and shortens it to `max_bytes` by leaving out its middle.
 fn shorten_middle(text: &str, max_bytes: usize) -> String {
     let (start, end) = text.split_at(text.ceil_char_boundary(text.len().saturating_sub(END_BYTES)));
     let end = escape(end, 2 * END_BYTES);

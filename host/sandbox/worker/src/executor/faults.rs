@@ -1,4 +1,5 @@
-//! Explains to the handler's author why a call gave no answer.
+//! Explains to the handler's author why a call gave no answer. Turns the traps and errors of a
+//! guest, which is the handler's running instance, into faults.
 
 use pumphouse_contract::copy::shorten;
 use pumphouse_contract::settings::Limits;
@@ -23,8 +24,8 @@ const MAX_NAME_BYTES: usize = 200;
 /// A backtrace of maximum length with at most this many different functions indicates a recursion.
 const MAX_RECURSION_FUNCTIONS: usize = MAX_BACKTRACE_FRAMES / 4;
 
-/// C and Rust put the stack at the start of the memory. It grows downwards, so an overflow wraps
-/// around to about 4 GiB.
+/// An invalid access above this address indicates a stack overflow. C and Rust put the stack at the
+/// start of the memory. It grows downwards, so an overflow wraps around to about 4 GiB.
 const MIN_WRAPPED_ADDRESS: u64 = 0xF000_0000;
 
 /// The state of a call when it failed.
@@ -36,7 +37,8 @@ pub(super) struct FaultContext<'a> {
     pub(super) redactor: &'a Redactor,
     /// The last lines that the guest logged or printed.
     pub(super) last_logs: Vec<String>,
-    /// C can't unwind to return an error, so its library logs a critical line and aborts.
+    /// The last line that the guest logged at the level `critical`. C can't unwind to return an
+    /// error, so our C library logs such a line and aborts.
     pub(super) last_critical: Option<String>,
 }
 
@@ -63,7 +65,8 @@ impl FaultContext<'_> {
         let lines: Vec<_> = lines.collect();
 
         let (fault, rest) = match self.denied {
-            // Interpreters turn a failed allocation into an exception.
+            // If the call was denied memory, report that as the cause. Interpreters turn a failed
+            // allocation into an exception.
             Some(denied) => (self.explain_denied_growth(denied), lines.as_slice()),
             None => {
                 let (detail, rest) = error_text::summarize(&lines);
@@ -116,7 +119,8 @@ impl FaultContext<'_> {
             | Trap::InvalidChar
             | Trap::UnalignedPointer => explain_invalid_value(&trap.to_string()),
             _ => match (panic_text(&self.last_logs), self.denied) {
-                // Python's bindings panic if they can't allocate an object.
+                // Denied memory explains a panic too, because Python's bindings panic if they can't
+                // allocate an object.
                 (_, Some(denied)) => self.explain_denied_growth(denied),
                 (Some(text), None) => {
                     Fault::new(FaultKind::Trap, format!("the handler panicked: {text}"))
@@ -129,7 +133,7 @@ impl FaultContext<'_> {
         }
     }
 
-    /// Prefers the cause that the guest reported before it trapped.
+    /// Describes a trap. Prefers the cause that the guest has printed or logged before it trapped.
     fn describe_trap(&self, trap: Trap) -> String {
         if let Some(text) = go_panic_text(&self.last_logs) {
             return text;
@@ -336,7 +340,8 @@ fn backtrace(error: &Error) -> Vec<String> {
 fn function_name(name: Option<&str>, index: u32) -> String {
     match name {
         Some(name) => {
-            // In a hostile component, demangling a name may produce a very long one.
+            // Shorten the name first, because a hostile component could choose one that demangles
+            // to a huge text.
             let name = shorten(name, MAX_NAME_BYTES * 4);
             escape(&format!("{:#}", rustc_demangle::demangle(&name)), MAX_NAME_BYTES)
         }

@@ -1,4 +1,5 @@
-//! An instance of a component, with its store, and the input of its calls.
+//! An instance of a component, also called a guest, with its wasmtime store and the input of its
+//! calls.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -27,13 +28,14 @@ pub(crate) struct GuestCall<'a> {
     pub(crate) batch: &'a Batch,
     pub(crate) log: Arc<dyn LogSink>,
     pub(crate) tcp_dialer: Arc<dyn TcpDialer>,
-    /// How many bytes it may use without asking the supervisor.
+    /// How many bytes of memory the instance may use before it must ask the host for more.
     pub(crate) memory_allowance: u64,
 }
 
 pub(crate) struct Instance {
     store: Store<Guest>,
-    /// `None` before the first call.
+    /// The functions that the instance exports. `None` before the first call, which instantiates
+    /// the component.
     functions: Option<Functions>,
     /// Number of calls with messages that it has had.
     calls: u32,
@@ -109,8 +111,9 @@ impl Instance {
         self.store.data()
     }
 
-    /// Memory never shrinks, so an instance that reached its limit may fail every later message,
-    /// even if the guest catches the error.
+    /// Whether the instance should get no more messages, because it has reached a limit or seems to
+    /// leak. Memory never shrinks, so an instance that has reached its limit may fail every later
+    /// message, even if the guest caught the error.
     pub(super) fn should_be_replaced(&mut self) -> bool {
         let guest = self.store.data_mut();
         guest.limiter.denied().is_some()

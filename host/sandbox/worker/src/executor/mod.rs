@@ -1,4 +1,4 @@
-//! Loads compiled code and runs guests.
+//! Loads compiled components (artifacts), and runs their instances (guests).
 
 mod advice;
 mod allowance;
@@ -29,9 +29,10 @@ pub(crate) use instance::{GuestCall, Instance};
 
 pub(crate) struct Executor {
     sizes: PoolSizes,
-    /// Each is created when a component needs it.
+    /// One engine for each kind of component. Each is created when a component needs it.
     engines: Mutex<BTreeMap<Profile, Engine>>,
-    /// Each has a permit for every instance that fits into its engine.
+    /// One semaphore for each engine, with a permit for every instance that fits into the engine's
+    /// pool.
     pools: BTreeMap<Profile, Arc<Semaphore>>,
     ticker: Ticker,
     linkers: Linkers,
@@ -60,7 +61,8 @@ impl Executor {
         }))
     }
 
-    /// Reserves the engine's pool at its first use. If that fails, the next use tries again.
+    /// Returns the engine for a kind of component. Creates it and its pool at the first use. If
+    /// that fails, the next use tries again.
     fn engine(&self, profile: Profile) -> Result<Engine, String> {
         let mut engines = self.engines.lock();
         if let Some(engine) = engines.get(&profile) {
@@ -89,8 +91,8 @@ impl Executor {
 }
 
 impl Code {
-    /// The supervisor limits the instances too, but it reuses the slot of a cancelled call before
-    /// the worker has dropped the instance.
+    /// Waits until the engine's pool has room for a new instance. The host limits the instances
+    /// too, but it counts that of a cancelled call as gone before this process has dropped it.
     pub(crate) async fn wait_for_room_in_pool(&self) -> Option<OwnedSemaphorePermit> {
         self.executor.pools.get(&self.profile)?.clone().acquire_owned().await.ok()
     }
@@ -102,7 +104,8 @@ impl Drop for Code {
     }
 }
 
-/// Maps the file. Its pages belong to the page cache, so they don't add to this process's memory.
+/// Loads a compiled component by mapping its file. The pages belong to the page cache, so they
+/// don't add to this process's memory.
 #[expect(unsafe_code, reason = "loads machine code")]
 fn deserialize(engine: &Engine, artifact: File) -> wasmtime::Result<Component> {
     // SAFETY: an artifact is the output of this host's compiler, in a file that nobody can change.
@@ -112,7 +115,8 @@ fn deserialize(engine: &Engine, artifact: File) -> wasmtime::Result<Component> {
         (result, _) => return result,
     };
 
-    // Some systems don't map unsigned files as code.
+    // Mapping has failed, so copy the file into memory. Some systems don't map unsigned files as
+    // code.
     let mut bytes = vec![0; file.metadata()?.len().try_into()?];
     file.read_exact_at(&mut bytes, 0)?;
     // SAFETY: as above.

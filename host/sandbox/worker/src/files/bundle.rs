@@ -1,4 +1,5 @@
-//! The files that come with a component. A compiler has checked and listed them.
+//! The read-only files that come with a component. The compiler has checked them, and stored them
+//! in one file: an index, followed by a tar archive.
 
 use std::io;
 use std::ops::Range;
@@ -25,8 +26,8 @@ impl Bundle {
         EMPTY.clone()
     }
 
-    /// Reads a file that starts with a [`BundleIndex`]. The tenant's workers share its position, so
-    /// this doesn't move it.
+    /// Reads a file that starts with a [`BundleIndex`]. All the tenant's worker processes share the
+    /// file's position, so this reads at explicit offsets.
     pub(crate) fn read(file: std::fs::File) -> io::Result<Arc<Self>> {
         let mut length = [0; size_of::<u32>()];
         file.read_exact_at(&mut length, 0)?;

@@ -1,4 +1,5 @@
-//! The content of one file: a part of the bundle's archive, or pages in memory.
+//! The content of one file that a handler sees. A file that came with the component is a part of a
+//! tar archive, and a temporary file consists of pages in memory.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,10 +14,11 @@ use crate::memory::InstanceMemory;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
 
-/// Only limits the holes of a file. Its content is limited by the instance's memory.
+/// Maximum size of a temporary file. This matters only for a file with holes, because the
+/// instance's memory limit applies to its real content.
 const MAX_FILE_BYTES: u64 = 1 << 32;
 
-/// The most that one read returns, because a tick can't interrupt it.
+/// The most that one read returns, because a call's deadline can't interrupt a read.
 const MAX_READ_BYTES: usize = 64 * 1024;
 
 pub(crate) type Result<T> = std::result::Result<T, ErrorCode>;
@@ -36,16 +38,16 @@ impl File {
         }
     }
 
-    /// Differs from that of every other file that the instance can reach.
+    /// A number that differs from that of every other file that the instance can reach.
     pub(crate) fn id(&self) -> u64 {
         match self {
             Self::Bundled(file) => file.offset,
-            // Offsets in a bundle never reach the highest bit.
+            // Set the highest bit, which the offsets of bundled files never reach.
             Self::Temporary(file) => file.number | 1 << 63,
         }
     }
 
-    /// May return fewer bytes than requested. Returns none at the end of the file.
+    /// Reads up to `max_bytes`, and may return fewer. The result is empty at the end of the file.
     pub(crate) fn read(&self, offset: u64, max_bytes: u64) -> Result<Vec<u8>> {
         let length = self.size().saturating_sub(offset).min(max_bytes).min(MAX_READ_BYTES as u64);
         let mut bytes = vec![0; length as usize];
@@ -74,7 +76,7 @@ pub(crate) struct BundledFile {
 }
 
 impl BundledFile {
-    /// The range must be within the file.
+    /// Fills `bytes` from this offset. The range must be within the file.
     pub(super) fn read(&self, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
         self.archive.read_exact_at(bytes, self.offset + offset)
     }
@@ -90,8 +92,8 @@ pub(crate) struct TemporaryFile {
 
 #[derive(Debug)]
 struct Content {
-    /// By their number. Missing pages and bytes after `size` are zeros. With pages, a growing file
-    /// is never copied.
+    /// The pages that were written, by their number. Missing pages and bytes after `size` are
+    /// zeros. Unlike one buffer, pages needn't be copied when the file grows.
     pages: BTreeMap<u64, Box<[u8; PAGE_BYTES as usize]>>,
     size: u64,
     modified: SystemTime,
@@ -115,7 +117,8 @@ impl TemporaryFile {
         self.content.lock().modified = time;
     }
 
-    /// Copies the content into bytes that are all zero.
+    /// Copies the content at this offset into `bytes`. They must be all zero, because missing pages
+    /// are skipped.
     pub(super) fn read(&self, offset: u64, mut bytes: &mut [u8]) {
         let content = self.content.lock();
         for (number, range) in pages(offset, bytes.len()) {

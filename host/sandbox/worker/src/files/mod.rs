@@ -39,7 +39,8 @@ impl FileSystem {
         self.tree(path).get(path)
     }
 
-    /// Returns the entry of a folder that follows `previous` in the order of names.
+    /// Returns the entry of a folder that follows `previous` in the order of names. An empty
+    /// `previous` gives the first entry.
     pub(crate) fn next_entry(&self, folder: &str, previous: &str) -> Option<(&str, &Entry)> {
         self.tree(folder).next_entry(folder, previous)
     }

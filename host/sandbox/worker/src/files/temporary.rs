@@ -9,13 +9,15 @@ use super::tree::{self, Entry, Tree};
 use super::{ErrorCode, File, Result};
 use crate::memory::InstanceMemory;
 
-/// Renaming a folder moves all its entries, and a tick can't interrupt that.
+/// Maximum number of files and folders. It is low, because renaming a folder moves all its entries,
+/// and a call's deadline can't interrupt that.
 const MAX_ENTRIES: usize = 1_000;
 
-/// What a file or folder counts without its content. It covers the longest path.
+/// The memory that each file or folder counts as, without its content. It covers the longest path.
 const ENTRY_BYTES: u64 = PAGE_BYTES;
 
-/// All paths must be inside the folder.
+/// An instance's `/tmp`. The paths that are passed to its methods must be inside that folder, so
+/// they start with `tmp/`.
 #[derive(Debug)]
 pub(crate) struct TemporaryFolder {
     pub(super) tree: Tree,
@@ -72,7 +74,8 @@ impl TemporaryFolder {
         Ok(())
     }
 
-    /// Replaces a file or an empty folder at the destination. Changes nothing if it fails.
+    /// Moves a file or folder. Replaces a file or an empty folder at the destination. Changes
+    /// nothing if it fails.
     pub(crate) fn rename(&mut self, from: &str, to: &str) -> Result<()> {
         let moved = self.tree.walk(from)?;
         if from == to {
@@ -119,6 +122,7 @@ mod tests {
     fn a_file_reads_like_a_list_of_bytes() {
         let file = folder(100).create_file("tmp/a").unwrap();
         let mut expected = Vec::new();
+        // Each step writes `length` bytes at `offset`, and then sets the file's size.
         let steps = [(0, 10, 5), (4_090, 9_000, 20_000), (30_000, 1, 4_096), (5_000, 3, 4_095)];
         for (offset, length, size) in steps {
             file.writable().unwrap().write(offset as u64, &vec![7; length]).unwrap();

@@ -1,4 +1,5 @@
-//! Folders with their entries, and paths.
+//! The tree of files and folders that a handler sees. A path has no slash at either end, and the
+//! root's path is empty.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,12 +1,13 @@
-//! A handler's environment variables: its settings and secrets, and the way to the credentials of
-//! its role and service account. Never the host's own variables.
+//! A handler's environment variables: its settings and secrets, and the variables that tell cloud
+//! SDKs where to get its credentials. The host's own variables are never included.
 
 use pumphouse_outbound::{GOOGLE_METADATA_HOST, GoogleAccount as _};
 use pumphouse_protocol::{VersionSpec, can_be_variable};
 
 use super::identity::{Identity, PROJECT_VARIABLES};
 
-/// Python's SDK reads only the second, and JavaScript's only the first.
+/// The variables for the AWS region. Both are set, because JavaScript's SDK reads only the first,
+/// and Python's only the second.
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 /// Returns the names and values.
@@ -24,7 +25,8 @@ pub(crate) fn variables<'a>(
         }
     }
     if let Some(account) = identity.and_then(|identity| identity.google.as_ref()) {
-        // Without it, Go's library probes the server without the required header.
+        // Without this variable, Go's library probes the metadata server without the header that
+        // the server requires.
         by_name.entry("GCE_METADATA_HOST").or_insert(GOOGLE_METADATA_HOST);
         if let Some(project) = account.project() {
             for name in PROJECT_VARIABLES {

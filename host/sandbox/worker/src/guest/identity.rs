@@ -1,4 +1,6 @@
-//! The credentials of a handler's AWS role and Google service account. The supervisor gets them.
+//! The credentials of a handler's AWS role and Google service account, in the process that runs the
+//! handler. The supervisor, which is the host's side of the sandbox, gets them from the clouds and
+//! sends them here.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -14,7 +16,8 @@ use pumphouse_protocol::{IdentityData, VersionGrants};
 
 use super::redactor::Redactor;
 
-/// Google's libraries read the first two. Functions for its older runtimes read the third.
+/// The variables for the Google project. Google's libraries read the first two. Functions for its
+/// older runtimes read the third.
 pub(super) const PROJECT_VARIABLES: [&str; 3] =
     ["GOOGLE_CLOUD_PROJECT", "GCLOUD_PROJECT", "GCP_PROJECT"];
 const GOOGLE_REGION_VARIABLES: [&str; 2] = ["GOOGLE_CLOUD_REGION", "FUNCTION_REGION"];
@@ -28,7 +31,8 @@ pub(crate) trait TokenSource: Send + Sync {
 pub(crate) struct Identity {
     pub(super) aws: Option<Arc<AwsEndpoint>>,
     pub(super) google: Option<Arc<ServiceAccount>>,
-    /// Masks the current and the previous credentials. Its content is replaced with each new one.
+    /// Masks the current and the previous credentials in logs. It is rebuilt whenever new ones
+    /// arrive.
     pub(super) redactor: Arc<ArcSwap<Redactor>>,
     credentials: Arc<Mutex<Credentials>>,
     aws_region: OnceLock<String>,
@@ -90,7 +94,9 @@ impl Identity {
 
 #[derive(Default)]
 struct Credentials {
+    /// The credentials that the supervisor renews in advance.
     renewed: IdentityData,
+    /// The further Google tokens that calls have asked for.
     on_demand: TokenCache,
     redactor: Arc<ArcSwap<Redactor>>,
 }
@@ -107,7 +113,8 @@ impl Credentials {
             values.push(("AWS_SESSION_TOKEN", keys.session_token.as_str()));
         }
         for token in self.renewed.google_tokens.iter().chain(self.on_demand.tokens()) {
-            // Google pads some tokens with dots, and accepts them without.
+            // Google pads some tokens with dots, and also accepts them without. So mask the part
+            // before the dots.
             values.push(("GOOGLE_TOKEN", token.value.trim_end_matches('.')));
         }
         self.redactor.store(Arc::new(Redactor::new(values)));
@@ -116,7 +123,7 @@ impl Credentials {
 
 pub(super) struct ServiceAccount {
     email: String,
-    /// From the handler's settings, or else from the account's address.
+    /// The Google project, from the handler's settings, or else from the account's address.
     project: Option<String>,
     host_project: OnceLock<String>,
     region: Option<String>,

@@ -18,12 +18,12 @@ pub(crate) enum DeniedGrowth {
     Table { requested: u64 },
 }
 
-/// Denies growth beyond the limits and records it, because the guest then fails with an unrelated
-/// error.
+/// Denies growth beyond the limits. Also records the denial, because the instance then usually
+/// fails with an error that doesn't name the real cause.
 #[derive(Debug)]
 pub(crate) struct Limiter {
     pub(crate) memory: Arc<InstanceMemory>,
-    /// `None` until the instance has its store.
+    /// The engine that runs the instance. `None` until the instance has its store.
     pub(super) engine: Option<Engine>,
     max_table_elements: u64,
     total_table_elements: u64,
@@ -51,7 +51,8 @@ impl Limiter {
         self.memory.start_call();
     }
 
-    /// An early tick stops the guest before it fills more memory that isn't reserved.
+    /// Interrupts the instance if it uses more memory than the host has reserved for it. Advancing
+    /// the epoch makes it yield immediately, before it fills more memory.
     pub(crate) fn interrupt_above_allowance(&self) {
         if self.memory.exceeds_allowance()
             && let Some(engine) = &self.engine
@@ -99,7 +100,8 @@ impl ResourceLimiter for Limiter {
             self.denied_table = Some(total);
             return Ok(false);
         }
-        // Otherwise the total would include growth that the engine then refuses.
+        // The table's own maximum would make the engine refuse this growth. Refuse it here, so that
+        // it isn't added to the total.
         if maximum.is_some_and(|maximum| desired > maximum) {
             return Ok(false);
         }
@@ -108,7 +110,8 @@ impl ResourceLimiter for Limiter {
         Ok(true)
     }
 
-    // The pool of the component's profile may have stricter limits.
+    // These are the highest limits of any instance pool. The component's own pool may have stricter
+    // ones.
 
     fn instances(&self) -> usize {
         MAX_LIMITS.core_instances as usize

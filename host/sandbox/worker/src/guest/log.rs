@@ -1,7 +1,7 @@
-//! The log and output of a guest during one call.
+//! The log and output of a guest, which is a handler's running instance, during one call.
 //!
-//! Logged and printed lines are redacted and go to the call's [`LogSink`], unless `grants.logging`
-//! is off. The last lines become part of a fault.
+//! Logged and printed lines are redacted and go to the call's [`LogSink`], which sends them to the
+//! host, unless `grants.logging` is off. The last lines become part of a fault.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(crate) enum Stream {
     Err,
 }
 
-/// Takes the log of one call, and forwards it to the supervisor.
+/// Takes the log of one call, and forwards it to the host.
 pub(crate) trait LogSink: Send + Sync {
     fn write(&self, entry: LogEntry);
 
@@ -82,7 +82,8 @@ impl GuestLog {
         self.warn(problem, LogEntry::MissingGrant);
     }
 
-    /// The same for a setting or a secret, which may be optional.
+    /// Tells the operator that the guest has asked for a missing setting or secret, which may be
+    /// optional.
     pub(crate) fn warn_missing_value(&self, problem: &str) {
         self.warn(problem, LogEntry::MissingValue);
     }
@@ -110,7 +111,8 @@ impl GuestLog {
         self.state.lock().sink.write(LogEntry::BackgroundFailure(text));
     }
 
-    /// Notes that the guest takes some of its changes for committed.
+    /// Reports that the guest believes that it has committed SQL changes. The host warns if the
+    /// call's transaction is then rolled back.
     pub(crate) fn report_commit(&self) {
         let mut state = self.state.lock();
         if !std::mem::replace(&mut state.has_reported_commit, true) {

@@ -1,6 +1,6 @@
 //! A setting or a secret that a guest asked for and didn't get.
 
-/// Holds the value's name.
+/// A missing setting or secret, with its name.
 pub(crate) enum MissingValue {
     Setting(String),
     Secret(String),

@@ -1,4 +1,5 @@
-//! The worker's side of one instance: its limits, its log, and the state of its capabilities.
+//! The state that the worker process keeps for a guest, which is one instance of a handler's
+//! component: its limits, its log, and the data of the functions that it imports.
 
 pub(crate) mod bindings;
 pub(crate) mod environment;

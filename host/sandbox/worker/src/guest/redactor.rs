@@ -10,8 +10,8 @@ use arc_swap::ArcSwap;
 use pumphouse_contract::{Fault, Outcome};
 use pumphouse_protocol::{MIN_SECRET_BYTES, VersionGrants};
 
-/// The rest of a text is cut off. A tenant chooses both the text and the secrets, and no other call
-/// can run on this thread while it searches.
+/// A text is cut off after this many bytes. The search must be short, because a tenant chooses both
+/// the text and the secrets, and no other call can run on this thread meanwhile.
 const MAX_REDACTED_BYTES: usize = 32 * 1024;
 /// A text is also cut off after this many secrets, because each starts a new search.
 const MAX_MATCHES: usize = 64;
@@ -22,7 +22,8 @@ const MAX_MATCHES: usize = 64;
 /// because logs are written that way.
 #[derive(Default)]
 pub(crate) struct Redactor {
-    /// Finds all secrets in one pass. `None` if there are none, or too many to search.
+    /// Finds all secrets in one pass. `None` if there are no secrets, or too many to build a
+    /// searcher.
     searcher: Option<AhoCorasick>,
     /// The replacement for each of the searcher's patterns.
     placeholders: Vec<Arc<str>>,
@@ -39,7 +40,7 @@ impl Redactor {
         Self { identity, ..Self::new(grants.values_to_redact()) }
     }
 
-    /// Takes pairs of names and values.
+    /// Creates a redactor from pairs of names and secret values.
     pub(crate) fn new<'a>(values: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let mut replacements = BTreeMap::new();
         for (name, value) in values {
@@ -69,13 +70,16 @@ impl Redactor {
         self.replace_own(&text).map_or(text, Cow::Owned)
     }
 
-    /// Returns `None` if nothing changes. Searches only the original text: secrets that match each
-    /// other's placeholders would make it grow exponentially.
+    /// Replaces this redactor's secrets, but not those in `identity`. Returns `None` if nothing
+    /// changes.
+    ///
+    /// Searches only the original text, and never a placeholder. Otherwise secrets that match each
+    /// other's placeholders would make the text grow exponentially.
     fn replace_own(&self, text: &str) -> Option<String> {
         if self.placeholders.is_empty() {
             return None;
         }
-        // A text that can't be searched is dropped.
+        // There are secrets but no searcher, so drop the whole text instead of risking a leak.
         let Some(searcher) = &self.searcher else { return Some(String::new()) };
 
         let kept = text.floor_char_boundary(MAX_REDACTED_BYTES);
@@ -142,7 +146,7 @@ fn build_searcher(patterns: &[String]) -> Option<AhoCorasick> {
 
     AhoCorasick::builder()
         .match_kind(MatchKind::LeftmostLongest)
-        // The default needs up to 1 KiB for each byte of a secret.
+        // The default kind of automaton needs up to 1 KiB for each byte of a secret.
         .kind(Some(AhoCorasickKind::ContiguousNFA))
         .dense_depth(1)
         // A prefilter is slow for a text with many near matches.
@@ -151,8 +155,8 @@ fn build_searcher(patterns: &[String]) -> Option<AhoCorasick> {
         .ok()
 }
 
-/// A secret as it is, in lower case as in a host name, and as it appears in JSON or in a string that
-/// Python or JavaScript prints.
+/// The forms in which a secret may appear: as it is, in lower case as in a host name, and escaped
+/// as in JSON or in a string that Python or JavaScript prints.
 fn spellings(secret: &str) -> BTreeSet<String> {
     let printed = secret.replace('\\', r"\\").replace('\t', r"\t");
     let json = printed.replace('"', r#"\""#);

@@ -1,4 +1,5 @@
-//! Runs a guest together with its HTTP requests and TCP connections, so that its limits apply to all.
+//! Runs a guest, which is a handler's instance, in one task with its HTTP requests and TCP
+//! connections. So the call's limits on time and memory apply to those too.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -11,8 +12,8 @@ use tokio::task::coop;
 
 use crate::memory::InstanceMemory;
 
-/// This much memory for requests doesn't count. A linear memory never shrinks, and an instance that
-/// has once reached its limit must still be able to send requests.
+/// This much memory for requests doesn't count towards `limits.memory`. A linear memory never
+/// shrinks, and an instance that has once reached its limit must still be able to send requests.
 pub(super) const UNCOUNTED_REQUEST_BYTES: u64 = 4 * 1024 * 1024;
 
 /// A guest's requests and responses don't fit into the rest of its memory limit.

@@ -11,7 +11,7 @@ use super::redactor::Redactor;
 use crate::files::Bundle;
 use crate::schedule::ComputingCalls;
 
-/// What host functions need to know about a version of a handler. All its calls share this.
+/// The data that the host's functions need about a version of a handler. All its calls share this.
 pub(crate) struct Services {
     pub(crate) spec: VersionSpec,
     pub(crate) digest: Arc<str>,

@@ -1,4 +1,5 @@
-//! The host's data in an instance's store.
+//! The data that the host keeps in the wasmtime store of a guest, which is one instance of a
+//! handler's component. The functions that the guest imports work on this data.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,15 +24,19 @@ use crate::schedule::{is_slice_over, record_yield};
 
 /// Maximum number of open handles, such as streams and pollables. Each uses memory of the host.
 const MAX_HANDLES: usize = 1_024;
-/// Maximum number of handles in the engine, including those that a component creates for its own types.
+/// Maximum number of handles in the engine, including those that a component creates for its own
+/// types.
 const MAX_ENGINE_HANDLES: usize = 10_000;
 /// Each further message of a batch raises both limits by this, so that it can send requests too.
 const HANDLES_PER_MESSAGE: usize = 16;
-/// The same for a guest that may publish or run SQL: 10 MiB, and room for the list of parameters.
+/// The most data that a guest that may publish or run SQL can pass to an imported function: 10 MiB,
+/// and room for the list of parameters. Other guests get `MAX_RESULT_BYTES`.
+///
 /// The engine has one limit for all functions, so answers and log lines check their own size.
 const MAX_EFFECT_BYTES: usize = 12 * 1024 * 1024;
 
-/// The longest name of a missing value that we keep. It doesn't count as the guest's memory.
+/// The longest name of a missing setting or secret that we keep. It needs a limit, because our copy
+/// doesn't count as the guest's memory.
 const MAX_MISSING_NAME_BYTES: usize = 256;
 
 /// An answer or a log line has more than [`MAX_RESULT_BYTES`].
@@ -70,23 +75,26 @@ pub(crate) struct Guest {
     pub(crate) bytes_read: usize,
     /// The size of the messages and statements that the guest sent in this call.
     pub(crate) bytes_written: usize,
-    /// The messages of the current call. Between calls, it has one of the previous call, without
-    /// effects.
+    /// The messages of the current call. Between calls, this keeps the previous call's first
+    /// message, without its effects: its outbox, transaction and span.
     pub(crate) batch: Batch,
-    /// Whether the guest has tried to publish in a batch without naming a cause.
+    /// Whether the guest has tried to publish in a batch without saying which incoming message
+    /// caused that.
     pub(crate) has_published_without_cause: bool,
-    /// Set if the call has no message, and therefore no effects. The text completes the error for
-    /// publishing and SQL.
+    /// Set if the call has no message, so that it can't publish or run SQL. The text says why, and
+    /// completes the error for such an attempt.
     pub(crate) without_message: Option<&'static str>,
-    /// When its next background work is due, as it has last said in any call.
+    /// When the guest's next background work, such as a timer, is due. The guest may have reported
+    /// this in an earlier call.
     pub(crate) next_due: Option<Instant>,
     /// Whether it has asked for no more messages.
     pub(crate) has_retired: bool,
-    /// The longest hold that the guest asked for in this call.
+    /// The longest hold that the guest asked for in this call. During a hold, its subscription
+    /// starts no calls.
     pub(crate) hold: Option<Duration>,
-    /// The last value that the guest didn't find in this call.
+    /// The last setting or secret that the guest didn't find in this call.
     pub(crate) missing_value: Option<MissingValue>,
-    /// The event that the guest has asked for in this call.
+    /// Whether the guest has asked for the event of AWS Lambda or of Cloud Run in this call.
     pub(crate) event_format: Option<EventFormat>,
 }
 
@@ -150,7 +158,7 @@ impl Guest {
         self.log.reset(log);
     }
 
-    /// Ends the call's requests, although the guest may keep their handles.
+    /// Drops the call's effects, and ends its HTTP requests, even if the guest keeps their handles.
     pub(crate) fn end_call(&mut self) {
         self.batch =
             Invocation { effects: Effects::default(), ..self.batch.first().clone() }.into();
@@ -159,7 +167,8 @@ impl Guest {
         }
     }
 
-    /// Returns `self`, so that the generated bindings can use it to reach the host's state.
+    /// Counts a call of an imported function. Returns `self`, so that the generated bindings can
+    /// use this as their accessor for the store's data.
     pub(crate) fn count_host_call(&mut self) -> &mut Self {
         self.host_calls += 1;
         self
@@ -215,12 +224,16 @@ impl Guest {
             || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
-    /// The allowance and the limit for requests are enforced only when the guest yields.
+    /// Whether the guest must yield so that its memory can be checked. It must if it exceeds what
+    /// the host has reserved for it, or if its requests use much memory. Both limits are enforced
+    /// only when the guest yields.
     fn needs_memory_check(&self) -> bool {
         self.limiter.memory.exceeds_allowance() || self.requests.memory() > UNCOUNTED_REQUEST_BYTES
     }
 
-    /// Creates a store that is limited, interrupted at every tick, and aborted at the deadline.
+    /// Creates the store, with the guest's limits. Each periodic tick of the engine interrupts the
+    /// guest, which then continues, yields to other calls, or fails because its deadline has
+    /// passed.
     pub(crate) fn into_store(mut self, engine: &Engine) -> Store<Self> {
         self.limiter.engine = Some(engine.clone());
         let mut store = Store::new(engine, self);

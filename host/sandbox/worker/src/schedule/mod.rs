@@ -1,4 +1,5 @@
-//! Lets one tenant's calls take turns. The supervisor shares the processors among tenants.
+//! Lets one tenant's calls take turns, inside its worker process. Sharing the processors among
+//! tenants is the host's job.
 
 mod reports;
 mod run_queue;

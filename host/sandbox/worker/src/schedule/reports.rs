@@ -1,4 +1,8 @@
-//! Counts what the supervisor needs to know about running calls.
+//! Counts a tenant's running calls, and reports the numbers to the supervisor, which is the
+//! sandbox's part of the host.
+//!
+//! A call is *in a host call* while it waits in an imported function, for example for an HTTP
+//! response. Otherwise it is *computing*: it has a processor, or waits for one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
@@ -7,7 +11,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-/// Shorter host calls usually end before they are reported.
+/// The delay before a change is reported. It saves reports, because a short host call is over by
+/// then.
 const REPORT_DELAY: Duration = Duration::from_millis(5);
 
 /// How the tenant's calls wait. From this, the supervisor decides how many messages to receive.
@@ -19,7 +24,7 @@ pub(crate) struct WaitingCalls {
 }
 
 impl WaitingCalls {
-    /// A call needs no processor until it leaves the host call.
+    /// Counts a call that enters a host call. It needs no processor until it leaves.
     pub(super) fn enter_host_call(&self) {
         self.in_host_call.fetch_add(1, SeqCst);
         self.changed.notify_one();
@@ -30,7 +35,8 @@ impl WaitingCalls {
         self.changed.notify_one();
     }
 
-    /// A call had to wait too long for a processor.
+    /// Records that a call had to wait too long for a processor. The supervisor then allows the
+    /// tenant fewer calls.
     pub(super) fn throttle(&self) {
         self.is_late.store(true, SeqCst);
         self.changed.notify_one();
@@ -53,8 +59,8 @@ impl WaitingCalls {
     }
 }
 
-/// The calls of one version that have a processor or wait for one. From this, the supervisor decides
-/// whether another instance would help.
+/// The calls of one version that have a processor or wait for one. From this, the supervisor
+/// decides whether another instance would help.
 #[derive(Debug, Default)]
 pub(crate) struct ComputingCalls {
     count: AtomicUsize,
@@ -77,13 +83,15 @@ impl ComputingCalls {
         self.count.load(SeqCst)
     }
 
-    /// The next report will have at least the current count. A report runs on the guests' threads,
-    /// so it tends to come just after their queue has emptied.
+    /// Makes the next report have at least the current count. The reporting task runs on the same
+    /// threads as the calls, so it tends to run just after their queue has emptied, and would see
+    /// too few.
     pub(super) fn record_peak(&self) {
         self.peak.fetch_max(self.count(), SeqCst);
     }
 
-    /// Reports an unchanged count too, because the supervisor counts a new call until the next report.
+    /// Reports the count after each change. Does so even if the count is the same again, because
+    /// the supervisor adds each new call to its own number until the next report.
     pub(crate) async fn report_changes(self: Arc<Self>, report: impl Fn(usize)) {
         loop {
             self.changed.notified().await;

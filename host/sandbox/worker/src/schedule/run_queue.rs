@@ -1,4 +1,5 @@
-//! Limits the calls that compute. The others wait in the order of their arrival.
+//! Limits how many of a tenant's calls compute concurrently. The others wait in the order of their
+//! arrival.
 
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -7,10 +8,14 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::PollSemaphore;
 
-/// With several calls, a thread still has work while some of them are in host calls.
+/// The most calls that may hold a permit for each thread. With more than one, a thread still has
+/// work when some of them start waiting for I/O.
 const MAX_CALLS_PER_THREAD: usize = 4;
-/// How long a call computes before it gives way to another call of the same tenant. Long compared
-/// with the cost of a switch, short compared with a deadline. Less than a tick, so one tick is enough.
+/// How long a call computes before it gives way to another call of the same tenant. That is long
+/// compared with the cost of a switch, and short compared with a deadline.
+///
+/// A call can give way only at a tick, which interrupts it every 5 ms. This is a little less, so
+/// that one full tick is enough.
 const QUANTUM: Duration = Duration::from_millis(4);
 
 /// Why a call waits for a processor.
@@ -62,7 +67,8 @@ impl Permit {
         self.held = None;
     }
 
-    /// Gives way to the next call if this one has computed long enough.
+    /// Adds the processor time that the call has used until a tick. Releases the permit to the next
+    /// call if this one has computed long enough.
     pub(super) fn on_tick(&mut self, used: Duration) {
         self.used += used;
         if self.used >= QUANTUM {

@@ -1,4 +1,9 @@
-//! Runs a guest only while it holds a permit, and measures its time.
+//! Runs a guest, which is a handler's instance, only while its call holds one of the tenant's
+//! permits to compute. Also measures the call's time.
+//!
+//! A *tick* interrupts a computing guest every few milliseconds, so that it can yield to other
+//! calls. A *host call* is a call of an imported function, in which the guest may wait for I/O. The
+//! supervisor is the sandbox's part of the host, and decides how many instances start.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -17,16 +22,18 @@ use super::run_queue::{LimitedBy, Permit, RunQueue};
 /// calls.
 const LATE_DIVISOR: u32 = 10;
 
-/// After this much processor time, a call leaves [`ComputingCalls`]. It may never end, and must not
-/// keep other calls waiting. Starting an interpreter usually takes less.
+/// After this much processor time, a call no longer counts in [`ComputingCalls`]. New calls wait
+/// for the counted ones, to reuse their instances, and this call may never end. Starting an
+/// interpreter usually takes less time.
 const LONG_CALL: Duration = Duration::from_millis(250);
 
 /// A guest ignores ticks until it has had its thread for this long. Most calls end or wait for I/O
 /// before that, and so never yield.
 const MIN_SLICE: Duration = Duration::from_millis(2);
 
-/// A call that has used this much processor time is counted in [`ComputingCalls`] while it waits for
-/// a thread. For cheaper calls, the extra switch would be noticeable.
+/// When a call that has used this much processor time returns from a host call, it yields once, so
+/// that [`ComputingCalls`] counts it while it waits for a thread. For cheaper calls, the extra
+/// switch would be noticeable.
 const EXPENSIVE_CALL: Duration = Duration::from_micros(500);
 
 thread_local! {
@@ -45,8 +52,8 @@ pub(crate) fn record_yield() {
     YIELDED.set(true);
 }
 
-/// Runs a function that blocks this thread on behalf of its guest. That isn't a wait for a processor,
-/// or a guest could make its own timeout look like the host's fault.
+/// Runs a function that blocks this thread on behalf of its guest. That time must not count as a
+/// wait for a processor. Otherwise a guest could make its own timeout look like the host's fault.
 pub(crate) fn block_for_guest<T>(block: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     let result = block();
@@ -68,7 +75,8 @@ pub(crate) enum Overrun {
 pub(crate) struct TimeSlicer<'a> {
     permit: Permit,
     waiting_calls: &'a WaitingCalls,
-    /// `None` if the call's instance isn't reused.
+    /// Counts the computing calls of the call's version. `None` if the call's instance isn't
+    /// reused.
     computing_calls: Option<&'a ComputingCalls>,
     computing: Option<ComputingGuard<'a>>,
     limits: &'a Limits,
@@ -78,12 +86,12 @@ pub(crate) struct TimeSlicer<'a> {
     is_in_host_call: bool,
     /// Whether the call waited so long that its tenant was throttled.
     pub(crate) is_late: bool,
-    /// Starts when the guest has ended.
+    /// Measures the cleanup, from the moment when the guest has ended.
     cleanup: Option<Stopwatch>,
 }
 
 impl<'a> TimeSlicer<'a> {
-    /// `waited` is how long the call has already waited.
+    /// Creates the slicer for a call that has already waited for `waited`.
     pub(crate) fn new(
         queue: &RunQueue,
         waiting_calls: &'a WaitingCalls,
@@ -106,7 +114,8 @@ impl<'a> TimeSlicer<'a> {
         }
     }
 
-    /// Waits until the call may compute for the first time, or until `latest`. Its deadline starts then.
+    /// Waits until the call first gets its permit, but no longer than until `latest`. The call's
+    /// deadline starts when this wait ends.
     pub(crate) async fn start_by(&mut self, latest: Instant) {
         let _ = timeout_at(latest.into(), poll_fn(|cx| self.poll_permit(cx))).await;
         self.stop_waiting();
@@ -117,8 +126,8 @@ impl<'a> TimeSlicer<'a> {
     /// Runs the future until it ends or runs out of time. Can be dropped at any time.
     ///
     /// A call that ends keeps its permit until [`Self::finish`]. Explaining a fault or removing
-    /// secrets can take as long as the call, and other tenants must not pay for that. So don't
-    /// await anything between the two.
+    /// secrets can take as long as the call, and must count as this tenant's work. So don't await
+    /// anything between this function and `finish`.
     pub(crate) async fn run<T, E, F: Future<Output = Result<T, E>>>(
         &mut self,
         mut future: Pin<&mut F>,
@@ -135,7 +144,8 @@ impl<'a> TimeSlicer<'a> {
         }
     }
 
-    /// Charges the cleanup and releases the permit. Dropping the slicer does the same.
+    /// Adds the cleanup to the call's processor time, and releases the permit. Dropping the slicer
+    /// does the same.
     pub(crate) fn finish(&mut self) {
         self.leave_host_call();
         self.set_computing(false);
@@ -159,8 +169,9 @@ impl<'a> TimeSlicer<'a> {
             && let Some(computing_calls) = self.computing_calls
         {
             computing_calls.record_peak();
-            // Go to the back of the thread's queue. Otherwise a backlog would consist of unread
-            // responses, which nobody counts, and the supervisor would keep starting instances.
+            // Go to the back of the thread's queue, now counted as computing. Otherwise a backlog
+            // would consist of calls whose responses have arrived, but that still count as waiting
+            // in a host call. The supervisor would then keep starting instances.
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

@@ -1,4 +1,5 @@
-//! One call in a worker.
+//! Starts, cancels and answers the calls in a worker, the process that runs one tenant's handlers.
+//! The supervisor, which is the sandbox's part of the host, sends the calls.
 
 use std::collections::HashMap;
 use std::future::{pending, poll_fn};
@@ -26,7 +27,7 @@ use crate::schedule::{ComputingCalls, RunQueue, TimeSlicer, WaitingCalls};
 /// Holds an instance between its calls, with its place in the engine's pool.
 pub(super) type InstanceCell = Mutex<Option<(Instance, OwnedSemaphorePermit)>>;
 
-/// The objects that a call names.
+/// The component, version and instance whose ids are in a call's command.
 pub(super) struct CallObjects {
     pub(super) code: Arc<Code>,
     pub(super) services: Arc<Services>,
@@ -107,7 +108,8 @@ impl Calls {
         let proxy = Arc::new(CallProxy { connection, call: id, logs_requests: data.logs_requests });
         let batch = &rebuild_batch(data.batch, &proxy)?;
 
-        // Other instances end with their call, so the supervisor needn't limit them.
+        // Count only the calls whose instances are reused. The supervisor uses the count to decide
+        // whether a new call should wait for such an instance.
         let computing = (data.purpose == Purpose::HandleAndKeep).then_some(&*services.computing);
         let delay = monotonic_time().saturating_sub(data.sent_at);
         let limits = &services.spec.limits;
@@ -129,18 +131,19 @@ impl Calls {
         Some(answer)
     }
 
-    /// Returns the call's new allowance.
+    /// Asks the supervisor for more memory. Returns how many bytes the call may now use.
     async fn request_memory(&self, call: Id, bytes: u64) -> u64 {
         let (_, reply, _) = self.connection.request(Request::Memory { call, bytes }).await;
         match reply {
             Reply::MemoryAllowance(allowance) => allowance,
-            // The supervisor has cancelled the call.
+            // The supervisor has cancelled the call, so wait until that aborts this task.
             _ => pending().await,
         }
     }
 }
 
-/// Gives each message proxies for the effects that it has in the host.
+/// Rebuilds a call's batch. The messages' outboxes, transaction and span stay in the host, so each
+/// message gets proxies that forward to them. Returns `None` if there is no message.
 fn rebuild_batch(messages: Vec<InvocationData>, proxy: &CallProxy) -> Option<Batch> {
     let shared = forward_shared_effects(messages.first()?, proxy);
     let rebuild = |(cause, data): (usize, InvocationData)| -> Invocation {
@@ -170,7 +173,8 @@ fn forward_shared_effects(invocation: &InvocationData, proxy: &CallProxy) -> Eff
     effects
 }
 
-/// Sends a call's log lines whenever it yields or waits. Its last ones share a write with its answer.
+/// Runs a call, and sends its buffered log lines whenever it yields or waits. The last lines are
+/// sent in one write with its answer.
 async fn flush_at_yields<F: Future>(
     connection: &SupervisorConnection,
     mut call: Pin<&mut F>,

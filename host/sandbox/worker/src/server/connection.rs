@@ -1,4 +1,6 @@
-//! A worker's end of the socket to the supervisor.
+//! A worker's end of its socket to the supervisor. The worker runs one tenant's handlers, and the
+//! supervisor is the sandbox's part of the host. Commands and replies arrive as frames, some with a
+//! file descriptor, and the worker sends events.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, BufReader, IoSliceMut, Read};
@@ -26,7 +28,8 @@ pub(crate) struct Input(BufReader<SocketReader>);
 
 struct SocketReader {
     socket: Socket,
-    /// `None` stands for a file that the kernel has dropped, because too many were open.
+    /// The received files that no frame has taken yet. `None` stands for a file that the kernel has
+    /// dropped, because too many were open.
     files: VecDeque<Option<OwnedFd>>,
 }
 
@@ -53,7 +56,8 @@ impl Read for Input {
 
 impl Read for SocketReader {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        // On threads of the host, its child processes must not inherit the files.
+        // Set close-on-exec. A worker may run on threads of the host, whose child processes must
+        // not inherit the files.
         #[cfg(target_os = "linux")]
         let flags = RecvFlags::CMSG_CLOEXEC;
         #[cfg(not(target_os = "linux"))]
@@ -101,7 +105,8 @@ impl SupervisorConnection {
         Arc::new(Self { socket, unwritten: Mutex::default(), requests: Mutex::default() })
     }
 
-    /// Blocks while the socket is full. Returns false if the event is too large.
+    /// Sends an event, and blocks while the socket is full. Returns false if the event is too
+    /// large.
     pub(super) fn send(&self, event: &Event) -> bool {
         let frame = encode(event);
         if frame.len() > MAX_EVENT_BYTES {
@@ -120,7 +125,8 @@ impl SupervisorConnection {
         self.write(&[], 0);
     }
 
-    /// Adds a frame to the output, and writes that if it then has more than `max_unwritten` bytes.
+    /// Adds a frame to the buffer. Writes the buffer if it then has more than `max_unwritten`
+    /// bytes.
     fn write(&self, frame: &[u8], max_unwritten: usize) {
         block_for_guest(|| {
             let mut unwritten = self.unwritten.lock();
@@ -135,7 +141,7 @@ impl SupervisorConnection {
         while !bytes.is_empty() {
             match retry_on_intr(|| rustix::io::write(&*self.socket, bytes)) {
                 Ok(written) => bytes = bytes.get(written..).unwrap_or_default(),
-                // The thread that reads commands then ends the worker.
+                // The thread that reads commands notices the closed socket, and ends the worker.
                 Err(_) => return self.close(),
             }
         }

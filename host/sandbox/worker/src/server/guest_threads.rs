@@ -1,4 +1,4 @@
-//! The threads and the instance pools in which guests run.
+//! The threads and the instance pools in which guests, the instances of handlers, run.
 
 use std::sync::Arc;
 
@@ -8,8 +8,9 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::executor::Executor;
 
-/// Number of tasks that a thread polls before it checks timers, I/O and guests that yielded at a
-/// tick. With Tokio's default of 61, those would wait behind about two hundred short calls.
+/// Number of tasks that a thread polls before it checks timers, I/O and the guests that yielded
+/// when they were interrupted. With Tokio's default of 61, those would wait behind about two
+/// hundred short calls.
 const EVENT_INTERVAL: u32 = 4;
 
 const THREAD_NAME: &str = "pumphouse-guest";
@@ -25,7 +26,7 @@ impl GuestThreads {
         Ok(Self { runtime: build_runtime(setup.threads)?, executor })
     }
 
-    /// Doesn't wait, so async code may call it.
+    /// Stops the threads without waiting for them, so async code may call this.
     pub(crate) fn stop(self) {
         self.runtime.shutdown_background();
     }
@@ -53,7 +54,8 @@ mod tests {
         stopped: AtomicBool,
     }
 
-    /// Starts the next call as soon as it has run once.
+    /// Spawns an endless chain of short calls: each counts itself and spawns the next, until
+    /// `stopped` is set.
     fn call(short_calls: Arc<ShortCalls>) {
         tokio::spawn(async move {
             short_calls.count.fetch_add(1, SeqCst);
@@ -77,7 +79,8 @@ mod tests {
             calls.count.load(SeqCst)
         });
         let between = runtime.block_on(guest).unwrap() / YIELDS;
-        // A thread may run up to three more tasks in each turn, the most recently spawned ones.
+        // In each turn, Tokio may run up to three more tasks, the most recently spawned ones. That
+        // explains the factor of four.
         assert!(
             between <= EVENT_INTERVAL as usize * 4,
             "{between} other tasks ran between two yields"

@@ -1,7 +1,10 @@
-//! Executes the supervisor's commands, and holds the objects that they create.
+//! The main loop of a worker, which runs one tenant's handlers. It executes the commands of the
+//! supervisor, which is the sandbox's part of the host. It also holds the objects that they create:
+//! components, versions and instances.
 //!
-//! One thread reads the commands and runs no guest, so replies always reach the threads that wait for
-//! them. Those write to the socket themselves, and block if the supervisor reads slowly.
+//! One thread reads the commands and runs no handler, so replies always reach the threads that wait
+//! for them. The threads that run handlers write to the socket themselves, and block if the
+//! supervisor reads slowly. Objects are created on a separate loading thread.
 
 mod call;
 mod connection;
@@ -42,7 +45,7 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(1);
 /// Empty until the loading thread has created the object.
 type ObjectCell<T> = Arc<OnceLock<Arc<T>>>;
 
-/// Dropping this aborts its calls.
+/// Serves the supervisor's commands for one tenant. Dropping the server aborts its calls.
 pub(crate) struct Server {
     input: Input,
     connection: Arc<SupervisorConnection>,
@@ -53,7 +56,7 @@ pub(crate) struct Server {
     loader: Sender<Box<dyn FnOnce() + Send>>,
     components: HashMap<Id, ObjectCell<Code>>,
     versions: HashMap<Id, ObjectCell<Services>>,
-    /// By the id of their version.
+    /// The cloud credentials of the versions that have any, by the version's id.
     identities: HashMap<Id, Arc<Identity>>,
     /// For each version, the task that reports its [`ComputingCalls`] to the host.
     reporters: HashMap<Id, AbortOnDropHandle<()>>,
@@ -61,7 +64,8 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Starts the last thread that the worker needs.
+    /// Creates the server, and starts its loading thread. That is the last thread that the worker
+    /// needs, so the process can be fully confined afterwards.
     pub(crate) fn start(
         setup: Setup,
         input: Input,
@@ -104,7 +108,8 @@ impl Server {
         })
     }
 
-    /// Reports that the worker is ready, and executes commands. Returns why it can't go on.
+    /// Reports that the worker is ready, and which parts of its confinement are `missing`. Then
+    /// executes commands until that fails, and returns the error.
     pub(crate) fn run(&mut self, missing: Vec<MissingPart>) -> io::Error {
         self.connection.send(&Event::Ready(Bounded::truncated(missing)));
         loop {
@@ -218,7 +223,7 @@ impl Server {
                 .send(&Event::Created(id, result.map(|object| drop(target.set(Arc::new(object))))));
         };
 
-        // The thread runs as long as the server exists.
+        // Sending can't fail, because the loading thread runs as long as the server exists.
         drop(self.loader.send(Box::new(job)));
         cell
     }

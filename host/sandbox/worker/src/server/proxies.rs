@@ -1,4 +1,6 @@
-//! Stand-ins for what stays in the host. Each forwards its uses over the socket.
+//! Proxies for the things that stay in the host while a call runs in a tenant's worker process: the
+//! log, outboxes for published messages, the transaction, spans, Google tokens and the opening of
+//! sockets. Each proxy forwards its uses over the socket to the host.
 
 use std::sync::Arc;
 
@@ -73,7 +75,7 @@ impl Outbox for OutboxProxy {
 pub(super) struct TransactionProxy {
     pub(super) connection: Arc<SupervisorConnection>,
     pub(super) call: Id,
-    /// Each reply updates it.
+    /// The transaction's status, which the reply to each statement updates.
     pub(super) status: Mutex<TransactionStatus>,
 }
 

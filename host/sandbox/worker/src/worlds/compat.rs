@@ -29,12 +29,12 @@ const BATCH: Interface<'_> = Interface { name: "pumphouse:batch/batch-handler", 
 /// Ends every error about imports and exports.
 const SEE_GUIDE: &str = "see docs/guides/components.md";
 
-/// Packages that this host will support later, and the configuration keys that are reserved for
-/// them.
+/// Packages that this host will support later, each with the configuration key that is reserved for
+/// it.
 const RESERVED: [(&str, &str); 2] =
     [("wasi:keyvalue", "grants.key_value"), ("wasi:messaging", "grants.publish")];
 
-/// The newest release that the engine implements.
+/// The newest release of WASI 0.2 that the engine implements.
 const WASI_0_2: &str = "0.2.12";
 
 /// Maximum number of exports or incompatibilities that an error lists.
@@ -42,7 +42,7 @@ const MAX_LISTED: usize = 8;
 const MAX_NAME_BYTES: usize = 200;
 const MAX_ERROR_BYTES: usize = 600;
 
-/// A supported world, identified by its exports.
+/// A supported WIT world, which is a kind of handler. A component's exports identify its world.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum World {
     /// `pumphouse:handler`.
@@ -154,8 +154,9 @@ pub(super) fn check_names<'a>(
     }
 }
 
-/// Offers our drafts under the names that the component imports. Copies the linker only if there
-/// are such names.
+/// Returns a linker that also offers our draft interfaces, such as `wasi:config`, under the other
+/// names and versions that the component imports. The engine itself links a draft only if its
+/// version matches exactly. Copies the linker only if there are such imports.
 pub(super) fn add_other_drafts(
     mut linker: Arc<Linker<Guest>>,
     component: &Component,
@@ -171,7 +172,8 @@ pub(super) fn add_other_drafts(
     Ok(linker)
 }
 
-/// Blames the version if the import that didn't link is another draft or a newer WASI.
+/// Explains why a component didn't link. Names the version as the cause if the failing import is
+/// another draft than ours, or from a newer WASI.
 pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
     let text = format!("{error:#}");
     // The linker quotes the import first, and then the function or resource.
@@ -195,8 +197,8 @@ pub(super) fn explain_link_error(error: &wasmtime::Error) -> Incompatibility {
     }
 }
 
-/// Finds the world's function, and checks that it takes a `P` and returns an `R`. The engine does
-/// that only for an instance.
+/// Finds the function that takes the world's messages, and checks that it takes a `P` and returns
+/// an `R`. The engine itself would check that only after creating an instance.
 pub(super) fn find_export<P: Lower, R: Lift>(
     pre: &InstancePre<Guest>,
     world: World,
@@ -218,14 +220,16 @@ pub(super) fn find_load(
     find_optional::<(), Result<(), String>>(pre, LOADER, "load")
 }
 
-/// The same for the function of the last call.
+/// Finds the function with which an instance finishes its background work, and checks its type.
+/// `None` if the component doesn't export it.
 pub(super) fn find_last_call(
     pre: &InstancePre<Guest>,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
     find_optional::<(u32,), Result<(), String>>(pre, LAST_CALL, "run")
 }
 
-/// The same for the function that takes batches, with its parameter `P` and its result `R`.
+/// Finds the function that takes batches, and checks that it takes a `P` and returns an `R`. `None`
+/// if the component doesn't export it.
 pub(super) fn find_batch<P: Lower, R: Lift>(
     pre: &InstancePre<Guest>,
 ) -> wasmtime::Result<Option<ComponentExportIndex>> {
@@ -284,7 +288,8 @@ fn check_export(name: &str) -> Result<(), Incompatibility> {
     if let Some(optional) = [LOADER, LAST_CALL, BATCH].iter().find(|it| it.name == export.name) {
         return export.check_version(optional.version);
     }
-    // `detect_world` checks the handler's version. `types` has no function to call.
+    // These two need no check here: `detect_world` checks the handler's version, and `types` has no
+    // function to call.
     let is_known = [World::Handler.export().name, "pumphouse:handler/types"].contains(&export.name);
     if name.starts_with("pumphouse") && !is_known {
         return Err(Incompatibility::UnknownExport(export.to_string()));
@@ -295,7 +300,7 @@ fn check_export(name: &str) -> Result<(), Incompatibility> {
 fn check_import(name: &str, world: Option<World>) -> Result<(), Incompatibility> {
     let import = Interface::parse(name);
     match import.versions() {
-        // Linking fails if the functions of this draft differ.
+        // Accept any version of a draft. If its functions differ from ours, linking fails later.
         Some(Versions::Draft { .. }) => return Ok(()),
         Some(Versions::Release(version)) => return import.check_version(version),
         Some(Versions::Wasi) => return import.check_version(WASI_0_2),

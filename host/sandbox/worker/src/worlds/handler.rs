@@ -33,7 +33,8 @@ pub(super) async fn call(
     Ok(answer.map(to_outcome))
 }
 
-/// The same for any number of messages. The guest may return a list of the wrong length.
+/// Passes a batch to the guest and returns its answers, or the text of its error. The guest may
+/// return a list of the wrong length.
 pub(super) async fn call_batch(
     function: Func,
     store: &mut Store<Guest>,

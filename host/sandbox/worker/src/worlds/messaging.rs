@@ -70,7 +70,7 @@ impl MessageResource {
         Self { initial_bytes: message.added_bytes(), ..message }
     }
 
-    /// The size of the data that the guest added, in bytes.
+    /// The size of the data that the guest has added to the message, in bytes.
     fn added_bytes(&self) -> usize {
         let pairs = self
             .metadata

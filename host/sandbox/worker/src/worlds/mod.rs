@@ -35,7 +35,8 @@ const TAKES_NO_BATCHES: &str = "its subscription has `batch`, but it doesn't exp
 
 type LinkerKey = (Profile, World);
 
-/// Linkers, shared by all handlers that use the same engine and world.
+/// One linker for each combination of engine and world. All handlers with that combination share
+/// it.
 #[derive(Default)]
 pub(crate) struct Linkers(Mutex<HashMap<LinkerKey, Arc<Linker<Guest>>>>);
 
@@ -109,7 +110,8 @@ impl Functions {
         let function = function.typed::<(u32,), (Result<(), String>,)>(&*store)?;
         match function.call_async(store, (time_limit.as_millis().try_into()?,)).await {
             Ok((result,)) => Ok(result.map_err(HandlerError)?),
-            // Programs often end their hook for SIGTERM like this.
+            // Exiting with status 0 counts as success, because programs often end their hook for
+            // SIGTERM like this.
             Err(error) if matches!(error.downcast_ref(), Some(I32Exit(0))) => Ok(()),
             Err(error) => Err(error),
         }
@@ -158,7 +160,8 @@ impl LinkedComponent {
             result.map_err(HandlerError)?;
         }
 
-        // An interpreter always has the export. An empty batch shows whether its program takes any.
+        // A component with an interpreter always has the export for batches, even if its program
+        // has no such function. So pass an empty batch to find out.
         if needs_batches
             && let Some(function) =
                 self.batch.and_then(|export| instance.get_func(&mut *store, export))

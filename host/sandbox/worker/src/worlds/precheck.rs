@@ -1,4 +1,5 @@
-//! Checks a component in milliseconds, without compiling it. `compat.rs` checks types after that.
+//! Checks a component's features and the names of its imports and exports, without compiling it.
+//! That takes milliseconds. `compat.rs` checks their types after the compilation.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use super::compat::{self, Incompatibility};
 use crate::capabilities::Capability;
 use crate::engine::is_async;
 
-/// Limits the memory that a hostile component costs.
+/// Maximum length of each list in `Names`, so that a hostile component can't use much memory.
 const MAX_ITEMS: usize = 100_000;
 
 /// Returns the keys of the grants that a component seems to use, such as `http`. Runs none of its
@@ -43,8 +44,8 @@ pub(crate) fn check(component: &[u8]) -> Result<BTreeSet<&str>, CompileError> {
     Ok(names.used_imports)
 }
 
-/// The engine copies passive segments for each instance, at 16 times their size, and no limit counts
-/// that memory. No supported toolchain writes them.
+/// Refuses passive element segments. The engine copies them for each instance, at 16 times their
+/// size, and no limit counts that memory. No supported toolchain writes them.
 fn check_elements(section: ElementSectionReader<'_>) -> Result<(), CompileError> {
     let mut segments = section.into_iter().map_while(Result::ok);
     if segments.any(|segment| matches!(segment.kind, ElementKind::Passive)) {
@@ -58,9 +59,11 @@ fn check_elements(section: ElementSectionReader<'_>) -> Result<(), CompileError>
 #[derive(Default)]
 struct Names<'a> {
     exports: Vec<&'a str>,
-    /// Without the imports that only provide types. The host needn't offer those.
+    /// The imports whose functions the component uses. Leaves out those that only provide types,
+    /// because the host needn't offer them.
     used_imports: BTreeSet<&'a str>,
-    /// The component's instances by index, with the names of the imported ones.
+    /// The component's instances by index. Each has the name of the import that it comes from, if
+    /// any.
     instances: Vec<Option<&'a str>>,
 }
 
@@ -119,7 +122,7 @@ impl<'a> Names<'a> {
         Ok(())
     }
 
-    /// Adds an item, and the import that it comes from.
+    /// Records an instance or a function. `import` is the import that it comes from, if any.
     fn add_item(&mut self, kind: Kind, import: Option<&'a str>) {
         match kind {
             Kind::Instance if self.instances.len() < MAX_ITEMS => self.instances.push(import),

@@ -1,4 +1,5 @@
-//! The functions of an open file or folder.
+//! Implements the `descriptor` of `wasi:filesystem`, which is a guest's open file or folder. A
+//! guest has read-only files that came with its component, and temporary files in memory.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -60,7 +61,8 @@ impl Guest {
     }
 }
 
-/// Only temporary files remember a time.
+/// Sets the time of the last change. Only a temporary file remembers it. A temporary folder ignores
+/// it, and everything else is read-only.
 fn set_modified(path: &str, entry: &Entry, time: NewTimestamp) -> files::Result<()> {
     let file = match entry {
         Entry::File(file) => file.writable()?,
@@ -142,7 +144,8 @@ impl HostDescriptor for Guest {
 
     async fn create_directory_at(&mut self, folder: Handle, path: String) -> FsResult<()> {
         let path = self.path_at(&folder, &path)?;
-        // Functions that create all folders of a path expect this error, also for read-only ones.
+        // Report an existing folder as such, even if it is read-only. Functions like `mkdir -p` try
+        // to create every folder of a path, and ignore only this error.
         if self.files().get(&path).is_ok() {
             return Err(ErrorCode::Exist.into());
         }

@@ -1,7 +1,8 @@
 //! `wasi:filesystem`, on the files of [`crate::files`] instead of the machine's.
 //!
-//! It replaces the engine's implementation and uses its bindings. The handles therefore have the
-//! engine's types, but the table holds ours.
+//! This replaces the engine's implementation, but uses its bindings. So a handle's Rust type is the
+//! engine's, such as `Descriptor`, while the resource table holds our own type, such as `Opened`.
+//! `cast` converts between the two.
 
 mod descriptor;
 mod streams;
@@ -38,7 +39,7 @@ fn link(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     Ok(())
 }
 
-/// What a descriptor refers to.
+/// The open file or folder that a descriptor refers to.
 struct Opened {
     /// The path when it was opened.
     path: String,
@@ -162,7 +163,7 @@ fn stat(entry: &Entry) -> DescriptorStat {
     }
 }
 
-/// Guests use this as the number of an inode.
+/// A number that identifies a file or folder. Guests use it as the inode number.
 fn identity(path: &str, entry: &Entry) -> MetadataHashValue {
     let lower = match entry {
         Entry::File(file) => file.id(),

@@ -34,7 +34,7 @@ impl Pollable for Reader {
 
 pub(super) struct Writer {
     pub(super) file: Arc<TemporaryFile>,
-    /// `None` appends.
+    /// The position of the next write. `None` appends.
     pub(super) offset: Option<u64>,
 }
 

@@ -1,5 +1,6 @@
 //! The event and the context of AWS Lambda, for functions that were written for its SQS or SNS
-//! trigger. A required field that the broker doesn't report gets a stand-in value (ADR 72).
+//! trigger. A required field that the broker doesn't report gets a made-up value, a stand-in. See
+//! docs/adr/0072.
 
 mod record;
 mod sns;
@@ -46,6 +47,8 @@ impl lambda::Host for Guest {
         Ok(self.lambda_records().map(format_event))
     }
 
+    /// Returns the event of a single message with `null` in place of its body, and the body as a
+    /// separate string.
     fn event_and_body(&mut self) -> wasmtime::Result<Result<(String, String), String>> {
         let mut records = match self.lambda_records() {
             Ok(records) => records,

@@ -1,10 +1,11 @@
-//! What the records of SQS and SNS have in common.
+//! Helpers for the records of a Lambda event, which has one record for each message. The formats
+//! for SQS and SNS both use them.
 
 use pumphouse_contract::Message;
 use pumphouse_contract::event_source::SqsQueue;
 use pumphouse_contract::ports::Invocation;
 
-/// `None` on other brokers.
+/// The SQS queue that the message came from. `None` on other brokers.
 pub(super) fn source_queue(call: &Invocation) -> Option<&SqsQueue> {
     call.event_source.as_deref()?.as_sqs()
 }

@@ -1,4 +1,9 @@
-//! The record of SNS: <https://docs.aws.amazon.com/lambda/latest/dg/with-sns.html>.
+//! Turns a message into the record that a Lambda function gets from SNS:
+//! <https://docs.aws.amazon.com/lambda/latest/dg/with-sns.html>.
+//!
+//! SNS delivers to an SQS queue either raw, or inside a JSON envelope. The source unpacks an
+//! envelope, and passes its fields on as headers. A field that is unknown gets a made-up value, a
+//! stand-in.
 
 use std::collections::BTreeMap;
 
@@ -14,9 +19,10 @@ use crate::capabilities::event_fields::{
     Attribute, event_time, is_redriven, message_attributes, short_source_name,
 };
 
-// Parsers require valid URLs. No server has this name.
+// Event parsers require valid URLs, so the stand-ins use a domain that no server has.
 const STAND_IN_CERTIFICATE: &str = "https://pumphouse.invalid/certificate.pem";
-// These two are never real. The subscription is the queue's, and a function must not end it.
+// These two are used even if the real values are known. The SNS subscription belongs to the queue,
+// and a function must not be able to end it.
 const STAND_IN_UNSUBSCRIBE_URL: &str = "https://pumphouse.invalid/unsubscribe";
 const STAND_IN_SUBSCRIPTION: &str = "00000000-0000-0000-0000-000000000000";
 
@@ -26,8 +32,9 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     let raw_queue = source_queue(call).filter(|queue| !queue.is_enveloped);
     let raw_topic = raw_queue.and_then(|queue| queue.topic.as_deref());
 
-    // The source may never have checked the form of delivery, and that can change while it runs.
-    // But a publisher may forward the envelopes of other topics.
+    // Refuse an envelope if the source is configured for raw delivery. The source may never have
+    // checked how SNS delivers, and that can change while it runs. But accept the envelope of
+    // another topic, because a publisher may forward those as its own messages.
     if raw_queue.is_some()
         && let Some(arn) = topic_of_envelope(body)
         && raw_topic.is_none_or(|topic| arn == topic || arn.rsplit(':').next() == Some(topic))
@@ -35,7 +42,8 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
         return Err("the body is an SNS envelope; set `source.sqs.envelope = \"enveloped\"`".into());
     }
 
-    // With raw delivery, the publisher sets all headers, and must not choose SNS's own values.
+    // Take SNS's own fields from the headers, unless the delivery is raw. With raw delivery, the
+    // publisher sets all headers, and could forge those fields.
     let mut attributes = message_attributes(call);
     let mut take_header = |name: &str| match raw_topic {
         Some(_) => None,
@@ -72,7 +80,7 @@ pub(super) fn record(call: &Invocation, region: &str) -> Result<Value, String> {
     }))
 }
 
-/// `None` if the body isn't an envelope.
+/// The ARN of the topic in an SNS envelope. `None` if the body isn't an envelope.
 fn topic_of_envelope(body: &str) -> Option<String> {
     #[derive(Deserialize)]
     struct Envelope {
@@ -84,7 +92,7 @@ fn topic_of_envelope(body: &str) -> Option<String> {
         _message: IgnoredAny,
     }
 
-    // This saves parsing nearly all other bodies.
+    // This cheap check saves parsing nearly all bodies that aren't envelopes.
     if !body.trim_start().starts_with('{') || !body.contains("\"TopicArn\"") {
         return None;
     }
@@ -102,7 +110,8 @@ fn topic_arn(call: &Invocation, region: &str) -> String {
     }
 }
 
-/// SNS passes numbers and arrays to Lambda as strings.
+/// Formats a message attribute. Only binary values keep their type, because SNS passes numbers and
+/// arrays to Lambda as strings.
 fn to_json(attribute: &Attribute) -> Value {
     let data_type = if attribute.is_binary() { "Binary" } else { "String" };
     json!({ "Type": data_type, "Value": attribute.value })

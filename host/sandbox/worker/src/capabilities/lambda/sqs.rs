@@ -1,4 +1,8 @@
-//! The record of SQS: <https://docs.aws.amazon.com/lambda/latest/dg/with-sqs.html>.
+//! Turns a message into the record that a Lambda function gets from SQS:
+//! <https://docs.aws.amazon.com/lambda/latest/dg/with-sqs.html>.
+//!
+//! The message may come from any broker. A field that the broker doesn't report gets a made-up
+//! value, a stand-in.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +17,7 @@ use crate::capabilities::event_fields::{Attribute, event_time, message_attribute
 
 const STAND_IN_SENDER: &str = "pumphouse";
 
-/// `position` is that of the message in its batch.
+/// Returns the record of a message. `position` is the message's position in its batch.
 pub(super) fn record(call: &Invocation, position: usize, region: &str) -> Result<Value, String> {
     let Invocation { message, source, count, .. } = call;
     let body = body_text(message)?;
@@ -22,7 +26,8 @@ pub(super) fn record(call: &Invocation, position: usize, region: &str) -> Result
 
     let (arn, region) = match source_queue(call).and_then(|queue| queue.arn.as_ref()) {
         Some(arn) => (arn.clone(), arn.split(':').nth(3).unwrap_or(region)),
-        // The source may be on any broker. Functions usually read only the name at the end.
+        // The queue's ARN is unknown, so make one up. Functions usually read only the name at its
+        // end.
         None => (format!("arn:pumphouse:sqs:{region}::{source}"), region),
     };
 
@@ -45,7 +50,8 @@ pub(super) fn record(call: &Invocation, position: usize, region: &str) -> Result
     Ok(record)
 }
 
-/// Starts with stand-ins, and replaces them by what SQS reports.
+/// The record's `attributes`. Starts with stand-ins, and replaces them by the values that SQS has
+/// reported, if any.
 fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
     let message = &call.message;
     let sent_at = event_time(message).0.to_string();
@@ -60,11 +66,13 @@ fn system_attributes(call: &Invocation) -> BTreeMap<&str, String> {
         let reported = metadata.system_attributes.iter();
         attributes.extend(reported.map(|(name, value)| (name.as_str(), value.clone())));
     } else if let Some(trace) = message.headers.text(AWS_TRACE_HEADER) {
-        // A redriven or forwarded message has the system attribute as a header.
+        // A redriven or forwarded message has no system attributes, but carries this one as a
+        // header.
         attributes.insert(AWS_TRACE_HEADER, trace.to_owned());
     }
 
-    // The count in a dead letter replaces that of its queue (C-7).
+    // Use the host's count of deliveries instead of the queue's. They differ for a dead letter,
+    // which keeps the count from its original source (C-7).
     attributes.insert("ApproximateReceiveCount", call.count.deliveries().to_string());
     attributes
 }

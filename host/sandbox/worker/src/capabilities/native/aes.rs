@@ -1,9 +1,11 @@
-//! AES in the modes CBC, CTR and GCM.
+//! AES in the modes CBC, CTR and GCM, for handlers in interpreted languages. A handler can pass its
+//! data in several parts.
 //!
-//! The crate `aes-gcm` needs all data in one piece, and the IV's length at compile time. So we join
-//! its two parts, `ctr` and `ghash`, as NIST SP 800-38D describes.
+//! The crate `aes-gcm` needs all data in one piece, and the IV's length at compile time. So we
+//! build GCM from the crates `ctr` and `ghash`, as NIST SP 800-38D describes.
 //!
-//! The guest keeps each `Cipher` between calls, so none of its fields can be trusted.
+//! The handler keeps each `Cipher` between the parts and passes it back, so none of its fields can
+//! be trusted.
 
 use aes::cipher::consts::U16;
 use aes::cipher::{
@@ -33,7 +35,8 @@ type Result<T, E = &'static str> = std::result::Result<T, E>;
 trait Aes: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt {}
 impl<T: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt> Aes for T {}
 
-/// Calls a function with the `Aes` for a key, which has another type for each length.
+/// Evaluates an expression with the `Aes` for a key. It is a macro because each key length has a
+/// different type.
 macro_rules! with_aes {
     ($key:expr, |$aes:ident| $call:expr) => {
         if let Ok($aes) = Aes128::new_from_slice($key) {
@@ -172,7 +175,7 @@ impl Cipher {
     }
 
     fn update_gcm(&mut self, aes: &impl Aes, data: &[u8]) -> Result<Vec<u8>> {
-        // The first counter is for the tag.
+        // GCM uses the first counter block for the tag, so the data starts at the second.
         let position = self.length.checked_add(BLOCK_BYTES as u64).ok_or(TOO_LONG)?;
         let converted = self.apply_counter::<flavors::Ctr32BE>(aes, position, data.to_vec())?;
 
@@ -189,22 +192,22 @@ impl Cipher {
     }
 }
 
-/// GCM's hash has the encrypted block of zeros as its key.
+/// Creates GCM's hash function. Its key is a block of zeros, encrypted with the cipher's key.
 fn new_hasher(aes: &impl Aes) -> GHash {
     let mut key = Block::default();
     aes.encrypt_block(&mut key);
     GHash::new(&key)
 }
 
-/// Returns the hash of some earlier data, which was `previous`, followed by `data`. Zeros fill up
-/// the last block.
+/// Continues a hash: `previous` is the hash of the data so far, and the result also covers `data`.
+/// Zeros fill up the last block.
 fn continue_hash(mut hasher: GHash, previous: &[u8], mut data: Vec<u8>) -> Vec<u8> {
     if data.is_empty() {
         return previous.to_vec();
     }
 
-    // The hash XORs its previous result into each block. A new hasher starts with zeros, so we do
-    // that for the first block.
+    // GHASH XORs its previous result into each block. A new hasher starts from zeros, so we XOR
+    // `previous` into the first block ourselves.
     data.resize(data.len().next_multiple_of(BLOCK_BYTES), 0);
     xor(&mut data, previous);
     hasher.update_padded(&data);
@@ -225,7 +228,7 @@ fn first_counter(hasher: GHash, mut iv: Vec<u8>) -> Result<Vec<u8>> {
     }
 }
 
-/// The block that ends GCM's hashes.
+/// The last block that GCM hashes: two lengths, converted from bytes to bits.
 fn lengths_in_bits(first_bytes: u64, second_bytes: u64) -> Vec<u8> {
     [first_bytes, second_bytes].map(|bytes| bytes.wrapping_mul(8).to_be_bytes()).concat()
 }
@@ -256,7 +259,7 @@ mod tests {
         tag: "",
     };
 
-    /// The same of F.5.3.
+    /// The first two blocks of F.5.3 in the same document.
     const CTR: Vector = Vector {
         mode: Mode::Ctr,
         key: "8e73b0f7da0e6452c810f32b809079e562f8ead2522c6b7b",

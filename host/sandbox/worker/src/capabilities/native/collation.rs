@@ -9,12 +9,13 @@ use super::check_sizes;
 use super::wit::collation::{Host, Options, Sensitivity};
 use crate::guest::Guest;
 
-/// Comparing is much slower than hashing.
+/// Maximum size of each text. It is lower than for hashes, because comparing is much slower, and
+/// the host can't interrupt it at the call's deadline.
 const MAX_TEXT_BYTES: usize = 32 * 1024;
 const MAX_LOCALE_BYTES: usize = 100;
 
-/// The algorithm sorts and searches the accents of each letter, so a very long run could be slow.
-/// Unicode's format for streams (UAX 15) has the same limit.
+/// Maximum number of accents in a row. The algorithm sorts and searches the accents of each letter,
+/// so a very long run could be slow. Unicode's format for streams (UAX 15) has the same limit.
 const MAX_COMBINING_MARKS: usize = 30;
 
 impl Host for Guest {
@@ -64,7 +65,8 @@ fn compare(options: &Options, first: &str, second: &str) -> Result<i8, String> {
 
 fn has_too_many_marks(text: &str) -> bool {
     let classes = icu_normalizer::properties::CanonicalCombiningClassMap::new();
-    // The three vowel signs of Tibetan have class 0, but each stands for two marks.
+    // Three Tibetan vowel signs have the combining class 0, like letters, but each stands for two
+    // marks.
     let is_mark = |letter| classes.get_u8(letter) != 0 || "\u{f73}\u{f75}\u{f81}".contains(letter);
     let mut runs = text.split(|letter| !is_mark(letter));
     !text.is_ascii() && runs.any(|marks| marks.chars().count() > MAX_COMBINING_MARKS)

@@ -1,7 +1,8 @@
-//! PBKDF2, scrypt and HKDF.
+//! PBKDF2, scrypt and HKDF, for handlers in interpreted languages.
 //!
-//! The guest chooses the cost of the first two. So we offer only short steps, and the guest has the
-//! loops and scrypt's table. Then `limits.cpu` and `limits.memory` apply to them.
+//! The handler chooses the cost of PBKDF2 and scrypt, and the host can't interrupt its own
+//! functions. So we offer only short steps. The handler's runtime runs the loops and holds scrypt's
+//! table, so that `limits.cpu` and `limits.memory` apply to them.
 
 use ring::{hkdf, hmac};
 use salsa20::SalsaCore;
@@ -14,7 +15,7 @@ use super::wit::key_derivation::Host;
 use super::{MAX_INPUT_BYTES, check_sizes, xor};
 use crate::guest::Guest;
 
-/// HKDF hashes its `info` up to 255 times.
+/// Maximum size of HKDF's `info`. It is small, because HKDF hashes it up to 255 times.
 const MAX_INFO_BYTES: usize = 1024;
 const SALSA_BYTES: usize = 64;
 
@@ -67,7 +68,8 @@ fn pbkdf2_rounds(
     (input, sum)
 }
 
-/// Section 4 of RFC 7914. Returns `None` if the block has an invalid size.
+/// The function `scryptBlockMix`, from section 4 of RFC 7914. Returns `None` if the block has an
+/// invalid size.
 fn block_mix(block: &[u8]) -> Option<Vec<u8>> {
     if !block.len().is_multiple_of(2 * SALSA_BYTES) {
         return None;
@@ -85,7 +87,7 @@ fn block_mix(block: &[u8]) -> Option<Vec<u8>> {
     Some(even)
 }
 
-/// Salsa20 with eight rounds, which the crate counts in pairs.
+/// Applies Salsa20 with eight rounds. The crate counts them in pairs, hence `U4`.
 fn apply_salsa(state: &mut [u8; SALSA_BYTES]) {
     let mut words = [0; SALSA_BYTES / 4];
     for (word, bytes) in words.iter_mut().zip(state.as_chunks().0) {

@@ -1,6 +1,8 @@
-//! Work that is too slow in an interpreter: text, URLs, hashes, keys, signatures and encryption.
+//! Does work in native code that is too slow in a handler's interpreter: text, URLs, hashes, keys,
+//! signatures and encryption.
 //!
-//! A tick can't interrupt these functions, so each one limits the size of its input.
+//! The host enforces deadlines by interrupting WebAssembly code, but it can't interrupt these
+//! functions. So each one limits the size of its input.
 
 mod aes;
 mod collation;
@@ -27,7 +29,7 @@ mod bindings {
     });
 }
 
-/// Hashing this much takes about a millisecond.
+/// The usual limit for each input. Hashing this much takes about a millisecond.
 const MAX_INPUT_BYTES: usize = 256 * 1024;
 
 pub(super) const CAPABILITY: Capability = Capability {
@@ -37,7 +39,8 @@ pub(super) const CAPABILITY: Capability = Capability {
     link: |linker| bindings::Native::add_to_linker::<_, HasSelf<_>>(linker, Guest::count_host_call),
 };
 
-/// Has a fixed size, and counts as one of the guest's handles.
+/// The state of a hash in progress. It needs no memory limit, because it has a fixed size and the
+/// number of a guest's handles is limited.
 #[derive(Clone)]
 #[allow(unreachable_pub, reason = "the generated bindings export it")]
 pub enum Hasher {
@@ -60,7 +63,7 @@ fn check_sizes(inputs: &[&[u8]], max: usize) -> wasmtime::Result<()> {
     Ok(())
 }
 
-/// Changes as many bytes as both have.
+/// XORs `other` into `target`, up to the length of the shorter one.
 fn xor(target: &mut [u8], other: &[u8]) {
     for (byte, other) in target.iter_mut().zip(other) {
         *byte ^= other;

@@ -1,4 +1,7 @@
-//! Text encodings. For UTF-8, the component model does most of the work, when it passes a string.
+//! Encodes and decodes text for handlers in interpreted languages.
+//!
+//! `encode` and `decode` are for UTF-8. They have little to do, because the component model
+//! converts a string to and from UTF-8 when it passes it.
 
 use encoding_rs::{DecoderResult, Encoding, ISO_2022_JP};
 
@@ -37,10 +40,16 @@ impl wit::text::Host for Guest {
     }
 }
 
+/// Finds an encoding by one of its names. Leaves out ISO-2022-JP, whose decoder has a state that
+/// `decode_part` can't carry from one part to the next.
 fn find_encoding(label: &str) -> Option<&'static Encoding> {
     Encoding::for_label_no_replacement(label.as_bytes()).filter(|it| *it != ISO_2022_JP)
 }
 
+/// Decodes one part of a text. Unless it is the last, the part may end within a character.
+///
+/// Returns the text, and the number of bytes of that unfinished character, which the caller must
+/// put before the next part. Returns `None` if the bytes are invalid and `is_strict` is set.
 fn decode_part(
     encoding: &'static Encoding,
     bytes: &[u8],
@@ -57,7 +66,8 @@ fn decode_part(
         return Some((text, 0));
     }
 
-    // At the end of its input, the decoder reports the bytes that it still holds as malformed.
+    // Count the bytes of an unfinished character by ending the input. The decoder then reports the
+    // bytes that it still holds as malformed.
     text.reserve(decoder.max_utf8_buffer_length(0)?);
     match decoder.decode_to_string_without_replacement(&[], &mut text, true) {
         (DecoderResult::Malformed(length, after), _) => Some((text, length + after)),

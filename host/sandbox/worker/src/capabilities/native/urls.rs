@@ -6,7 +6,8 @@ use super::check_sizes;
 use super::wit::urls::{Host, Part};
 use crate::guest::Guest;
 
-/// Less than for other input, because parsing is slower than hashing.
+/// Maximum size of a URL. The host can't interrupt these functions at a call's deadline, so their
+/// input must be small.
 const MAX_URL_BYTES: usize = 32 * 1024;
 
 /// Maximum size of the scheme and the authority. The library reads them again for each `../`, and
@@ -57,7 +58,8 @@ impl Host for Guest {
     }
 }
 
-/// Decides without parsing. In odd URLs, it may count the start of the path too.
+/// Whether the URL's scheme and authority exceed `MAX_AUTHORITY_BYTES`. Decides without parsing,
+/// because parsing is the slow step. In odd URLs, it may count the start of the path too.
 fn has_long_authority(url: &str) -> bool {
     if url.len() <= MAX_AUTHORITY_BYTES {
         return false;
@@ -82,9 +84,12 @@ fn has_long_authority(url: &str) -> bool {
     length > MAX_AUTHORITY_BYTES
 }
 
-/// One text is much cheaper to pass to an interpreter than a record.
+/// Returns all parts of a URL, one on each line. One string is much cheaper to pass to an
+/// interpreter than a record.
 fn parts(url: &Url) -> String {
-    // The origin of a `blob:` URL is that of the URL inside it, which the library finds by recursion.
+    // The origin of a `blob:` URL is that of the URL inside it. The library finds it by recursion,
+    // which many nested `blob:` prefixes would make too deep. So only an inner HTTP or HTTPS URL
+    // gives an origin.
     let is_nested = url.scheme() == "blob" && !url.path().starts_with("http");
     let origin = if is_nested { "null".to_owned() } else { quirks::origin(url) };
 
@@ -110,6 +115,7 @@ mod tests {
 
     #[test]
     fn only_the_scheme_and_the_authority_must_be_short() {
+        // Each `*` stands for 3,000 letters.
         let is_refused = |url: &str| has_long_authority(&url.replace('*', &"a".repeat(3_000)));
 
         for url in ["https://*/", "x://*@b", " HT\tTP:*", "/\n\\*", "blob:http://*", "*:/../"] {

@@ -1,8 +1,12 @@
-//! Answers the two system calls with which the engine opens a component's file.
+//! Lets the WebAssembly engine load a component's file in a process that may not open files.
 //!
-//! Both take a path, which seccomp can't inspect. So the kernel never runs them, and raises `SIGSYS`
-//! instead. The confinement doesn't depend on this code: it only uses descriptors that the process
-//! already has. See [`with_path`](crate::confine::with_path).
+//! The engine opens the file by its path, and reads its size with `statx`. Both system calls take a
+//! path, which seccomp can't inspect. So the kernel never runs them, and raises `SIGSYS` instead.
+//! The signal handler here answers them with a file that is open already. See
+//! [`with_path`](crate::confine::with_path).
+//!
+//! A bug here can't weaken the confinement, because this code only uses descriptors that the
+//! process already has.
 
 #![expect(unsafe_code, reason = "a signal handler changes the registers of its thread")]
 
@@ -38,17 +42,21 @@ extern "C" fn handle(_signal: c_int, _info: *mut libc::siginfo_t, context: *mut 
 
     #[cfg(target_arch = "x86_64")]
     {
+        // `rax` has the system call's number, and takes its result.
         let [r8, _, _, _, _, _, _, _, rdi, _, _, _, _, rax, ..] = &mut machine.gregs;
         *rax = emulate(*rax, *rdi as c_int, *r8 as *mut Statx);
     }
     #[cfg(target_arch = "aarch64")]
     {
+        // `x8` has the system call's number, and `x0` takes its result.
         let [x0, _, _, _, x4, _, _, _, x8, ..] = &mut machine.regs;
         *x0 = emulate(*x8 as i64, *x0 as c_int, *x4 as *mut Statx) as u64;
     }
 }
 
-/// Takes the system call's number, and its first and fifth argument. Returns its result.
+/// Answers a system call, and returns its result. `file` and `output` are its first and fifth
+/// arguments, which only `statx` uses. An attempt to open a file gets the descriptor in
+/// `NEXT_FILE`.
 fn emulate(call: i64, file: c_int, output: *mut Statx) -> i64 {
     let result = match call {
         libc::SYS_statx => write_size(file, output).map(|()| 0),

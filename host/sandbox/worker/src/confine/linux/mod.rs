@@ -1,4 +1,5 @@
-//! The parts of the confinement on Linux.
+//! The steps that confine a worker or a compiler on Linux, so that a handler that escapes from
+//! WebAssembly still can't reach files, the network or other processes.
 
 mod emulate;
 mod seccomp;
@@ -14,7 +15,8 @@ use wasmtime::PoolingAllocationConfig;
 
 use super::Step;
 
-/// These apply to the calling thread and to those that it starts later.
+/// These steps affect only the calling thread and those that it starts later, so they must run
+/// before the process has other threads.
 pub(super) const FIRST_STEPS: &[Step] = &[
     (ConfinementPart::InheritedFiles, close_inherited_files),
     (ConfinementPart::OomScore, die_first_without_memory),
@@ -28,37 +30,41 @@ pub(super) const LAST_STEPS: &[Step] = &[(ConfinementPart::Seccomp, seccomp::app
 #[must_use]
 #[expect(unsafe_code, reason = "no safe function asks this")]
 pub fn has_seccomp() -> bool {
-    // SAFETY: without a filter, the call changes nothing. If it is allowed, it fails on the pointer.
+    // SAFETY: the pointer to the filter is null, so the call changes nothing. If seccomp is
+    // allowed, the call fails with `EFAULT`.
     unsafe { libc::syscall(libc::SYS_seccomp, libc::SECCOMP_SET_MODE_FILTER, 0, 0_usize) };
     io::Error::last_os_error().raw_os_error() == Some(libc::EFAULT)
 }
 
-/// The host may have got descriptors from its own parent that stay open in every child.
+/// Closes all descriptors except the standard three. The host may have got some from its own parent
+/// that stay open in every child.
 #[expect(unsafe_code, reason = "closes descriptors that have no owner")]
 fn close_inherited_files() -> io::Result<()> {
     let entries = fs::read_dir(OPEN_FILES)?.flatten();
     let files: Vec<RawFd> =
         entries.filter_map(|it| it.file_name().to_str()?.parse().ok()).collect();
     for file in files.into_iter().filter(|file| *file > libc::STDERR_FILENO) {
-        // SAFETY: the process has one thread and uses none of them. The list includes the folder's own
-        // descriptor, and closing that a second time is harmless.
+        // SAFETY: the process has one thread and uses none of them. The list includes the folder's
+        // own descriptor, and closing that a second time is harmless.
         unsafe { libc::close(file) };
     }
     Ok(())
 }
 
+/// Makes the kernel kill this process before the host if the machine runs out of memory.
 fn die_first_without_memory() -> io::Result<()> {
     fs::write("/proc/self/oom_score_adj", "1000")
 }
 
-/// Matters if the host runs as root.
+/// Drops all Linux capabilities. That matters if the host runs as root.
 fn drop_capabilities() -> io::Result<()> {
     let none = CapabilitySet::empty();
     let sets = CapabilitySets { effective: none, permitted: none, inheritable: none };
     Ok(set_capabilities(None, sets)?)
 }
 
-/// Kernels before 6.12 enforce only a part of this. All of them deny files.
+/// Denies all access to files, TCP and other processes. Kernels before 6.12 enforce only a part of
+/// this, but all that have Landlock deny files.
 fn apply_landlock() -> io::Result<()> {
     // Makes the engine open `/proc/self/pagemap` while it still can.
     PoolingAllocationConfig::is_pagemap_scan_available();

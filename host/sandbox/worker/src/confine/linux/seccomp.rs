@@ -1,8 +1,8 @@
-//! The system calls that a confined process may use. All others fail with `ENOSYS`, except those that
-//! `emulate` answers.
+//! The system calls that a confined process may use. All others fail with `ENOSYS`, except those
+//! that `emulate` answers.
 //!
-//! None of them opens a file or a socket, starts a thread or a process, or maps anonymous memory that
-//! the supervisor doesn't measure.
+//! None of them opens a file or a socket, or starts a thread or a process. Nor can they map
+//! anonymous memory in a way that the host's measurement of this process would miss.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,7 +18,7 @@ use super::emulate;
 type Rules = BTreeMap<i64, Vec<SeccompRule>>;
 
 const ALWAYS_ALLOWED: &[i64] = &[
-    // Descriptors that the process has.
+    // Use descriptors that the process already has.
     libc::SYS_read,
     libc::SYS_readv,
     libc::SYS_pread64,
@@ -33,7 +33,7 @@ const ALWAYS_ALLOWED: &[i64] = &[
     libc::SYS_epoll_pwait,
     #[cfg(target_arch = "x86_64")]
     libc::SYS_epoll_wait,
-    // Its own memory.
+    // Manage the process's own memory.
     libc::SYS_brk,
     libc::SYS_mprotect,
     libc::SYS_mremap,
@@ -45,7 +45,8 @@ const ALWAYS_ALLOWED: &[i64] = &[
     libc::SYS_rt_sigprocmask,
     libc::SYS_rt_sigreturn,
     libc::SYS_sigaltstack,
-    // Its threads, which may still be starting.
+    // Run and end the process's threads. Some of them may still be starting when the filter is
+    // applied.
     libc::SYS_rseq,
     libc::SYS_set_robust_list,
     libc::SYS_sched_yield,
@@ -58,13 +59,15 @@ const ALWAYS_ALLOWED: &[i64] = &[
     libc::SYS_exit_group,
 ];
 
-/// Lets the engine find the pages that a guest has changed.
+/// The `ioctl` with which the engine finds the memory pages that an instance has changed.
 const PAGEMAP_SCAN: i32 = 0xC060_6610_u32.cast_signed();
 
-/// Higher ids, as unsigned numbers, are the clocks of other processes.
+/// Only clock ids below this are allowed. Higher ones, as unsigned numbers, would read the clocks
+/// of other processes.
 const MAX_CLOCKS: i32 = 16;
 
-/// The allowed values of one argument: the system call, the argument's index and the comparison.
+/// The system calls that are allowed only with certain values of one argument. Each entry has the
+/// system call, the argument's index, the comparison, and the values to compare with.
 fn conditions() -> Vec<(i64, u8, SeccompCmpOp, Vec<i32>)> {
     // Shared and huge pages would not count as the process's memory.
     let special_pages = (libc::MAP_SHARED | libc::MAP_HUGETLB | libc::MAP_LOCKED) as u64;
@@ -106,13 +109,14 @@ fn apply_filters() -> seccompiler::Result<()> {
         }
     }
 
-    // Only for `abort`. With `SIGCONT`, a worker could cancel the signal that pauses it.
+    // Allow `tgkill` only to send `SIGABRT` to this process, as `abort` does. With `SIGCONT`, a
+    // worker could cancel the signal with which the host pauses it.
     let to_itself = compare(0, Eq, std::process::id().cast_signed())?;
     let abort = SeccompRule::new(vec![to_itself, compare(2, Eq, libc::SIGABRT)?])?;
     allowed.insert(libc::SYS_tgkill, vec![abort]);
 
-    // If filters disagree, a trap wins over an error. The list of allowed calls comes last, because
-    // it forbids adding filters.
+    // The second filter gives the emulated calls an error, but the first one's trap takes
+    // precedence. The list of allowed calls must come last, because it forbids adding filters.
     add_filter(without_conditions(emulate::CALLS), SeccompAction::Trap, SeccompAction::Allow)?;
     add_filter(allowed, SeccompAction::Allow, SeccompAction::Errno(libc::ENOSYS.cast_unsigned()))
 }
