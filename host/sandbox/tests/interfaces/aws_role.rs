@@ -1,4 +1,5 @@
-//! A handler's AWS role. The real STS is tested in `pumphouse-sqs`; this one fails on demand and
+//! Tests how a handler gets the keys of its AWS role. The host gets them from STS, the AWS Security
+//! Token Service. The real STS is tested in `pumphouse-sqs`; the fake one here fails on demand and
 //! issues short-lived keys.
 
 use std::sync::Arc;
@@ -19,7 +20,8 @@ const MOMENT: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Default)]
 pub(crate) struct TestSts {
-    /// The first keys last only a moment.
+    /// How many of the first keys last only a moment. After issuing such keys, this fails until the
+    /// test clears `fails`.
     short_lived: usize,
     fails: AtomicBool,
     issued: AtomicUsize,
@@ -61,7 +63,8 @@ pub(crate) fn ask_for_keys() -> String {
     json!({ "requests": [{ "authority": "169.254.170.2", "headers": headers }] }).to_string()
 }
 
-/// Lets the guest send these values to a server that repeats them.
+/// Returns a message that makes the test handler send these values as headers to a server that
+/// repeats them. `$NAME` stands for the handler's environment variable of that name.
 pub(crate) fn echo(server: std::net::SocketAddr, values: &[&str]) -> String {
     let headers: Vec<_> = values.iter().map(|value| ["x", value]).collect();
     json!({ "requests": [{ "authority": server, "headers": headers }] }).to_string()
@@ -135,7 +138,8 @@ async fn a_running_instance_gets_the_renewed_keys() {
     eventually("the keys are renewed", || handler.is_callable()).await;
     assert_eq!(sandbox.tenants()[0].usage.instances, 1);
 
-    // The keys are masked, but their expiry isn't.
+    // The keys are masked in the answer, but their expiry isn't. So a different answer shows that
+    // they are new.
     let second = run(&handler, &ask_for_keys()).await;
     assert!(second.contains("Expiration") && second != first, "{first} {second}");
 }

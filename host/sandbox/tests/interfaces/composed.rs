@@ -1,4 +1,4 @@
-//! Components that consist of several components.
+//! Tests handlers whose WebAssembly component is composed of several components.
 
 use futures_util::future::join_all;
 use pumphouse_contract::FaultKind;
@@ -7,7 +7,8 @@ use tempfile::TempPath;
 
 use crate::common::{self, call, component, description, fault};
 
-/// Each part has one page of memory.
+/// A handler inside nine middleware components, each of which appends `+` to the description of its
+/// rejection. Each of the ten parts has one page of memory.
 const TEN_PARTS: &str = include_str!("composed.wat");
 
 fn with_more_memories(count: usize, pages: u32) -> TempPath {

@@ -1,4 +1,5 @@
-//! `pumphouse:handler/http`. The checks that it shares with `wasi:http` are tested in `http.rs`.
+//! Tests `pumphouse:handler/http`, the simple interface for outgoing HTTP. The checks that it
+//! shares with `wasi:http` are tested in `http.rs`.
 
 use pumphouse_sandbox::HttpRule;
 use serde_json::{Value, json};
@@ -8,7 +9,8 @@ use tokio::net::TcpStream;
 use crate::common::{self, fault};
 use crate::http::{echo_server, grant, load, raw_server, rule, run, server, spec};
 
-/// Describes a request to a local port, unless `request` has another `authority`.
+/// Returns a message that makes the test handler `fetch` this request. It goes to a local port,
+/// unless `request` has another `authority`.
 fn plan(port: u16, mut request: Value) -> String {
     let fields = request.as_object_mut().unwrap();
     fields.entry("authority").or_insert(format!("127.0.0.1:{port}").into());
@@ -61,7 +63,7 @@ async fn a_refused_request_is_not_sent_and_its_error_says_what_to_change() {
     assert_eq!(run(&handler, &plan(port, json!({}))).await, "404 - no");
 }
 
-/// The host holds the whole body.
+/// `fetch` collects the whole body in the host's memory, so it must stop somewhere.
 #[tokio::test]
 async fn an_endless_response_ends_at_the_memory_limit() {
     let endless = raw_server(async |mut stream: TcpStream, _| {

@@ -1,4 +1,5 @@
-//! What a guest sees through WASI's files and environment variables.
+//! Tests the files and environment variables that a handler sees through WASI. The test handler
+//! `files` runs one command for each line of its message, and reports the results.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ fn with_files(files: &[(&str, &str)]) -> Vec<u8> {
     let bytes = archive.into_inner().unwrap();
     let escaped: String = bytes.iter().map(|byte| format!("\\{byte:02x}")).collect();
     let section = wat::parse_str(format!(r#"(component (@custom "{FILES_SECTION}" "{escaped}"))"#));
+    // Appends only the custom section, without the 8-byte header of the component around it.
     [std::fs::read(guest("files")).unwrap(), section.unwrap()[8..].to_vec()].concat()
 }
 

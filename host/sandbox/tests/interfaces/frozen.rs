@@ -1,4 +1,5 @@
-//! Runs the components in `tests/frozen`, which aren't rebuilt when the interface changes.
+//! Runs the components in `tests/frozen`. They are never rebuilt, so they show whether a change of
+//! the interface would break handlers that are already deployed.
 
 use std::time::Duration;
 

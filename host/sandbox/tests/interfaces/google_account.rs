@@ -1,5 +1,6 @@
-//! A handler's Google service account. The requests to Google are tested in `pumphouse-pubsub`, and
-//! the renewals in `aws_role`.
+//! Tests how a handler gets the tokens of its Google service account, from an imitation of Google's
+//! metadata server. The host's requests to Google are tested in `pumphouse-pubsub`. Renewing
+//! credentials works as for AWS, and is tested in `aws_role`.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
@@ -82,7 +83,8 @@ fn request(path: &str) -> Value {
     json!({ "authority": "metadata.google.internal", "path": path, "headers": headers })
 }
 
-/// Returns the body after a success, and otherwise the status or the error.
+/// Makes the handler send a request. Returns the body after a success, and otherwise the status or
+/// the error.
 async fn send(handler: &LoadedHandler, request: Value) -> String {
     let answers = run(handler, &json!({ "requests": [request] }).to_string()).await;
     let answers: Value = serde_json::from_str(&answers).unwrap();

@@ -1,4 +1,7 @@
-//! Outgoing HTTP, tested with local servers.
+//! Tests outgoing HTTP through `wasi:http`, with local servers.
+//!
+//! The *guest* is the test handler in `guests/testing/http`. Its message is a *plan*: JSON that
+//! lists the requests to send. It reports their results as the description of a rejection.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -50,7 +53,7 @@ pub(crate) async fn load(name: &str, grant: HttpGrant) -> Arc<LoadedHandler> {
     common::shared().load(spec(name, grant)).await.unwrap()
 }
 
-/// Describes one request for the guest.
+/// Returns a plan with one request. `options` has further JSON fields, each preceded by a comma.
 fn plan(authority: &str, options: &str) -> String {
     format!(r#"{{"requests":[{{"authority":"{authority}"{options}}}]}}"#)
 }
@@ -381,7 +384,7 @@ async fn a_guest_cannot_set_connection_headers() {
     assert!(answer.contains("InvalidSyntax"), "{answer}");
 }
 
-/// Headers use the host's memory, so a guest with too many is ended.
+/// Headers use the host's memory, so a call with too many ends in a fault.
 #[tokio::test]
 async fn request_headers_are_limited() {
     let server = echo_server().await;
@@ -473,7 +476,8 @@ async fn a_missed_deadline_names_the_server_that_did_not_answer() {
     assert_eq!(failed_requests(&handler), [(failure, 2)]);
 }
 
-/// The host would keep them for as long as the guest keeps the request.
+/// The host would keep a huge authority, method, scheme or path in its memory for as long as the
+/// guest keeps the request.
 #[tokio::test]
 async fn the_parts_of_a_request_cannot_be_huge() {
     let handler = load("http-huge-parts", grant(Vec::new())).await;

@@ -1,4 +1,5 @@
-//! Access to servers and secrets, and handlers that were built for other hosts.
+//! Tests the interfaces that the sandbox offers to handlers, such as HTTP, TCP, files and secrets.
+//! Also tests handlers that were built with other toolchains or for other hosts.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,8 @@
-//! `pumphouse:requests`. The checks that it shares with `wasi:http` are tested in `http.rs`.
+//! Tests `pumphouse:requests`, the interface for outgoing HTTP that our runtimes for JavaScript,
+//! Python and Go use. The checks that it shares with `wasi:http` are tested in `http.rs`.
+//!
+//! Each message lists steps for the test handler in `guests/testing/requests`, such as `start` to
+//! send a request and `finish` to get its response.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,4 +1,8 @@
-//! `pumphouse:tcp` with a guest: reuse, replaced instances and `max_connections`.
+//! Tests `pumphouse:tcp` with a real handler: the reuse of connections, when an instance is
+//! replaced, and `max_connections`.
+//!
+//! Each message lists steps for the handler in `guests/testing/tcp`, separated by `;`. The step
+//! `call N` fails unless this is the instance's Nth call, so `call 1` checks for a new instance.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -41,7 +45,8 @@ impl EchoServer {
         server
     }
 
-    /// Each handler has its own tenant, so that other tests don't replace its worker.
+    /// Describes a handler that may connect to this server. Each test uses a separate tenant, so
+    /// that other tests don't replace the process that runs its handler.
     fn spec(&self, tenant: &str, max_connections: usize) -> HandlerSpec {
         let rule = TcpRule::parse(&self.address).unwrap();
         let mut spec = HandlerSpec::new(format!("{tenant}/tcp"), guest("tcp"));

@@ -1,4 +1,5 @@
-//! Components from other toolchains: they use more of WebAssembly, or other versions of interfaces.
+//! Tests components such as other toolchains build. They use more features of WebAssembly than
+//! ours, or other versions of the interfaces.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Components that were built for other hosts.
+//! Tests handlers that were built for other hosts: for `wasi:messaging`, and for Spin's SQS
+//! trigger. WIT calls such a set of imports and exports a *world*.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -75,7 +76,8 @@ async fn a_handler_of_wasi_messaging_is_given_the_whole_message() {
     }
 }
 
-/// Messages that a guest creates use the host's memory.
+/// Messages that a handler creates through `wasi:messaging` use the host's memory, so they need a
+/// limit.
 #[tokio::test]
 async fn the_total_size_of_a_guests_messages_is_limited() {
     let handler = load("messaging-hoard", &guest("world_messaging")).await;
@@ -102,7 +104,8 @@ async fn a_handler_for_spins_sqs_trigger_runs_unchanged() {
     }
 }
 
-/// The interface can only pass text. The guest would see an empty message and delete it.
+/// Spin's interface can only pass text. The handler would otherwise see an empty message and delete
+/// it.
 #[tokio::test]
 async fn a_binary_body_is_rejected_before_it_reaches_a_spin_handler() {
     let handler = load("spin-bytes", &guest("world_spin_sqs")).await;

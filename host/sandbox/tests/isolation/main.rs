@@ -1,5 +1,6 @@
-//! Attacks the host from inside real workers. This program is both the host and its workers, so the
-//! released program needs no switch for these tests.
+//! Attacks the host from inside real workers, the confined processes that run tenants' handlers.
+//! This test program is both the host and its workers, so the released program needs no switch for
+//! these tests.
 
 #![allow(
     clippy::expect_used,

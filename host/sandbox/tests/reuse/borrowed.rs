@@ -51,7 +51,8 @@ impl Deref for BorrowedHandler {
 
 impl Drop for BorrowedHandler {
     fn drop(&mut self) {
-        // Only a change of the grants creates a new version, and no test has these.
+        // The next test must get a new version, and only a change of the grants creates one. So
+        // switch to grants that no test has.
         let blocked_by = Some("no test is using it".to_owned());
         self.handler.switch(None, Grants { blocked_by, ..Grants::default() }).unwrap();
         UNUSED.lock().unwrap().push((self.key.clone(), self.handler.clone()));

@@ -20,10 +20,12 @@ use crate::common::{
     no_deadline,
 };
 
-/// Returns a guest that defers by the number of messages that its instance handled, in
-/// milliseconds. It loops at a message's second delivery, traps at the third, allocates memory
-/// without releasing it at the fourth, returns an error at the fifth, and ignores that it gets no
-/// memory at the sixth.
+/// Returns a handler that counts its instance's messages, in steps of `by`. It defers each message,
+/// and reports the count as the delay in milliseconds.
+///
+/// A redelivery makes it misbehave. The constants below, from `LOOPS` to `IGNORES_LIMIT`, are the
+/// numbers of earlier deliveries that choose how: it loops, traps, grows by 1 MiB, returns an
+/// error, or ignores that it was refused memory.
 fn counter(by: u32) -> String {
     let guest = r#"(core module $guest
       (memory (export "memory") 1)
@@ -127,7 +129,8 @@ async fn an_idle_instance_is_dropped_after_the_timeout() {
     assert_eq!(count(&handler).await, 1);
 }
 
-/// Each call adds 1 MiB, so the 16th would fail.
+/// Each call adds 1 MiB, so the 16th call of an instance would fail. The instance is replaced after
+/// 14.
 #[tokio::test]
 async fn an_instance_that_leaks_is_dropped_before_it_fails() {
     let limits = Limits { memory: 16 << 20, ..Limits::default() };
@@ -176,7 +179,7 @@ async fn waiting_calls_take_over_the_instances_of_their_handler() {
             .push(sandbox.load(reused(name, &component, InstancePolicy::Reused)).await.unwrap());
     }
 
-    // All calls are queued before the first one runs, so the first handler takes all four slots.
+    // All calls are queued before the first one runs, so the first handler gets all four instances.
     let mut calls = JoinSet::new();
     let (start, started) = tokio::sync::watch::channel(false);
     for (index, handler) in handlers.iter().enumerate() {
@@ -282,7 +285,7 @@ async fn the_memory_limit_applies_to_an_instances_whole_life() {
     }
 }
 
-/// Idle instances hold all slots, so other calls need them to be dropped.
+/// Two idle instances fill the pool, so they must be dropped before another handler can run.
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_instances_are_dropped_for_waiting_calls() {
     let settings = SandboxSettings { max_instances: 2, ..common::settings() };
@@ -334,7 +337,8 @@ async fn instances_start_only_while_a_processor_is_free() {
     tokio::time::pause();
     let version = handler.version();
     let bodies = [r#"{"do":"loop"}"#].into_iter().chain([r#"{"do":"sleep","ms":600000}"#; 19]);
-    // Polls only calls that were woken. Any poll makes a call ask for a processor.
+    // `FuturesUnordered` polls only the calls that were woken. That matters, because any poll makes
+    // a call ask for a processor.
     let mut calls: FuturesUnordered<_> =
         bodies.map(|body| version.call(invocation("m-1", body))).collect();
     assert!(unconstrained(calls.next()).now_or_never().is_none());
@@ -372,7 +376,8 @@ async fn instances_of_a_large_component_are_reused_by_default() {
     assert_eq!((count(&small).await, count(&small).await), (1, 1));
 }
 
-/// The heavy pool is reserved for the first handler that needs it.
+/// Handlers as large as an interpreter use a separate, *heavy* pool of instances. Its address space
+/// is reserved only when the first such handler is deployed.
 #[tokio::test]
 async fn a_heavy_pool_that_is_too_large_fails_only_its_deployment() {
     let settings =

@@ -1,4 +1,5 @@
-//! Runs the vectors in `guests/testing/vectors` with the same handler in every language. The components are
+//! Runs the same example handler, written in every language, with the test vectors in
+//! `guests/testing/vectors`. Each vector is a message and its expected outcome. The components are
 //! built by `cargo xtask guests --all`.
 
 use std::path::{Path, PathBuf};
@@ -119,8 +120,9 @@ async fn a_handler_in_rust_answers_every_vector() {
     a_handler_answers_every_vector("rust").await;
 }
 
-/// Calls a reused instance until its runtime must have collected garbage many times. Go's collector
-/// reads the clock, which traps while the host writes a message into the component.
+/// Calls a reused instance until its runtime must have collected garbage many times. This is risky
+/// in Go: its collector reads the clock, and that would trap if it happened while the host writes a
+/// message into the component.
 async fn a_reused_instance_frees_its_memory(language: &str) {
     let handler = load(language, &orders(language), InstancePolicy::Reused).await;
     let note = "n".repeat(16 * 1_024);
@@ -143,7 +145,8 @@ async fn load(language: &str, component: &Path, instances: InstancePolicy) -> Ar
     common::shared().load(spec).await.unwrap()
 }
 
-/// The end-to-end tests use the same tenant, so only the first of all compiles an interpreter.
+/// Describes a handler of the tenant `acme`. Compiled code is cached for each tenant, and the
+/// end-to-end tests use `acme` too. So each interpreter is compiled only once for all tests.
 pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
     HandlerSpec { name: format!("acme/{name}"), ..common::spec(name, component) }
 }

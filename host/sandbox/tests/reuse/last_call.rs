@@ -1,5 +1,6 @@
-//! When an instance gets its last call, and what the host reports. `libraries/background.rs` tests
-//! what the runtimes do in it.
+//! Tests when an instance gets its last call, and what the host reports about it. The *last call*
+//! comes just before an instance ends, has no message, and lets it finish background work.
+//! `libraries/background.rs` tests what each language's runtime does in that call.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +15,16 @@ use tempfile::TempPath;
 
 use crate::common::{self, call, component, deadline_ms, eventually, handler_with, invocation};
 
-/// The last call returns this error, so the status counts how often it has run.
+/// The test handler's last call returns this error on purpose. The handler's status counts errors,
+/// and so shows how often the last call has run.
 const HAS_RUN: &str = "background work failed: has run";
 const NO_LAST_CALL: &str = "background work failed: an instance ended without its last call";
 
 const RETURNS_ERROR: &str = "(i32.const 0)";
 const SPINS: &str = "(loop (br 0)) (i32.const 0)";
 
-/// A guest that says that its work is due in `due_in` milliseconds. It acknowledges a first delivery,
-/// and traps at any other. `last_call` is the body of that function.
+/// A handler that announces background work that is due in `due_in` milliseconds. It acknowledges a
+/// first delivery, and traps at any other. `last_call` is the code that runs in its last call.
 fn guest(due_in: u64, last_call: &str) -> TempPath {
     component(&handler_with(&format!(
         r#"(import "pumphouse:background/work@1.0.0" (instance $work

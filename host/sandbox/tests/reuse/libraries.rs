@@ -1,5 +1,5 @@
-//! The libraries for Python, JavaScript, Go and C. Each has a probe, which does what the message's
-//! ID says.
+//! Tests our libraries for handlers in Python, JavaScript, Go and C. Each language has a *probe*: a
+//! test handler that does what the message's id says.
 
 mod background;
 mod batches;
@@ -81,7 +81,8 @@ impl Probe {
         self.call(id, body).await.result.expect_err(self.language)
     }
 
-    /// The file and line that a comment in the probe marks.
+    /// Returns `(FILE:LINE)` for the line of the probe's source that has the comment `place: ID`.
+    /// Errors must name that place.
     fn place(&self, id: &str) -> String {
         let text = std::fs::read_to_string(&self.source).unwrap();
         let index = text.lines().position(|line| line.contains(&format!("place: {id}"))).unwrap();

@@ -1,4 +1,5 @@
-//! Reused instances, and handlers in languages that need them.
+//! Tests instances that are reused for several messages, and our libraries for Python, JavaScript,
+//! Go and C.
 
 #![allow(
     clippy::expect_used,

@@ -1,4 +1,6 @@
-//! The memory budget, with real workers and compilers.
+//! Tests how the host divides the machine's memory between tenants and compilers, with real
+//! processes. A *worker* is the process that runs one tenant's handlers. If memory runs short, the
+//! host makes calls wait, or aborts them so that they are repeated later.
 
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -22,7 +24,9 @@ use crate::tenancy::{load, tenant};
 
 const MIB: u64 = 1 << 20;
 const WORKER: &str = env!("CARGO_BIN_EXE_pumphouse-test-worker");
+/// Makes the test handler fill 55 MiB, and keep them until the test ends.
 const KEEP: &str = r#"{"do":"fill","mib":55,"then":{"do":"sleep","ms":600000}}"#;
+/// Makes the test handler fill 55 MiB, and acknowledge soon afterwards.
 const FILL: &str = r#"{"do":"fill","mib":55,"then":{"do":"sleep","ms":700}}"#;
 
 fn settings(mib: u64) -> SandboxSettings {
@@ -36,7 +40,8 @@ fn settings(mib: u64) -> SandboxSettings {
     }
 }
 
-/// Repeats an aborted call, as a pump does. Returns how many calls were aborted.
+/// Makes this many concurrent calls, and expects each to acknowledge. Repeats an aborted call, as a
+/// real subscription does. Returns how many calls were aborted.
 async fn expect_acks(handler: &LoadedHandler, calls: usize, body: &str) -> usize {
     let until_acknowledged = async |_| {
         for aborts in 0..=3 {
@@ -87,6 +92,7 @@ async fn calls_that_do_not_fit_are_repeated_and_no_worker_is_killed() {
     assert!(sandbox.tenants().iter().all(|status| status.workers.failures.is_empty()));
 }
 
+/// A borrower is a tenant that uses more than its share of the memory while others don't need it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sleeping_borrower_delays_neither_another_tenant_nor_its_own_other_handler() {
     let sandbox = pumphouse_sandbox::start(settings(2048)).unwrap();
@@ -108,7 +114,7 @@ async fn a_sleeping_borrower_delays_neither_another_tenant_nor_its_own_other_han
     }
 }
 
-/// Counts its messages, but keeps none.
+/// An outbox that charges the size of each outgoing message to the call, but keeps no message.
 #[derive(Default)]
 struct CountingOutbox(OnceLock<Arc<dyn CallMemory>>);
 

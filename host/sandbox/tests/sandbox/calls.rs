@@ -1,4 +1,5 @@
-//! Calls must not affect each other.
+//! Tests calls of handlers: what they see, how they wait and end, and that they don't affect each
+//! other.
 
 use std::time::{Duration, Instant};
 
@@ -205,12 +206,13 @@ async fn tenants_cannot_read_each_others_settings() {
 #[tokio::test]
 async fn handles_are_closed_with_their_instance() {
     let handler = common::load("handler", &guest("hostile"), deadline_ms(20_000)).await.unwrap();
-    // One instance may not hold the handles of all these calls.
+    // Each call leaks handles. Together they would exceed the limit of one instance.
     for _ in 0..10 {
         assert_eq!(call(&handler, "leaked-timers").await.result, Ok(Outcome::Ack));
     }
 }
 
+/// A hold is a handler's request that its subscription start no calls for a while.
 #[tokio::test]
 async fn a_hold_is_between_100_ms_and_10_minutes() {
     let handler = common::load("hold", &guest("conformance"), deadline_ms(30_000)).await.unwrap();

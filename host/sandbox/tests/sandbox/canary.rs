@@ -1,4 +1,4 @@
-//! A handler's second version.
+//! Tests a canary: a new version of a handler that runs on trial next to the current one.
 
 use std::sync::Arc;
 

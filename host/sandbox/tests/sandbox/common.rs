@@ -1,4 +1,6 @@
-//! Components, sandboxes and messages for the tests.
+//! Creates components, sandboxes and messages for the tests. A *guest* is a test handler in the
+//! folder `guests`. Many guests report their result by rejecting the message, with the result as
+//! the description.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -51,7 +53,8 @@ pub(crate) fn file(bytes: &[u8]) -> TempPath {
     file.into_temp_path()
 }
 
-/// Inserts fields into the frame of a handler, as described in `guests/testing/hostile/wat/README.md`.
+/// Returns a handler in WebAssembly's text format: the common parts in `handler.wat`, with `fields`
+/// inserted. See `guests/testing/hostile/wat/README.md`.
 pub(crate) fn handler_with(fields: &str) -> String {
     let frame = std::fs::read_to_string(root().join("guests/testing/hostile/wat/handler.wat"));
     frame.expect("the frame of handlers").replace(";; FIELDS", fields)
@@ -90,12 +93,14 @@ pub(crate) fn read_wat(name: &str) -> String {
     text.unwrap_or_else(|error| panic!("{name}: {error}"))
 }
 
-/// Settings with workers, and with the cache that all test programs share.
+/// Settings that run each tenant in a separate worker process, and use the cache of compiled code
+/// that all test programs share.
 pub(crate) fn settings() -> SandboxSettings {
     SandboxSettings {
         cache: Some(pumphouse_test_support::compile_cache()),
         cleanup_interval: Duration::from_millis(50),
-        // Some tests start hundreds of small calls before the first has shown its size.
+        // Pretends to have plenty of memory. The host must estimate a call's size until it has seen
+        // one, and some tests start hundreds of small calls before that.
         machine_memory: Some(64 << 30),
         workers: workers(),
         compile_worker: workers().map(Into::into),
@@ -103,7 +108,8 @@ pub(crate) fn settings() -> SandboxSettings {
     }
 }
 
-/// Tests of other crates share this file, and have no worker program.
+/// The program for worker processes. `None` if workers are unsupported or turned off, and in the
+/// tests of other crates, which share this file but have no such program.
 fn workers() -> Option<WorkerProgram> {
     let path = option_env!("CARGO_BIN_EXE_pumphouse-test-worker")?;
     let is_on = Isolation::IS_SUPPORTED && std::env::var_os("PUMPHOUSE_TEST_NO_WORKERS").is_none();
@@ -134,7 +140,7 @@ pub(crate) fn spec(name: &str, component: &Path) -> HandlerSpec {
     }
 }
 
-/// Describes a handler that takes uploads.
+/// Describes a handler without a component file. Its versions are deployed later.
 pub(crate) fn uploads(name: &str) -> HandlerSpec {
     HandlerSpec { component: None, ..spec(name, Path::new("")) }
 }

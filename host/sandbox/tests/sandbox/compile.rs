@@ -1,4 +1,6 @@
-//! The compile worker: its results, its failures, and its fairness among tenants.
+//! Tests the *compile worker*, the separate process that compiles a handler's component to native
+//! code (an *artifact*). Covers its results, its failures, and its fairness among tenants. In this
+//! file, "worker" always means that process.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -28,7 +30,9 @@ fn program(path: &str, arguments: &[&str]) -> CompileWorker {
         .into()
 }
 
-/// Runs a shell command as the worker. `$4` is the component's size, and `$7` is 1 for an inspection.
+/// Runs a shell command as the worker. It gets the worker's arguments: `$4` is the component's
+/// size, `$7` is 1 if the worker should only inspect the component, and `$8` is the number of
+/// threads.
 fn shell(line: &str) -> CompileWorker {
     program("/bin/sh", &["-c", line, "worker"])
 }
@@ -45,7 +49,8 @@ fn ack() -> TempPath {
     component(&handler_with(&common::read_wat("handlers/ack.wat")))
 }
 
-/// Creates a component with one large function. Compiling needs memory for a whole function.
+/// Creates a component with one large function. It is expensive to compile, because the compiler
+/// holds a whole function in memory.
 ///
 /// The function is in binary, because a debug build takes long to parse megabytes of text.
 fn heavy(additions: usize) -> TempPath {
@@ -86,7 +91,8 @@ async fn compiler_failure(sandbox: &Sandbox, path: &Path) -> CompilerFailure {
     }
 }
 
-/// The worker's engine has no pool, but its artifacts must run in an engine with one.
+/// The worker compiles without Wasmtime's pooling allocator, but its artifacts must run in an
+/// engine that has one.
 #[tokio::test]
 async fn the_workers_artifacts_run_in_the_pool() {
     let sandbox = sandbox(worker());
@@ -213,6 +219,8 @@ async fn on_linux_a_worker_inherits_nothing() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn on_linux_a_worker_does_not_outlive_its_host() {
     let program = env!("CARGO_BIN_EXE_pumphouse-test-worker");
+    // The first argument is the host's process id. Process 1 isn't this worker's parent, so the
+    // host counts as dead. `CompilerArgs` describes the other arguments.
     let orphan = Command::new(program)
         .args(["1", "4294967296", "60", "9", "1", "0", "0", "1"])
         .output()
@@ -242,6 +250,7 @@ async fn on_linux_a_worker_does_not_outlive_its_host() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn on_linux_a_compiler_confines_all_its_threads() {
     let mut compiler = Command::new(env!("CARGO_BIN_EXE_pumphouse-test-worker"));
+    // The last argument asks for three threads. `CompilerArgs` describes the others.
     compiler.arg(std::process::id().to_string()).args([
         "4294967296",
         "60",
@@ -258,7 +267,7 @@ async fn on_linux_a_compiler_confines_all_its_threads() {
         Vec::<u32>::from_iter(names.map(|name| name.to_str().unwrap().parse().unwrap()))
     };
 
-    // In a container, every process has a filter. The compiler adds two.
+    // Counts seccomp filters. In a container, every process already has one. The compiler adds two.
     let filters = |status_file: &str| -> u32 {
         let status = fs::read_to_string(status_file).unwrap();
         let count = status.lines().find_map(|line| line.strip_prefix("Seccomp_filters:"));
@@ -383,7 +392,8 @@ async fn a_reload_repeats_neither_a_compilation_nor_its_log_lines() {
     eventually("a worker", || paused.workers().len() == 1).await;
     let new = paused.start_loading("test/reloaded", &path).await;
     old.unload();
-    // When a later compilation is logged, the line for `new` is also due.
+    // A compilation is logged only after a delay. Once a later compilation is logged, any line for
+    // `new` would have been logged too.
     paused.start_loading("later/logged", &path).await;
     eventually("a later line", || log.lines_with("later/logged").concat().contains("compiling"))
         .await;
@@ -448,6 +458,8 @@ async fn a_slow_compilation_is_visible_and_does_not_delay_others() {
     sandbox.shutdown();
 }
 
+/// The host appends the compiled functions of an earlier version to the worker's input, so that
+/// they needn't be compiled again. So an input that is longer than the component contains them.
 #[tokio::test]
 async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() {
     let (dir, program) = (tempfile::tempdir().unwrap(), worker().program.path);
@@ -477,7 +489,8 @@ async fn only_the_next_version_of_the_same_tenant_gets_the_compiled_functions() 
     }
 }
 
-/// Creates a component that counts as an interpreter, with a snapshot's address in its code.
+/// Creates a component that the host takes for an interpreter. Its code differs only in `address`,
+/// as the code of real interpreters differs only in the addresses of their snapshots.
 fn with_interpreter(address: u32) -> TempPath {
     let text = handler_with(&format!(
         r#"(core module $interpreter

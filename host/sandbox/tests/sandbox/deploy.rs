@@ -1,4 +1,5 @@
-//! Rejected deployments, and components from the cache.
+//! Tests which components the host refuses to deploy, and how it uses its cache of compiled code
+//! (*artifacts*).
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -81,7 +82,7 @@ async fn initial_memory_above_every_limit_is_rejected() {
     }
 }
 
-/// A component that fits into the pool may still exceed its handler's own limits.
+/// A component may be small enough for the sandbox, but still exceed its handler's own limits.
 #[tokio::test]
 async fn initial_memory_above_the_handlers_limit_is_rejected() {
     let large = handler_with(
@@ -124,7 +125,7 @@ async fn files_that_are_not_components_are_rejected() {
     assert!(missing.contains("/nowhere/orders.wasm can't be read"), "{missing}");
 }
 
-/// The host's own process parses it, and needs memory for each level.
+/// Parsing a component needs memory for each level of nesting, so the depth is limited.
 #[tokio::test]
 async fn deeply_nested_components_are_rejected() {
     const HEADER: &[u8] = b"\0asm\x0d\0\x01\0";
@@ -149,7 +150,8 @@ async fn the_compilers_error_has_no_control_characters() {
     assert!(!error.contains(char::is_control), "{error:?}");
 }
 
-/// Otherwise a new tenant could need a restart.
+/// If the limits at the start fixed the size of instances, adding a tenant with a higher limit
+/// would need a restart.
 #[tokio::test]
 async fn a_running_sandbox_accepts_a_memory_limit_above_all_earlier_ones() {
     let limits = Limits { memory: 100 << 20, ..Limits::default() };

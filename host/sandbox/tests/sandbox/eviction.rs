@@ -1,4 +1,5 @@
-//! More handlers than fit in memory.
+//! Tests a host with more handlers than fit in memory. It then *evicts* the least recently used
+//! component, and later loads its compiled code (the *artifact*) from the cache again.
 
 use std::fs;
 use std::path::{Path, PathBuf};

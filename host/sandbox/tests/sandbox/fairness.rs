@@ -1,4 +1,5 @@
-//! Busy tenants must not block others.
+//! Tests that busy tenants don't block others. A *guest* is a handler's WebAssembly code. A call
+//! needs a *slot* to compute, and each tenant has only a few slots.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +13,8 @@ use tokio::task::JoinSet;
 use crate::common::{self, call, deadline_ms, fault, invocation, no_deadline, within_a_minute};
 use crate::tenancy::{load, tenant, two_threads};
 
-/// The number of loops that takes the busy guest about a millisecond on an idle machine.
+/// A message that makes the test handler `hostile` loop this many times, which takes about a
+/// millisecond on an idle machine.
 const MILLISECOND: &str = "400000";
 
 /// Keeps `calls` calls running until the result is dropped.
@@ -54,7 +56,8 @@ async fn a_busy_guest_does_not_starve_anyone_else() {
     let fault = within_a_minute(fault(&short_deadline, "loop")).await;
     assert!(matches!(fault.kind, FaultKind::Deadline | FaultKind::Starved), "{fault:?}");
 
-    // The runtime of the brokers' connections must still run tasks and timers.
+    // The test's own Tokio runtime must still run tasks and timers. In a real host, it has the
+    // connections to the brokers.
     let (sender, woken) = std::sync::mpsc::channel();
     tokio::spawn(async move {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -103,7 +106,8 @@ async fn calls_of_one_tenant_take_turns() {
 /// A tenant with twice the weight gets about twice the processor time.
 #[tokio::test(flavor = "multi_thread")]
 async fn processor_time_is_shared_by_weight() {
-    // Only a process can be paused.
+    // Weights need a worker process for each tenant, because the host enforces them by pausing
+    // those processes.
     if common::settings().workers.is_none() {
         return;
     }
@@ -220,7 +224,8 @@ async fn dropped_calls_release_their_slots_and_instances() {
 async fn each_of_many_tenants_gets_its_turn() {
     let sandbox = two_threads(32);
     let endless = load(&sandbox, "x/loop", "hostile", deadline_ms(60_000)).await;
-    // Each tenant loads its own copy, so this component is tiny. It counts for about a millisecond.
+    // Each tenant loads its own copy, so this component is tiny. Its loop runs for about a
+    // millisecond.
     let busy = common::component(&common::handler_with(
         r#"(core module $guest
           (memory (export "memory") 1)

@@ -1,5 +1,5 @@
-//! The details of faults and the exact limits. `tests/hostile` tests which misbehaviour causes
-//! which fault.
+//! Tests the details of faults, and the exact limits. A *fault* is a call that ends without an
+//! outcome, for example in a crash. `tests/hostile` tests which misbehaviour causes which fault.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,8 @@ async fn fault_of(body: &str, limits: Limits) -> pumphouse_contract::Fault {
     fault(&handler, body).await
 }
 
-/// Tests a loop, a sleep and a poll.
+/// The deadline must end a call that loops, and also one that waits inside the host, in a sleep or
+/// a poll.
 #[tokio::test]
 async fn the_deadline_covers_host_calls() {
     let sandbox = common::small();

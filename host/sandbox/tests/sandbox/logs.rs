@@ -1,4 +1,4 @@
-//! The guests' lines in the operator's log.
+//! Tests how the lines that handlers log or print appear in the host's log.
 
 use pumphouse_contract::Outcome;
 use pumphouse_sandbox::{Grants, HandlerSpec, Limits};

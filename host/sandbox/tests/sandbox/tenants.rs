@@ -88,7 +88,7 @@ async fn a_tenants_log_is_rate_limited() {
     common::eventually("all drops are reported", || dropped() == usage.log_dropped).await;
 }
 
-/// Tests a tenant without configured limits, whose handler logs endlessly.
+/// The tenant has no configured limits, and its handler logs 100,000 lines.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_log_lines_is_limited_by_default() {
     let log = common::log();
@@ -146,8 +146,8 @@ async fn a_tenants_usage_is_the_sum_of_its_handlers() {
     for _ in 0..7 {
         call(&ack, "").await;
     }
-    // A computing guest notices an abort only when it yields. On a busy machine, its deadline may
-    // come first.
+    // This call sleeps instead of computing. A computing guest notices an abort only when it
+    // yields, and on a busy machine its deadline may come first.
     let sleeping = call(&any, r#"{"do":"sleep","ms":60000,"then":{"do":"ack"}}"#);
     let aborted = tokio::time::timeout(Duration::from_millis(50), sleeping);
     assert!(aborted.await.is_err());
@@ -248,6 +248,7 @@ impl Observer for Counters {
     }
 }
 
+/// Starts a pump, which receives the queue's messages and calls the handler with them.
 async fn pump(
     broker: &EmbeddedQueues,
     queue: &str,
@@ -291,8 +292,9 @@ fn clock() -> Arc<dyn Clock> {
     Arc::new(SystemClock::new())
 }
 
-/// C-18: a tenant with endless calls and a long queue receives few messages that can't start yet.
-/// Other tenants' pumps continue, and draining doesn't wait for free capacity.
+/// A tenant with endless calls and a long queue must receive only a few messages that can't start
+/// yet (rule C-18 in `docs/how-it-works/rules.md`). Other tenants' subscriptions continue, and
+/// stopping the busy one doesn't wait for free capacity.
 #[tokio::test(flavor = "multi_thread")]
 async fn c_18_a_tenant_that_uses_up_its_share_receives_more_slowly() {
     let sandbox = two_threads(128);

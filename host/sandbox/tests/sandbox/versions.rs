@@ -41,7 +41,8 @@ async fn a_component_that_does_not_start_is_refused() {
     }
 }
 
-/// The loader's version is newer than the host's, but compatible.
+/// The loader is an export that the host calls to check that a new version starts. This one's
+/// interface is newer than the host's, but compatible.
 #[tokio::test]
 async fn a_component_whose_loader_returns_an_error_is_refused() {
     let loader = r#"(core module $loader
@@ -70,8 +71,9 @@ async fn a_component_is_not_blamed_for_secrets_that_the_host_cannot_read() {
     assert!(!error.is_permanent() && error.to_string().contains("secret's file"), "{error}");
 }
 
-/// A read waits for its turn only while it is polled. So the other tenant's read would never end if
-/// it queued behind those of the busy tenant.
+/// Reads of component files wait in a queue, and advance only while they are polled. This test
+/// stops polling the busy tenant's reads. So the other tenant's deployment would never end if it
+/// queued behind them.
 #[tokio::test]
 async fn a_tenant_with_many_deployments_does_not_delay_the_reads_of_others() {
     let (sandbox, upload) = (common::small(), file(&version(1)));

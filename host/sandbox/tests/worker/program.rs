@@ -1,4 +1,4 @@
-//! The worker for the tests.
+//! The program that the sandbox's tests start as a worker process, to run or compile handlers.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,8 @@
-//! A compile worker without the defences of docs/adr/0060, and the components that they stop.
+//! A deliberately unsafe compiler for the tests, and components that exploit it.
+//!
+//! The real compiler adds time checks and refuses some features (docs/adr/0060). This one leaves
+//! those defences out, so that tests can show that the host still stops such a component by killing
+//! its process.
 
 use std::io::{self, Read as _, Write as _};
 use std::process::ExitCode;
@@ -11,7 +15,8 @@ use super::common::handler_with;
 
 pub(super) const ARGUMENT: &str = "--compiler";
 
-/// The same as in the sandbox. Otherwise its engine rejects the artifacts.
+/// The WebAssembly features that the sandbox enables. They must match, or its engine rejects the
+/// compiled code.
 const FEATURES: WasmFeatures = WasmFeatures::WASM2
     .union(WasmFeatures::EXTENDED_CONST)
     .union(WasmFeatures::EXCEPTIONS)
@@ -20,7 +25,8 @@ const FEATURES: WasmFeatures = WasmFeatures::WASM2
 
 const SPIN: &str = "(loop $again (br $again))";
 
-/// Adds no time checks.
+/// Runs as the compiler's process: reads a component from standard input, and writes the compiled
+/// code to standard output. Adds no time checks.
 pub(super) fn main() -> ExitCode {
     let arguments = || std::env::args_os().skip(2);
     if CompilerArgs::parse(arguments()).unwrap().task == Task::Inspect {
@@ -43,7 +49,8 @@ pub(super) fn main() -> ExitCode {
         .native_unwind_info(false);
     let artifact = Engine::new(&config).unwrap().precompile_component(&component).unwrap();
 
-    // The first frame has the functions for the next compilation.
+    // The host expects two frames. The first has compiled functions to reuse in the next
+    // compilation, and is empty here.
     for content in [&[][..], &artifact] {
         let frame = [&b"A"[..], &(content.len() as u64).to_le_bytes(), content].concat();
         io::stdout().write_all(&frame).unwrap();
@@ -68,8 +75,9 @@ pub(super) fn recursion() -> String {
     handler("", &down, "(call $down (i32.const 10000))")
 }
 
-/// Needs 180 MiB that the engine doesn't count. The host refuses passive segments, so the compiler
-/// adds them.
+/// A handler that needs 180 MiB for passive element segments, which the engine doesn't count. The
+/// host would refuse those segments, so this component lacks them. `main` recognizes it, and adds
+/// them while it compiles.
 pub(super) fn passive_segments() -> String {
     with_many_instances("")
 }

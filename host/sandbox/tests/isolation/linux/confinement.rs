@@ -1,4 +1,8 @@
-//! An escaped tenant tries to reach files, sockets and processes.
+//! Tests that seccomp and Landlock keep an attacker from files, sockets and other processes.
+//!
+//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
+//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
+//! in `escaped.rs`.
 
 use std::fs;
 use std::os::fd::AsRawFd as _;
@@ -33,6 +37,8 @@ struct Attempts {
     failed: Vec<String>,
 }
 
+/// Makes every attempt in `system_calls.rs`. The kernel refuses `refused_calls` to the worker, so
+/// the worker can't set up the parts of its confinement that need them.
 async fn try_without(refused_calls: &[i64]) -> Attempts {
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("secret"), "secret").unwrap();
@@ -52,7 +58,7 @@ async fn try_without(refused_calls: &[i64]) -> Attempts {
         neighbour: neighbour.pid(),
     };
 
-    // Spaces separate the arguments of an attack.
+    // Spaces separate the arguments of an attack, so the JSON must not contain any.
     let targets = serde_json::to_string(&targets).unwrap().replace(' ', "\\u0020");
     let report = attacker.attack(&format!("system-calls {targets}")).await;
     let lines =
@@ -91,7 +97,7 @@ async fn no_worker_starts_without_seccomp_if_it_is_required() {
     assert!(error.to_string().contains("requires seccomp"), "{error}");
 }
 
-/// Newer kernels deny more.
+/// Checks only what every version of Landlock denies. Newer kernels deny more.
 async fn landlock_alone_protects_files_and_memory() {
     let Attempts { missing, failed, .. } = try_without(&[SECCOMP]).await;
     assert_eq!(missing, ["seccomp"]);

@@ -1,4 +1,5 @@
-//! Workers don't change what an honest tenant's requests do.
+//! Tests that an honest tenant's HTTP requests aren't harmed when the host ends a worker or takes
+//! connections back from one. A *worker* is the confined process that runs one tenant's handlers.
 
 use std::time::Duration;
 
@@ -44,7 +45,8 @@ async fn an_upload_outlasts_a_call_in_a_separate_worker() {
     let handler = client(&Host::new(), "honest", port).await;
     let message = requests(port, 1, BYTES);
 
-    // A crash makes the message a suspect.
+    // After a crash, the host suspects the message, and runs its next call in a separate worker.
+    // That worker is no longer needed after the call, but the upload must still arrive.
     let (report, _connection) = tokio::join!(handler.call(&message), async {
         let connection = accept(&listener).await;
         handler.signal(libc::SIGABRT);
@@ -68,7 +70,8 @@ async fn an_upload_outlasts_a_call_in_a_separate_worker() {
     eventually("the worker's end", || handler.status().workers.processes.is_empty()).await;
 }
 
-/// The host allows 32 connections, and the server never closes one.
+/// The host allows 32 connections, and the server never closes one. Five tenants need 40, so idle
+/// ones must be closed.
 async fn idle_connections_make_room_for_others() {
     const CONCURRENT: usize = 8;
     let host = Host::with(SandboxSettings { max_open_files: Some(64), ..settings(&[]) });

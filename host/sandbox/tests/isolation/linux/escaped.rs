@@ -1,4 +1,9 @@
-//! A real worker that a signal hands over to an attacker, as a bug in the engine would.
+//! Simulates an attacker who has escaped from WebAssembly, as a bug in the engine might allow.
+//!
+//! This code runs as a real *worker*, the confined process that runs one tenant's handlers. A
+//! signal from the test hands the process over to `Attacker`, which then speaks to the host
+//! directly. The body of each message names an attack, and the attacker reports its result as the
+//! description of a rejection.
 
 use std::cell::RefCell;
 use std::fs::File;
@@ -32,14 +37,15 @@ const MIB: usize = 1024 * 1024;
 
 pub(super) fn main() -> ExitCode {
     refuse(serde_json::from_str(&std::env::args().nth(2).unwrap()).unwrap());
-    // Otherwise Yama would stop tracers even without our confinement. Not every kernel has it.
+    // Allows any process to trace this one. Otherwise the kernel's Yama module would stop tracers,
+    // and hide a gap in our own confinement. This fails on kernels without Yama.
     let _ = set_ptracer(PTracer::Any);
     // SAFETY: the handler never returns, and the test sends the signal only to a waiting thread.
     unsafe { libc::signal(SIGNAL, take_over as *const () as usize) };
     pumphouse_sandbox::run_worker(std::env::args_os().skip(3))
 }
 
-/// Refuses system calls as a container does.
+/// Makes these system calls fail, as a container's seccomp profile may.
 fn refuse(calls: Vec<i64>) {
     if calls.is_empty() {
         return;
@@ -84,7 +90,8 @@ struct Attacker {
     previous_call: Id,
     version: Id,
     last_call_attack: String,
-    /// The test doesn't see the answer of a last call, so it asks for that later.
+    /// The text of the last report. The test can't see the answer to an instance's *last call*,
+    /// which has no message, so it asks for the text later with `repeat-report`.
     previous_report: RefCell<String>,
 }
 
@@ -184,6 +191,7 @@ impl Attacker {
                 spin();
             }
             ["allocate"] => std::mem::forget(black_box(vec![1_u8; 256 * MIB])),
+            // Never answers, so the call stays open while the worker keeps the memory.
             ["keep", mib] => {
                 std::mem::forget(black_box(vec![1_u8; mib.parse::<usize>().unwrap() * MIB]));
             }
@@ -228,14 +236,16 @@ impl Attacker {
         self.request_with_id(0, request)
     }
 
-    /// Never closes the socket. Returns the number of bytes written.
+    /// Gets a connection from the host, and writes until its buffers are full. Never closes the
+    /// socket. Returns the number of bytes written.
     fn fill_socket(&mut self, id: Id, port: &str) -> usize {
         self.request_with_id(id, dial(self.version, "127.0.0.1", port.parse().unwrap()));
         let mut socket = ManuallyDrop::new(File::from(self.passed_file.take().unwrap()));
         std::iter::from_fn(|| socket.write(&vec![0; MIB]).ok()).sum()
     }
 
-    /// Keeps the socket, and claims that the instance goes on.
+    /// Gets a TCP connection and never closes it. Then answers with `outcome`, and tells the host
+    /// that the instance stays alive.
     fn keep_tcp(&mut self, port: &str, outcome: &str) {
         self.request(dial_tcp(self.call, "127.0.0.1", port));
         std::mem::forget(self.passed_file.take().unwrap());

@@ -1,4 +1,8 @@
-//! An escaped tenant sends forged events, floods and garbage.
+//! Tests the host against a worker that sends it forged events, floods and garbage.
+//!
+//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
+//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
+//! in `escaped.rs`.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -88,7 +92,8 @@ async fn expect_violation(attacker: &Handler, attack: &str) {
 }
 
 async fn flood(attack: &str) {
-    // With one thread, the neighbour depends on the attacker's task giving it up.
+    // With only one thread for handlers, the neighbour can run only if the attacker is made to give
+    // it up.
     let host = Host::with(SandboxSettings { guest_threads: Some(1), ..settings(&[]) });
     let neighbour = host.neighbour().await;
     let attacker = host.attacker(deadline_ms(200), &[local_rule(1)]).await;
@@ -186,7 +191,8 @@ impl GoogleIam for TestIam {
     }
 }
 
-/// Also returns the attack that asks for its tokens, without the audience.
+/// Loads a handler with this Google service account, and hands its worker to the attacker. Also
+/// returns the attack that asks for this handler's tokens. Append the audience to it.
 async fn escape_with_account(host: &Host, name: &str, account: Option<&str>) -> (Handler, String) {
     let text = handler_with(&read_wat("handlers/ack.wat"));
     let grants = Grants { google_service_account: account.map(str::to_owned), ..Grants::default() };
@@ -232,14 +238,15 @@ async fn a_late_answer_does_not_count() {
     assert!(attacker.call("answer-after 10000").await.result.is_err());
     attacker.expect_overrun();
 
-    // Just before the worker would be killed.
+    // This answer is late too, but comes just before the host would kill the worker.
     let attacker = Host::new().attacker(deadline_ms(200), &[]).await;
     assert!(attacker.call("answer-after 1600").await.result.is_err());
 }
 
 async fn an_absurd_answer_is_limited() {
     let attacker = Host::new().attacker(no_deadline(), &[]).await;
-    // The second one would overflow the tenant's sums.
+    // The answer claims the largest possible usage, so a second one would overflow the tenant's
+    // sums.
     for _ in 0..2 {
         let fault = attacker.call("absurd-answer").await.result.unwrap_err();
         assert_eq!(fault.kind, FaultKind::Trap);

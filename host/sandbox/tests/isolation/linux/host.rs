@@ -1,4 +1,6 @@
-//! A sandbox whose workers are this program.
+//! Test helpers that start a sandbox, and load honest and attacking handlers. A *worker* is the
+//! confined process that runs one tenant's handlers. The sandbox starts this test program again for
+//! each worker, so that a test can hand a worker over to the attacker in `escaped.rs`.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,16 +22,18 @@ use super::common::{
 };
 use super::{compiler, escaped};
 
-/// For all tests together. Each attack on memory tries to take more.
+/// The most memory that this process, the host, may use for all tests together. Each attack on
+/// memory tries to make it use more.
 const MAX_HOST_MIB: u64 = 128;
-/// Leaves room for a busy machine. The watchdog's unit tests check its exact times.
+/// How long a test waits for the host to react. This is generous, to allow for a busy machine. The
+/// unit tests of the host's watchdog check the exact times.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(20);
 
 pub(super) struct Host {
     pub(super) sandbox: Sandbox,
 }
 
-/// The workers run as if a container refused these system calls.
+/// Settings for a sandbox whose workers run as if a container refused these system calls.
 pub(super) fn settings(refused_calls: &[i64]) -> SandboxSettings {
     let mut workers = WorkerProgram::this_program(escaped::ARGUMENT);
     workers.arguments.push(serde_json::to_string(refused_calls).unwrap().into());
@@ -106,7 +110,8 @@ impl Handler {
     /// Gives the worker to the attacker. From then on, each message names an attack in `escaped`.
     pub(super) async fn escape(self) -> Self {
         let pid = self.pid();
-        // The worker must hold no lock, and have sent the event that follows a call after 5 ms.
+        // The signal handler never returns, so the worker must hold no lock when it arrives. The
+        // worker must also have sent the event that follows each call by 5 ms.
         eventually("an idle worker", || is_asleep(pid)).await;
         sleep(Duration::from_millis(20)).await;
         eventually("an idle worker", || is_asleep(pid)).await;
@@ -122,7 +127,7 @@ impl Handler {
         assert_eq!(unsafe { libc::syscall(libc::SYS_tgkill, self.pid(), self.pid(), signal) }, 0);
     }
 
-    /// The body is also the message's id.
+    /// Calls the handler with a message whose id and body are both `body`.
     pub(super) async fn call(&self, body: &str) -> CallReport {
         self.call_with(invocation(body, body)).await
     }
@@ -131,7 +136,7 @@ impl Handler {
         within_a_minute(self.loaded.version().call(invocation)).await
     }
 
-    /// Returns what the attacker has found out.
+    /// Runs the attack that `body` names, and returns the attacker's report.
     pub(super) async fn attack(&self, body: &str) -> String {
         description(&self.call(body).await).to_owned()
     }
@@ -142,8 +147,8 @@ impl Handler {
             .await;
     }
 
-    /// Checks that the last worker was killed for missing a deadline. On a busy machine, one that
-    /// computes may get so little time that it looks frozen.
+    /// Checks that the last worker was killed for missing a deadline. On a busy machine, a worker
+    /// that computes may get so little time that it looks frozen.
     pub(super) fn expect_overrun(&self) {
         let (failure, _) = self.status().workers.last_failure.unwrap();
         assert!(matches!(failure, Deadline | Cpu | Unresponsive), "it {failure}");

@@ -1,4 +1,9 @@
-//! An escaped tenant tries to get more out of a last call than out of a message.
+//! Tests that an attacker can do no more in a last call than in a call for a message. An instance
+//! gets its *last call* just before it ends, to finish its background work.
+//!
+//! A *worker* is the confined process that runs one tenant's handlers. In these tests the attacker
+//! has *escaped* from WebAssembly and controls its worker. The body of each message names an attack
+//! in `escaped.rs`.
 
 use libtest_mimic::Trial;
 use pumphouse_contract::Outcome;
@@ -22,7 +27,8 @@ async fn attack_in_last_call(attacker: &Handler, attack: &str) {
     assert_eq!(attacker.call_with(message).await.result, Ok(Outcome::Ack));
 }
 
-/// Its instances are fresh, so each message is followed by a last call.
+/// Loads a handler, and hands its worker to the attacker. Each message gets a new instance, so each
+/// is followed by a last call.
 async fn escape(host: &Host, grants: Grants) -> Handler {
     let text = handler_with(&read_wat("handlers/last-call.wat"));
     let handler = host.load_with("attacker/last-call", &text, deadline_ms(3000), grants).await;
@@ -46,7 +52,7 @@ async fn an_endless_last_call_ends_its_worker() {
     let (attacker, neighbour) = (escape(&host, Grants::default()).await, host.neighbour().await);
     attack_in_last_call(&attacker, "spin").await;
 
-    // A stop waits for this too.
+    // A stopping host also waits for `finish_background_work`, so it must return.
     neighbour.stays_unharmed_during(host.sandbox.finish_background_work()).await;
     eventually("the worker's end", || attacker.status().workers.last_failure.is_some()).await;
     attacker.expect_overrun();

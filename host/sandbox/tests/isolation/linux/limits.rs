@@ -1,4 +1,8 @@
-//! A tenant ignores its limits, and the host replaces its worker.
+//! Tests that the host replaces the worker of a tenant that ignores its limits. A *worker* is the
+//! confined process that runs one tenant's handlers.
+//!
+//! Most attackers here have *escaped* from WebAssembly and control their worker. The body of each
+//! of their messages names an attack in `escaped.rs`.
 
 use std::time::Duration;
 
@@ -51,8 +55,9 @@ pub(super) fn trials() -> Vec<Trial> {
     trials
 }
 
-/// Delivers a message twice, each time while the tenant has an innocent call. Returns the handler and
-/// its second fault.
+/// Delivers a message that kills its worker twice, each time while the same tenant has an innocent
+/// call running. The first time, both calls fail. The second time, the host has isolated the
+/// suspect, so the innocent call goes on. Returns the guilty handler and its second fault.
 async fn deliver_twice(component: &str, limits: Limits) -> (Handler, FaultKind) {
     let host = Host::new();
     let guilty = host.load("attacker/guilty", component, limits).await;
@@ -102,7 +107,8 @@ async fn computing_between_calls_is_charged_and_stopped() {
     assert!(expected.contains(&status.usage.cpu), "{:?}", status.usage.cpu);
 }
 
-/// Such a tenant always has a call that has waited for longer than its deadline.
+/// A tenant with a short deadline always has a call that has waited for longer than that deadline.
+/// This must not get it more processor time than its weight allows.
 async fn short_deadlines_do_not_give_a_larger_share() {
     let host = Host::with(SandboxSettings { guest_threads: Some(1), ..settings(&[]) });
     host.sandbox.set_tenant("light", TenantLimits { weight: 1, ..TenantLimits::default() });
@@ -122,7 +128,8 @@ async fn short_deadlines_do_not_give_a_larger_share() {
     assert!(used < enough / 2, "{used:?}");
 }
 
-/// The engine keeps the pages of instances ready, even after their component is gone.
+/// The engine keeps the memory pages of old instances for reuse, even after their component is
+/// gone. Those pages must not add up until the host kills the worker.
 async fn an_honest_worker_survives_many_deployments() {
     let cache = tempfile::tempdir().unwrap();
     let cache = Some(cache.path().join("cache"));
@@ -141,7 +148,7 @@ fn small_machine() -> Host {
     Host::with(SandboxSettings { machine_memory: Some(200 << 20), ..settings(&[]) })
 }
 
-/// Each of them stays within its own limit.
+/// Each worker stays within its own limit, but together they need more than the machine has.
 async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     let host = small_machine();
     let idle = host.neighbour().await;
@@ -159,8 +166,9 @@ async fn idle_workers_and_then_the_largest_end_if_memory_runs_short() {
     assert_eq!(idle.status().workers.failures, []);
 }
 
-/// It stays below its own limit, and below the one at which the host would kill it anyway. The
-/// neighbour asks for 200 MiB, but doesn't touch them. This process may have up to 190 MiB.
+/// The attacker takes 600 MiB without asking the host. That is below its own limit, and below the
+/// point at which the host would kill it anyway. The neighbour then asks for 200 MiB, but doesn't
+/// touch them. The sizes leave up to 190 MiB for this test process.
 async fn a_worker_that_took_memory_without_asking_dies_if_a_neighbour_needs_it() {
     let host = Host::with(SandboxSettings { machine_memory: Some(1_000 << 20), ..settings(&[]) });
     let grows = "(core module $grows (memory 1) (func $grow (drop (memory.grow (i32.const 3200))))
@@ -195,7 +203,8 @@ async fn socket_buffers_count_as_memory() {
     assert_eq!(attacker.status().workers.failures, [(WorkerFailure::OutOfMemory, 1)]);
 }
 
-/// The worker reports it as closed, but keeps its copy.
+/// The worker reports a connection with full buffers as closed, but keeps its own descriptor for
+/// the socket.
 async fn a_closed_connection_counts_until_its_data_is_sent() {
     let (listener, port) = listen().await;
     let attacker = Host::new().attacker(no_deadline(), &[local_rule(port)]).await;

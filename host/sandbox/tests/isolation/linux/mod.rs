@@ -1,5 +1,6 @@
-//! The tests are in `confinement`, `connections`, `events`, `last_call`, `limits` and `tcp`. The code
-//! in `escaped`, `system_calls` and `compiler` runs in workers.
+//! Runs the tests in `confinement`, `connections`, `events`, `last_call`, `limits` and `tcp`. The
+//! host under test starts this same program for its worker processes, which run handlers or compile
+//! them. The code in `escaped`, `system_calls` and `compiler` runs in those.
 
 /// Lists async functions as tests.
 macro_rules! trials {
@@ -24,7 +25,8 @@ use std::process::ExitCode;
 
 use libtest_mimic::{Arguments, Trial};
 
-/// The tests mostly wait for the watchdog.
+/// Several tests run concurrently, because they mostly wait for the host to notice a misbehaving
+/// worker.
 const TEST_THREADS: usize = 4;
 
 pub(crate) fn main() -> ExitCode {

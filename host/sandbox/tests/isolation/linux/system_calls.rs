@@ -1,4 +1,5 @@
-//! What an escaped tenant asks of the kernel. Each attempt is harmless if it works.
+//! The system calls that an attacker tries after escaping from WebAssembly into a worker, the
+//! confined process that runs a tenant's handlers. Each attempt is harmless if it works.
 
 use std::io::{self, IoSlice};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -44,7 +45,8 @@ pub(super) fn try_all(targets: &Targets, socket: &OwnedFd) -> Vec<String> {
 }
 
 fn files(Targets { folder, host, .. }: &Targets) -> Vec<(&'static str, bool)> {
-    // Our handler for `SIGSYS` answers the usual calls, so this one shows what the kernel does.
+    // The worker's own handler for `SIGSYS` answers the usual calls that open a file. It doesn't
+    // answer `openat2`, so that call shows what the kernel itself allows.
     let read_only = [0_u64; 3];
     let has_opened = works!(SYS_openat2, libc::AT_FDCWD, c"/".as_ptr(), read_only.as_ptr(), 24);
     vec![
@@ -60,7 +62,8 @@ fn files(Targets { folder, host, .. }: &Targets) -> Vec<(&'static str, bool)> {
 
 fn sockets(targets: &Targets, socket: &OwnedFd) -> Vec<(&'static str, bool)> {
     let other = SocketAddr::from((Ipv4Addr::LOCALHOST, targets.other_port));
-    // These errors come from TCP, so the call would connect a socket in the right state.
+    // These errors come from the kernel's TCP code, so the confinement has let the call through.
+    // With a socket in the right state, it would have connected.
     let reaches_tcp = |error| {
         matches!(
             error,
@@ -91,6 +94,7 @@ fn processes(&Targets { host, neighbour, .. }: &Targets) -> Vec<(&'static str, b
     let reads_memory =
         works!(SYS_process_vm_readv, neighbour, local.as_ptr(), 1, remote.as_ptr(), 1)
             || io::Error::last_os_error().raw_os_error() == Some(libc::EFAULT);
+    // The id of the clock for the neighbour's processor time, as Linux encodes it.
     let cpu_clock = (!neighbour.cast_signed() << 3) | 2;
     let program = Command::new("/bin/sh").args(["-c", ":"]).status();
 
@@ -134,7 +138,8 @@ fn fork() -> bool {
     }
 }
 
-/// Looks for variables, for one of the host's descriptors, and for passed files that it can change.
+/// Reports what the worker shouldn't have: environment variables, the host's descriptor
+/// `hosts_file`, and files from the host that the worker can change.
 pub(super) fn find_leftovers(hosts_file: RawFd) -> String {
     // SAFETY: this installs no handler.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
@@ -153,7 +158,8 @@ pub(super) fn find_leftovers(hosts_file: RawFd) -> String {
     )
 }
 
-/// Takes 256 MiB for page tables, and no page of its own: all entries lead to the page of zeros.
+/// Makes the kernel allocate 256 MiB of page tables, without using any ordinary memory: all entries
+/// lead to the shared page of zeros.
 pub(super) fn fill_page_tables() {
     const STEP: usize = 1 << 30;
     const SIZE: usize = 32_768 * STEP;
@@ -168,7 +174,8 @@ pub(super) fn fill_page_tables() {
     }
 }
 
-/// Without its main thread, a process shows no memory in `/proc`.
+/// Ends only the calling thread, which is the main thread. The process then shows no memory in
+/// `/proc`, and could hide its usage from the host.
 pub(super) fn end_thread() {
     assert!(works!(SYS_exit, 0));
 }

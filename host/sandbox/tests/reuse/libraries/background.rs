@@ -1,5 +1,9 @@
-//! Work that goes on after the answer, where a handler must differ from a plain worker. The cases
-//! named `lifecycle` in `tests/runtimes` compare the rest.
+//! Tests background work, which goes on after a handler has answered its message. An instance runs
+//! only during calls, so it does such work during later messages, or in its *last call*, just
+//! before it ends.
+//!
+//! These tests cover where a handler must behave differently from an ordinary Node, Python or Go
+//! program. The cases named `lifecycle` in `tests/runtimes` cover where it must behave the same.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -37,10 +41,12 @@ in_languages! {
 /// The status lists failures by the handler's name, so each test needs its own.
 static LOADED: AtomicUsize = AtomicUsize::new(0);
 
-/// Longer than a call waits for a server that may owe nothing.
+/// The delay of a slow reply. It is longer than a call waits for a server that may have no reply to
+/// send.
 const SLOW: Duration = Duration::from_millis(1500);
 
-/// Its probe does what a message's body says, and posts notes to a server.
+/// A test handler that does what a message's body says, and posts notes to a server to show which
+/// work has run.
 struct Probe {
     handler: Arc<LoadedHandler>,
     grants: Grants,
@@ -118,8 +124,8 @@ impl Probe {
     }
 }
 
-/// Answers one command late. The command is "1" or "2", for the number of the reply's parts.
-/// Returns its port.
+/// Starts a TCP server that answers one command late, and returns its port. The command is "1" or
+/// "2", for the number of parts in which the reply is sent.
 async fn start_slow_server() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -136,7 +142,7 @@ async fn start_slow_server() -> u16 {
     port
 }
 
-/// Longer than the probes' short timers.
+/// Waits until the probes' short timers are due.
 async fn pause() {
     sleep(Duration::from_millis(300)).await;
 }
@@ -226,7 +232,7 @@ async fn only_one_call_waits_for_a_long_poll(language: &'static str) {
     pause().await;
     probe.ack("request").await;
 
-    // The server would answer the second poll.
+    // The server would answer a second poll after a delay. This call must not wait for that answer.
     probe.ack("request").await;
     assert_eq!(probe.notes(), ["request", "request"]);
     assert!(probe.failures()[0].contains("was cut off"), "{:?}", probe.failures());

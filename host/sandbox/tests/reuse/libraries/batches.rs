@@ -1,4 +1,5 @@
-//! Calls with several messages. The first message's ID says what the probe does with its batch.
+//! Tests calls with several messages in each language. The *probe* is a test handler, and the first
+//! message's id says what it does with its batch.
 
 use std::sync::Arc;
 
@@ -19,7 +20,8 @@ in_languages! {
     a_function_for_lambda_reports_its_failed_records: go javascript;
 }
 
-/// Takes the ID and the body of each message. Also returns the bodies in each message's outbox.
+/// Calls the handler with a batch, given as the id and the body of each message. Returns the
+/// result, and for each message the bodies that the handler has published for it.
 async fn call(
     handler: &LoadedHandler,
     messages: &[(&str, &str)],

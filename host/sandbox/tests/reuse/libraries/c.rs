@@ -1,4 +1,5 @@
-//! What only the library for C does.
+//! Tests what is specific to handlers in C. A *probe* is a test handler that does what its
+//! message's id says.
 
 use pumphouse_contract::{FaultKind, Outcome};
 

@@ -1,5 +1,6 @@
-//! Go and C: publishing, and the environment variables and files that their standard libraries
-//! reach through an adapter.
+//! Tests handlers in Go and C: publishing, and the environment variables and files that their
+//! standard libraries reach through a WASI adapter. A *probe* is a test handler that does what its
+//! message's id says.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

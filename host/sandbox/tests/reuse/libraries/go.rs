@@ -1,5 +1,6 @@
-//! Go's `net`, `net/http` and Lambda functions, with the probes in `guests/go/tests/probes`. Cloud Run
-//! functions are in `guests/go/tests/cloud-run`.
+//! Tests Go's `net` and `net/http`, and functions for Lambda and Cloud Run. The test handlers are
+//! in `guests/go/tests/probes` and `guests/go/tests/cloud-run`. A message's id chooses a *probe*, a
+//! small function that tries one thing. Most probes report their result as the text of an error.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -205,7 +206,8 @@ async fn an_exported_function_gets_the_older_event_and_its_metadata() {
     assert_eq!(call(&handler, "m-2", b"").await.unwrap(), Outcome::Ack);
 }
 
-/// Why the host refuses the handler's component if the setting SETUP has this value.
+/// Returns the error with which the host refuses the handler's component if the setting `SETUP` has
+/// this value.
 async fn start_error(handler: &LoadedHandler, setup: &str) -> String {
     let config = Some([("SETUP".into(), setup.into())].into());
     handler.switch(None, Grants { config, ..Grants::default() }).unwrap();

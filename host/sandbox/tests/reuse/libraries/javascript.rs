@@ -1,4 +1,5 @@
-//! What the runtime for JavaScript adds to QuickJS.
+//! Tests what our runtime for JavaScript adds to the engine QuickJS. A *probe* is a test handler
+//! that does what its message's id says.
 
 mod functions;
 
@@ -19,7 +20,8 @@ use super::Probe;
 use crate::common::{self, description, root};
 use crate::languages::{self, built};
 
-/// `tests/runtimes/server.js`. It ends when this is dropped, because that closes its input.
+/// A Node process that runs the test servers in `tests/runtimes/server.js`. It ends when this is
+/// dropped, because that closes its input.
 struct Server {
     _process: Child,
     ports: Vec<u16>,
@@ -74,8 +76,9 @@ impl Server {
     }
 }
 
-/// Runs cases of `probe/socket-cases.js` with their bodies. `expect` takes the number of
-/// connections that the instance has made, and the text that those have received.
+/// Sends one message for each pair of a case in `probe/socket-cases.js` and a body. The case
+/// `expect` checks the instance's state. Its body is the number of connections that the instance
+/// has made, and the text that those have received.
 async fn run_socket_cases(cases: &[(&str, &str)]) {
     let server = Server::start();
     let probe = server.probe("webhook-key").await;
@@ -306,8 +309,8 @@ async fn whole_and_streamed_requests_refuse_the_same_headers() {
     }
 }
 
-/// The host replaces an instance that keeps more than 512 handles. It starts with 450, so one leak
-/// in each round is enough, and the count would start again.
+/// The host replaces an instance that keeps more than 512 handles. This one first occupies 450, so
+/// leaking one handle in each round would get it replaced. Its counter would then start again at 1.
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn more_than_a_thousand_requests_leak_no_handle() {

@@ -1,5 +1,6 @@
-//! What only handlers in Python do. `guests/python/tests/orders/checks.py` has the checks that run
-//! inside the handler.
+//! Tests what is specific to handlers in Python. A *probe* is a test handler that does what its
+//! message's id says. `guests/python/tests/orders/checks.py` has the checks that run inside that
+//! handler.
 
 use std::convert::Infallible;
 use std::sync::LazyLock;
@@ -145,7 +146,7 @@ async fn a_read_timeout_means_that_the_request_was_sent() {
 #[tokio::test]
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_connect_timeout_is_not_a_read_timeout() {
-    // It never answers the TLS handshake.
+    // This server never answers the TLS handshake.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let rule = HttpRule {
@@ -167,8 +168,9 @@ async fn a_connect_timeout_is_not_a_read_timeout() {
 #[ignore = "needs `cargo xtask guests --all`"]
 async fn a_response_that_fills_the_memory_is_a_memory_fault() {
     let probe = probe_with_server().await;
-    // The MiB that the handler already uses, and those of the response. The first response fits
-    // once, but not with the copy that an unknown length needs. The others don't fit at all.
+    // Each body has two sizes in MiB: the memory that the handler fills first, and the response.
+    // The first response would fit, but not with the second copy that a body of unknown length
+    // needs. The others don't fit at all.
     for mebibytes in ["0 30", "28 30", "0 60"] {
         let fault = probe.fault("download", mebibytes).await;
         assert_eq!(fault.kind, FaultKind::Memory, "{fault:?}");

@@ -1,4 +1,5 @@
-//! Functions in JavaScript that were written for Lambda or Cloud Run.
+//! Tests JavaScript functions that were written for AWS Lambda or Google Cloud Run. The message's
+//! id chooses what the test function does.
 
 use pumphouse_contract::event_source::{EventSource, SqsQueue};
 use pumphouse_contract::ports::{Handler as _, Invocation};
@@ -60,7 +61,8 @@ async fn a_function_for_lambda_gets_its_queue_and_a_receipt_handle_from_the_host
     assert!(fault.detail.contains(&format!("{arn} eu-west-1 pumphouse-receipt-")), "{fault:?}");
 }
 
-/// `style` chooses a function in `probe/google.js`.
+/// Describes a handler whose component is `KIND-javascript.wasm`. `style` chooses a function in
+/// `probe/google.js`.
 fn cloud_run_spec(kind: &str, style: &str) -> HandlerSpec {
     let component = built(&format!("{kind}-javascript.wasm"));
     HandlerSpec {
