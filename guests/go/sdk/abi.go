@@ -13,8 +13,9 @@ import (
 	"unsafe"
 )
 
-// This file implements the component model's canonical ABI for pumphouse:handler@1.0.0 and pumphouse:batch@1.0.0.
-// Addresses are numbers in it, because they have 32 bits and Go's pointers have 64.
+// This file connects the SDK to the host, through the interfaces pumphouse:handler@1.0.0 and pumphouse:batch@1.0.0. The
+// types named abi… follow the canonical ABI, which defines how a WebAssembly component lays out WIT values in memory.
+// They store addresses as numbers, because those have 32 bits and Go's pointers have 64.
 
 type abiText struct {
 	data uint32
@@ -66,14 +67,16 @@ var (
 	_ [unsafe.Offsetof(abiRejection{}.description) - 12]struct{}
 )
 
-// startup is the memory that the wasip1 adapter requests before Go's runtime has started.
+// startup has the memory for allocations before Go's runtime has started. The adapter that translates Go's WASI 0.1
+// (wasip1) calls to WASI 0.2 makes those.
 var startup struct {
 	memory [3 * 65536]byte
 	taken  uintptr
 	done   bool
 }
 
-// kept keeps the memory that the host reads or writes from being collected during a call.
+// kept refers to the blocks that the host reads or writes. Otherwise the garbage collector could free them during a
+// call.
 var kept [][]byte
 
 func init() { start() }
@@ -85,8 +88,10 @@ func start() {
 	}
 }
 
-// Go's garbage collector asks for the time. That would trap while the host writes a message into the component, so
-// automatic collection is off and each call, HTTP request and read collects first if the heap has doubled.
+// minHeap is the heap size below which we never collect garbage.
+//
+// Automatic collection is off. The collector asks the host for the time, and that would trap (end the instance) while
+// the host is writing a message into our memory. Instead, each call, HTTP request and read starts with release.
 
 const minHeap = 4 << 20
 
@@ -95,8 +100,8 @@ var (
 	collectAt = uint64(minHeap)
 )
 
-// release frees what the host has written, which must have been copied, and collects garbage if it is time. It has a
-// second name for the standard library, which `pumphouse build` connects to the host.
+// release frees the blocks that the host has written, so callers must have copied their contents. It also collects
+// garbage if the heap has doubled. The link name is for the code that `pumphouse build` adds to the standard library.
 //
 //go:linkname release net/http/internal/wasi.release
 func release() {
@@ -106,7 +111,8 @@ func release() {
 		return
 	}
 
-	collectAt = math.MaxUint64 // other goroutines run meanwhile
+	// Other goroutines run during the collection. This keeps them from starting another one.
+	collectAt = math.MaxUint64
 	runtime.GC()
 	collectAt = max(2*heapSize(), minHeap)
 }
@@ -132,7 +138,8 @@ func allocate(align, size uint32) unsafe.Pointer {
 	if size == 0 {
 		return unsafe.Pointer(uintptr(align))
 	}
-	// If another goroutine is collecting, this one would otherwise have to help, and ask for the time.
+	// While another goroutine is collecting garbage, an allocation must help it, and would ask the host for the time.
+	// That traps here. Go doesn't make a pinned goroutine help.
 	pin()
 	defer unpin()
 
@@ -152,14 +159,14 @@ func pointer(address uint32) unsafe.Pointer { return unsafe.Pointer(uintptr(addr
 
 const maxText = 64 << 10
 
-// textOf makes a string that the host accepts.
+// textOf converts a string for the host. It shortens it to maxText bytes, and replaces invalid UTF-8.
 func textOf(text string) abiText {
 	block := []byte(strings.ToValidUTF8(text[:min(len(text), maxText)], "\uFFFD"))
 	kept = append(kept, block)
 	return abiText{uint32(uintptr(unsafe.Pointer(unsafe.SliceData(block)))), uint32(len(block))}
 }
 
-// These functions copy, so that the handler may keep the message.
+// These methods copy the data, so that the handler may keep the message after the call.
 
 func (t abiText) string() string {
 	if t.len == 0 {
@@ -214,10 +221,11 @@ type abiResult struct {
 	payload abiOutcome
 }
 
-// answer is the memory that the host reads the answer from after the call.
+// answer has the result of handle. The host reads it after that function has returned.
 var answer abiResult
 
-// `pumphouse build` adds a package that sets these three. It runs the other goroutines before and after the handler.
+// `pumphouse build` adds the package internal/host, which sets these three functions. That package runs the other
+// goroutines before and after the handler, and knows which of them the current message has started.
 
 //go:linkname onCallStart internal/host.OnCallStart
 var onCallStart func()
@@ -237,8 +245,9 @@ func finishGoroutines(isAck bool) error {
 	return onCallEnd(isAck)
 }
 
-// checkOwner refuses publishing and SQL in background work. Otherwise the outcome of an unrelated message would commit
-// or drop their effects. The host explains that for a program that is still being initialized.
+// checkOwner refuses publishing and SQL in background work, which is any goroutine that the current message didn't
+// start. Otherwise the outcome of an unrelated message would commit or drop their effects. Before the first message it
+// refuses nothing, because the host then returns its own error.
 func checkOwner(action string) error {
 	if !hasHadMessage || isOwnWork == nil || isOwnWork() {
 		return nil
@@ -289,7 +298,7 @@ func handle(from unsafe.Pointer) unsafe.Pointer {
 //go:wasmexport cabi_post_pumphouse:handler/incoming-handler@1.0.0#handle
 func post(unsafe.Pointer) { kept = nil }
 
-// batchAnswer is the memory that the host reads the answer to a batch from.
+// batchAnswer has the result of handleBatch. The host reads it after that function has returned.
 var batchAnswer struct {
 	failed uint8
 	// The text of an error, or the address and the length of outcomes.
@@ -305,7 +314,7 @@ func handleBatch(from, count uint32) unsafe.Pointer {
 		messages = append(messages, received[at].message())
 	}
 
-	// An empty batch asks whether the program takes batches.
+	// The host sends an empty batch to ask whether the program takes batches.
 	var results Results
 	var err error
 	if count > 0 {
@@ -318,7 +327,7 @@ func handleBatch(from, count uint32) unsafe.Pointer {
 		batchAnswer.failed, batchAnswer.payload = 1, textOf(describe(err))
 		return unsafe.Pointer(&batchAnswer)
 	}
-	// One more keeps the address aligned if the list is empty.
+	// The extra element gives us a valid, aligned address even if there are no results.
 	outcomes := make([]abiOutcome, len(results)+1)
 	for at, result := range results {
 		outcomes[at].set(decide(result))
@@ -340,7 +349,7 @@ func Log(level Level, text string) {
 	abiLog(uint32(level), 0, 0, line.data, line.len)
 }
 
-// The host adds the advice for a missing value.
+// valueAdvice returns advice for a missing setting or secret. It is empty here, because the host adds its own.
 func valueAdvice(string) string { return "" }
 
 type abiSetting struct {

@@ -9,9 +9,11 @@ import (
 	"unsafe"
 )
 
-// This file implements the canonical ABI for the interfaces `publisher` and `sql`.
+// This file calls the host's interfaces `publisher` and `sql`. As in abi.go, the types named abi… have the memory
+// layout that the canonical ABI of WebAssembly components defines.
 
-// arguments keeps the texts of one call of the host from being collected. Unlike textOf, it doesn't shorten them.
+// arguments holds the strings that we pass to one host function, so that the garbage collector doesn't free them.
+// Unlike textOf, it doesn't shorten them.
 type arguments [][]byte
 
 func (a *arguments) text(text string) abiText {

@@ -10,12 +10,14 @@ import (
 
 // BatchHandler handles several messages in one call. It must not reorder the slice.
 //
-// It returns nil or a Deferral for all messages, or Results. After any other error, or a panic, it gets each message
-// again, alone. Only then does a single Rejection reject.
+// To give all messages the same outcome, it returns nil or a Deferral. To decide for each message, it returns Results.
+//
+// After any other error, or a panic, the host calls it again with each message alone. That includes a plain Rejection,
+// which rejects a message only if the batch has no other.
 type BatchHandler func([]*Message) error
 
 // Results has one entry for each message of a batch, in their order: nil for success, or a Rejection or Deferral. Any
-// other entry means that the whole call has failed.
+// other error in an entry fails the whole call.
 type Results []error
 
 // Error describes the entries that aren't nil.
@@ -32,7 +34,7 @@ var errNoBatches = errors.New("its subscription has `batch`, but it doesn't call
 
 // HandleBatch registers a handler for batches. Call it in an init function. The subscription needs `batch`.
 //
-// The function also gets the messages that run alone, unless Handle was called too.
+// The function also gets single messages, as batches of one, unless Handle was called too.
 func HandleBatch(function BatchHandler) { batchHandler = function }
 
 // callHandler returns the result of each message, or why the call has failed.
@@ -55,10 +57,12 @@ func callHandler(messages []*Message) (Results, error) {
 }
 
 func toResults(err error, count int) (Results, error) {
-	// Not errors.As: an error that wraps Results may add a failure of all messages, such as that of a flush.
+	// We don't use errors.As here. An error that wraps Results may add a failure that affects all messages, such as a
+	// failed flush, and we must not lose that.
 	results, isList := err.(Results)
 	if !isList {
-		// One rejection for several messages is usually meant for one of them.
+		// A single rejection is usually meant for only one of the messages. So we fail the call, and the host then
+		// tries each message alone.
 		if count > 1 && decide(err).kind == rejected {
 			return nil, err
 		}

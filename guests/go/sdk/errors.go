@@ -40,13 +40,16 @@ func describe(err error) string {
 	case place == "":
 		return text + trace
 	case len(text) > maxShortText || strings.Contains(text, "\n"):
-		// The host shortens the text. Cutting it here could split a secret, which the host then wouldn't recognize.
+		// The host truncates long errors, so the place goes first. We don't truncate here, because we could cut through
+		// a secret, which the host then wouldn't recognize and mask.
 		return fmt.Sprintf("(%s): %s%s", place, text, trace)
 	default:
 		return fmt.Sprintf("%s (%s)%s", text, place, trace)
 	}
 }
 
+// locate returns the innermost `file:line` in the project's own code, or "", and the stack trace. Both leave out this
+// package and Go's runtime.
 func (e *tracedError) locate() (place, trace string) {
 	_, thisFile, _, _ := runtime.Caller(0)
 	library := path.Dir(thisFile)

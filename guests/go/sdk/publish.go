@@ -10,9 +10,10 @@ import (
 // OutgoingMessage is a message for Publish. Outside of a batch, all fields are optional.
 type OutgoingMessage struct {
 	Body []byte
-	// CausedBy is the message that has caused this one. A batch needs it. This message leaves only if that one succeeds.
+	// CausedBy is the received message that has caused this one. It is required in a batch, where the host sends this
+	// message only if its cause is acknowledged.
 	CausedBy *Message
-	// Headers may be those of the current message: Pumphouse removes its own metadata.
+	// Headers may be copied from the current message: Pumphouse removes its own metadata from them.
 	Headers []Header
 	// ContentType is the body's media type.
 	ContentType string
@@ -22,11 +23,11 @@ type OutgoingMessage struct {
 	Delay time.Duration
 }
 
-// Publish adds a message to those that leave if the handler returns nil. It needs `grants.publish.NAME`. A message can
-// leave more than once, but always has the same header `idempotency-key`.
+// Publish queues a message, which the host sends if the handler returns nil. It needs `grants.publish.NAME`. A message
+// can be sent more than once, but always has the same header `idempotency-key`.
 //
-// It fails if the destination would refuse the message, or if the call has published too much. The other messages
-// aren't affected.
+// Publish fails if the destination would refuse the message, or if the call has published too much. Such a failure
+// doesn't affect the other messages that the call has published.
 func Publish(destination string, message OutgoingMessage) error {
 	texts := []string{destination, message.ContentType, message.OrderingKey}
 	for _, header := range message.Headers {

@@ -129,7 +129,7 @@ func Reject(format string, arguments ...any) error {
 	return &Rejection{ReasonNone, fmt.Sprintf(format, arguments...)}
 }
 
-// Deferral is an error that has the message tried again later.
+// Deferral is an error that makes the broker deliver the message again later.
 type Deferral struct {
 	// After is the delay, if HasDelay is set. Otherwise the subscription's `retry` delay applies.
 	After    time.Duration
@@ -144,10 +144,10 @@ func (d *Deferral) Error() string {
 	return "deferred"
 }
 
-// Defer has the message tried again after the subscription's `retry` delay.
+// Defer returns an error that retries the message after the subscription's `retry` delay.
 func Defer() error { return &Deferral{} }
 
-// DeferFor has the message tried again after this delay.
+// DeferFor returns an error that retries the message after this delay.
 func DeferFor(delay time.Duration) error { return &Deferral{After: delay, HasDelay: true} }
 
 // Level is the severity of a log line.
@@ -172,8 +172,8 @@ var handler Handler
 // Handle registers the handler. Call it in an init function, because main is never called.
 func Handle(function Handler) { handler = function }
 
-// HasHandler reports whether Handle or HandleBatch was called. If not, a program with lambda.Start runs as a Lambda
-// function.
+// HasHandler reports whether Handle or HandleBatch was called. If neither was, a program that calls lambda.Start runs
+// as an AWS Lambda function.
 func HasHandler() bool { return handler != nil || batchHandler != nil }
 
 type outcome struct {
@@ -191,7 +191,9 @@ const (
 	failed
 )
 
-// call runs the handler and turns a panic into an error. The results count only if there is no error.
+// call runs the handler and turns a panic into an error. Then it waits for the handler's goroutines, and runs the
+// function from AfterCall. Their errors matter only if a message would be acknowledged. The results are valid only if
+// err is nil.
 func call(messages []*Message) (results Results, err error) {
 	currentBatch = messages
 	defer func() {

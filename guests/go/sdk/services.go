@@ -30,8 +30,8 @@ func Setting(name string) string {
 // Hold asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when the handler
 // returns.
 //
-// Then return Defer(). The handler gets the message again after the hold, and that doesn't count towards
-// `max_deliveries`.
+// After calling Hold, return Defer(). The handler gets the message again after the hold, and that delivery doesn't
+// count towards `max_deliveries`.
 func Hold(duration time.Duration) { hold(max(duration, 0)) }
 
 // Request is an HTTP request.
@@ -51,12 +51,12 @@ type Response struct {
 	Body    []byte
 }
 
-// Header returns the first header with this name in any case, and whether it exists.
+// Header returns the first header with this name, ignoring case, and whether it exists.
 func (r *Response) Header(name string) (string, bool) {
 	return findHeader(r.Headers, strings.ToLower(name))
 }
 
-// JSON parses the body. Its error doesn't reject the message.
+// JSON parses the response's body. Unlike with Message.JSON, returning its error doesn't reject the message.
 func (r *Response) JSON(value any) error {
 	if err := json.Unmarshal(r.Body, value); err != nil {
 		return Errorf("the response with status %d isn't the expected JSON: %w", r.Status, err)

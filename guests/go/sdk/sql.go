@@ -71,7 +71,8 @@ func RawQuery(statement string, parameters ...RawParameter) (*RawResult, error) 
 	return query(statement, parameters)
 }
 
-// RawStatus is the status of the transaction. All values except RawPerCall mean that transactions are manual.
+// RawStatus is the status of the transaction. RawPerCall means that the host wraps each call in one transaction. The
+// other values mean that the handler begins and commits transactions itself ("manual" transactions).
 type RawStatus uint32
 
 // The cases of `transaction-status` in handler.wit.
@@ -85,7 +86,9 @@ const (
 // RawTransactionStatus returns the status after the last statement. It is for the package sqldriver.
 func RawTransactionStatus() RawStatus { return RawStatus(abiTransactionStatus()) }
 
-// RawReportCommit makes the host warn if it rolls the call back. It is for the package sqldriver.
+// RawReportCommit tells the host that the program believes it has committed a change, although the call's transaction
+// is still open. If the host then rolls the call back, it warns that changes were lost. It is for the package
+// sqldriver.
 func RawReportCommit() { abiReportCommit() }
 
 var afterCall = func() error { return nil }

@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// No goroutine runs between two calls, while servers may close connections. This file lets clients catch up.
+// No goroutine runs between two calls of the handler, but servers may close connections during that time. This file
+// checks each open connection at the start of a call, so that clients notice.
 
 var openConnections struct {
 	sync.Mutex
@@ -36,10 +37,11 @@ func readInput() {
 	}
 }
 
-// readAhead looks for the end of the input, which may follow a last error or a TLS alert.
+// readAhead buffers the input that has arrived, to find out whether the server has closed the connection. The end of
+// the input may be behind other bytes, such as a last error message or a TLS alert.
 //
-// Pools peek at an idle socket, but not on WASI. So the next write must fail without sending anything, which tells them
-// that a retry is safe.
+// On other systems, connection pools detect a closed socket by peeking at it, but they can't on WASI. So we make the
+// next write fail without sending anything, which tells them that a retry is safe.
 func (fd *fakeNetFD) readAhead() {
 	fd.mutex.Lock()
 	defer fd.mutex.Unlock()

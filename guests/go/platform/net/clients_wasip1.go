@@ -5,7 +5,8 @@ import (
 	"runtime"
 )
 
-// knownClient is a library that has an alternative to `grants.tcp`.
+// knownClient is a library whose users usually want something other than `grants.tcp`. If the host denies one of its
+// connections, the error names the alternative.
 type knownClient struct {
 	// prefix is the start of its packages' paths.
 	prefix string
@@ -13,7 +14,8 @@ type knownClient struct {
 	advice string
 }
 
-// The host shortens a handler's error, so advice must leave room for the line to add.
+// Keep the advice short. The host truncates a handler's error, and its own message, which shows the grant to add to the
+// configuration, comes after the advice.
 const (
 	postgresAdvice = "for the call's transaction, use `grants.database` and the driver \"pumphouse\" of pumphouse/sqldriver " +
 		"(GORM's DriverName); your driver needs `grants.tcp`, where commits survive a failed call and repeat with a retry: "
@@ -31,7 +33,8 @@ var knownClients = [...]knownClient{
 	{prefix: "github.com/streadway/amqp", advice: brokerAdvice},
 }
 
-// findAdvice looks at the stack of the goroutine that dials. A port wouldn't tell the library, or even the protocol.
+// findAdvice returns the advice for the library that is dialing, or "". It searches the goroutine's stack, because the
+// port wouldn't identify the library, or even the protocol.
 func findAdvice() string {
 	for _, client := range knownClients {
 		if isCalledBy(client.prefix) {

@@ -1,4 +1,5 @@
-// This file replaces Go's resolver. Grants name hosts, so a name must reach the host, which resolves it when it connects.
+// This file replaces Go's DNS resolver. Grants allow servers by name, so the Pumphouse host must get the name, and
+// resolves it itself. A lookup therefore returns a placeholder address, which we turn back into the name when dialing.
 
 package net
 
@@ -12,7 +13,7 @@ import (
 // firstPlaceholder is 240.0.0.1, in a reserved range.
 const firstPlaceholder = 240<<24 + 1
 
-// placeholders has the name that each address from firstPlaceholder on stands for.
+// placeholders has the names that were looked up. A name's address is firstPlaceholder plus its index.
 var placeholders struct {
 	sync.Mutex
 	names []string
@@ -33,7 +34,8 @@ func (*Resolver) lookupIP(_ context.Context, _, name string) ([]IPAddr, error) {
 	return []IPAddr{{IP: byteorder.BEAppendUint32(nil, firstPlaceholder+uint32(index))}}, nil
 }
 
-// hostOfIP returns a placeholder's name, or any other address as text. The build makes TCPAddr.String call it.
+// hostOfIP returns the name that a placeholder stands for, or any other address as text. The build patches
+// TCPAddr.String to call it.
 func hostOfIP(ip IP) string {
 	placeholders.Lock()
 	defer placeholders.Unlock()
@@ -46,7 +48,8 @@ func hostOfIP(ip IP) string {
 	return ipEmptyString(ip)
 }
 
-// lookupHost needs no placeholder, which would appear in pgx's errors.
+// lookupHost returns the name itself, which is possible because its results are strings. A placeholder would work too,
+// but would appear in the errors of clients such as pgx.
 func (*Resolver) lookupHost(_ context.Context, name string) ([]string, error) {
 	if !isDomainName(name) {
 		return nil, newDNSError(errNoSuchHost, name, "")

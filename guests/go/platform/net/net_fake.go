@@ -1,4 +1,5 @@
-// This file replaces Go's simulated network with the host's connections. See docs/adr/0103-go-sockets.md.
+// On WASI, Go has only a simulated network in memory. This file replaces it with real TCP connections, which the
+// Pumphouse host makes. See docs/adr/0103-go-sockets.md.
 
 package net
 
@@ -15,7 +16,8 @@ import (
 	"time"
 )
 
-// Nothing preempts a goroutine, so one whose server is always ready would keep timers from firing.
+// operationsPerYield is the number of reads or writes after which a goroutine yields. Nothing preempts goroutines on
+// WASI, so one whose server is always ready would otherwise keep timers from firing.
 const operationsPerYield = 16
 
 // fakeNetFD is a TCP connection. The rest of the package expects this name.
@@ -25,9 +27,9 @@ type fakeNetFD struct {
 
 	// mutex guards the fields below. It isn't held while waiting.
 	mutex sync.Mutex
-	// connection is nil once it is dropped. Then readErr and writeErr are set.
+	// connection is nil after drop. Then readErr and writeErr are both set.
 	connection *host.Connection
-	// buffered is returned before readErr.
+	// buffered has input that wasn't read yet. Read returns it before it returns readErr.
 	buffered          []byte
 	readErr, writeErr error
 	dialogue          host.Dialogue
@@ -84,7 +86,8 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 		name = "localhost"
 	}
 
-	// Google's clients dial as soon as they exist. The host would suggest a grant, but their calls fail with it too.
+	// Google's gRPC clients dial as soon as they are created. The host's error would suggest a TCP grant, but their
+	// calls fail even with that grant. So we give the right advice here.
 	if stringslite.HasSuffix(name, ".googleapis.com") && isCalledBy("google.golang.org/grpc") {
 		return nil, errors.New("handlers can't call Google over gRPC; use the client's NewRESTClient")
 	}
@@ -115,9 +118,10 @@ func connectThroughHost(ctx context.Context, server *TCPAddr) (*fakeNetFD, error
 	return nil, failure
 }
 
-// retry calls attempt, with the mutex held, until it is done or fails.
+// retry calls attempt, with the mutex held, until it is done or fails. Between attempts, it waits for the pollable.
 //
-// It tries once more after the deadline. That may have passed between two messages, long after the server answered.
+// It makes one more attempt after the deadline has expired. The instance is frozen between two messages, so the
+// deadline may have passed during that time although the server answered long before.
 func (fd *fakeNetFD) retry(pollable host.Handle, expired <-chan struct{}, attempt func() (isDone bool, err error)) error {
 	fd.mutex.Lock()
 	defer fd.mutex.Unlock()
@@ -138,7 +142,8 @@ func (fd *fakeNetFD) retry(pollable host.Handle, expired <-chan struct{}, attemp
 		}
 		fd.mutex.Lock()
 
-		// After a drop, the handle may belong to another connection.
+		// Stop watching the pollable, unless the connection was dropped. Then the handle may already belong to another
+		// connection.
 		if fd.connection != nil {
 			host.Wake(pollable)
 		}
@@ -183,7 +188,8 @@ func (fd *fakeNetFD) Write(bytes []byte) (count int, err error) {
 		}
 
 		if fd.dialogue.NoteOutput() {
-			// A goroutine that is reading already must notice that.
+			// The server now owes a reply. Wake a goroutine that is already reading, so that it registers as waiting
+			// for that reply.
 			host.Wake(fd.input.pollable)
 		}
 		accepted, err := fd.connection.Write(bytes[count:])
@@ -223,7 +229,8 @@ func (fd *fakeNetFD) closeRead() error {
 
 	fd.readErr = io.EOF
 	host.Wake(fd.input.pollable)
-	unregisterConnection(fd) // the next call would take this end for the server's
+	// Otherwise readAhead would find io.EOF in the next call, and conclude that the server has closed the connection.
+	unregisterConnection(fd)
 	return nil
 }
 

@@ -2,7 +2,8 @@ package net
 
 import "time"
 
-// See sockopt_fake.go.
+// The host chooses the sockets' options, so these functions do nothing. They succeed, because clients would otherwise
+// give up the connection.
 
 func setNoDelay(*netFD, bool) error                    { return nil }
 func setKeepAliveIdle(*netFD, time.Duration) error     { return nil }

@@ -1,4 +1,5 @@
 package os
 
-// Every handler needs the life cycle in this package, also one that doesn't use the network.
+// internal/host runs the goroutines before and after each call of the handler. Importing it from os links it into every
+// handler, even one that doesn't use the network.
 import _ "internal/host"

@@ -2,8 +2,8 @@ package os
 
 import "sync"
 
-// As in containers, all instances have the same process id, and their names tell them apart. Go's own version of this
-// file returns the same name in all.
+// hostname returns a random name for each instance. As in containers, all instances have the same process id, so only
+// the host name can tell them apart. Go's own version of this file would give them all the same name.
 var hostname = sync.OnceValues(func() (string, error) {
 	name := []byte("pumphouse-")
 	for range 12 {

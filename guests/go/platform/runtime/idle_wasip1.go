@@ -2,15 +2,16 @@ package runtime
 
 import _ "unsafe" // for go:linkname
 
-// The scheduler can't wait for the events of WASI 0.2, so a goroutine of internal/host does. That stops the only
-// thread, and must happen only when the scheduler would sleep anyway.
+// Go's scheduler can't wait for the events of WASI 0.2, so a goroutine of internal/host polls for them. Polling blocks
+// the only thread, so it must happen only when the scheduler would sleep anyway. This file tells that goroutine when.
 
 var idle struct {
 	waiter    *g
 	nextTimer int64
 }
 
-// waitUntilIdle returns when no other goroutine can run. It returns the nanoseconds until the next timer, or -1.
+// waitUntilIdle blocks until no other goroutine can run. It returns the nanoseconds until the next timer, or -1 if
+// there is no timer.
 //
 //go:linkname waitUntilIdle internal/host.waitUntilIdle
 func waitUntilIdle() int64 {

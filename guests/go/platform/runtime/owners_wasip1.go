@@ -7,7 +7,7 @@ import (
 )
 
 // This file tells internal/host about goroutines and timers. The build adds the field `owner` to each goroutine and
-// each timer. They inherit it from the one that starts them.
+// each timer. It is the number of the message that they work for, and they inherit it from whatever starts them.
 
 //go:linkname getOwner internal/host.getOwner
 func getOwner() uint64 { return getg().owner }
@@ -23,7 +23,7 @@ func hasRunnableGoroutines() bool {
 	return !runqempty(getg().m.p.ptr()) || !sched.runq.empty()
 }
 
-// hasDueTimers may also count a timer that was stopped.
+// hasDueTimers reports whether a timer is due now. It may also count a timer that was stopped.
 //
 //go:linkname hasDueTimers internal/host.hasDueTimers
 func hasDueTimers() bool {
@@ -31,7 +31,8 @@ func hasDueTimers() bool {
 	return when != 0 && when <= nanotime()
 }
 
-// findNextTimer returns when the next timer with work is due, or 0. It searches the first maxSearched of the heap.
+// findNextTimer returns the nanotime at which the next timer with work is due, or 0 if there is none. It searches only
+// the first maxSearched entries of the timer heap.
 //
 //go:linkname findNextTimer internal/host.findNextTimer
 func findNextTimer(maxSearched int) (next int64) {
@@ -45,7 +46,8 @@ func findNextTimer(maxSearched int) (next int64) {
 	return next
 }
 
-// hasWork leaves out the deadlines of connections and contexts, which only end other work.
+// hasWork reports whether a timer may start work of the program. The deadlines of connections and contexts only end
+// other work, and the scavenger's timer belongs to the runtime.
 func hasWork(t *timer) bool {
 	function, isAfterFunc := t.arg.(func())
 	if !isAfterFunc {

@@ -36,7 +36,7 @@ func (s arrayScanner) Scan(value any) error {
 
 var errNoArray = errors.New("expected an array")
 
-// assign converts an array or one of its elements, which is nil for NULL.
+// assign parses the text of an array, or of one element, and stores the value in target. The text is nil for NULL.
 func assign(target reflect.Value, text *string) error {
 	if scanner, isScanner := target.Addr().Interface().(sql.Scanner); isScanner {
 		if text == nil {
@@ -118,7 +118,7 @@ func split(text string) (elements []*string, err error) {
 	return elements, nil
 }
 
-// elementLength finds the first comma that is outside of quotes and braces.
+// elementLength returns the length of the first element, which ends at a comma outside of quotes and braces.
 func elementLength(text string) int {
 	depth, isQuoted := 0, false
 	for at := 0; at < len(text); at++ {
@@ -169,6 +169,7 @@ func encodeArray(slice reflect.Value) (array pumphouse.RawParameter, err error) 
 		default:
 			elements[at] = `"` + escaper.Replace(*element.Value) + `"`
 		}
+		// Only bytes have an explicit type, so this is an array of bytes.
 		if element.TypeOID != oidInferred {
 			array.TypeOID = oidByteaArray
 		}

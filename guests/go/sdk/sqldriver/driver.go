@@ -28,16 +28,18 @@ type hostDriver struct{}
 
 func (hostDriver) Open(string) (driver.Conn, error) { return new(conn), nil }
 
-// conn is one of many users of the call's transaction.
+// conn is a connection as database/sql sees it. All conns share the call's one real connection, and its transaction.
 type conn struct {
-	// hasTx is set while a sql.Tx uses the connection. That can be longer than its savepoint exists.
+	// hasTx is set while a sql.Tx uses the connection. It stays set if the savepoint ends early, such as at the end of
+	// the call.
 	hasTx bool
 }
 
 func (c *conn) Close() error { return nil }
 
-// Ping always succeeds, because the host starts a call only if it has a connection. Programs and GORM ping in init,
-// which has no connection while the host checks a new version.
+// Ping always succeeds, without asking the server. During a call, the host always has a connection. But programs and
+// GORM also ping in init. The host runs init without a connection when it checks a new version, so a real ping would
+// fail that check.
 func (c *conn) Ping(context.Context) error { return nil }
 
 // CheckNamedValue accepts everything, because encode knows more types than database/sql.
@@ -65,7 +67,7 @@ func (c *conn) begin(options driver.TxOptions) error {
 		return manual.begin(c, options)
 	}
 
-	// A savepoint ignores ReadOnly, which would affect the other connections too.
+	// We ignore options.ReadOnly. All connections share one transaction, so making it read-only would affect them all.
 	if level := sql.IsolationLevel(options.Isolation); level > sql.LevelReadCommitted {
 		return pumphouse.Errorf("a savepoint can't have the isolation level %v; use the default", level)
 	}
@@ -92,7 +94,7 @@ func (c *conn) Rollback() error {
 	return current.rollback(c)
 }
 
-// statement is only a text: the host prepares it.
+// statement has only the SQL text, because the host prepares statements itself.
 type statement struct {
 	conn *conn
 	text string

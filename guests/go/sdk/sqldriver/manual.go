@@ -10,12 +10,12 @@ import (
 	"orders/pumphouse"
 )
 
-// session runs real transactions, for `grants.database.transactions = "manual"`. All connections share the call's one
-// connection to the server. So while one has a transaction, the statements of the others fail: they would become a part
-// of it.
+// session runs real transactions, for `grants.database.transactions = "manual"`. All conns share the call's one
+// connection to the server. So while one conn has a transaction, we refuse the statements of the others, which would
+// otherwise become a part of that transaction.
 type session struct {
 	lock sync.Mutex
-	// last has run the last statement. If a transaction is open, it has begun that.
+	// last is the conn that ran the latest statement. If a transaction is open, it belongs to this conn.
 	last *conn
 }
 
@@ -28,7 +28,8 @@ func (s *session) run(c *conn, text string, parameters []pumphouse.RawParameter)
 	defer s.lock.Unlock()
 
 	isOpen := pumphouse.RawTransactionStatus() != pumphouse.RawIdle
-	// A sql.Tx can outlive its call. Its statements must not be committed one by one then.
+	// A sql.Tx can outlive its call, whose end has ended the real transaction. Refuse its later statements, or the
+	// server would commit them one by one.
 	if c.hasTx && (!isOpen || s.last != c) {
 		return nil, sql.ErrTxDone
 	}
@@ -47,7 +48,7 @@ func (s *session) exec(c *conn, text string) error {
 
 func (s *session) begin(c *conn, options driver.TxOptions) error {
 	text := "BEGIN"
-	// The server refuses the levels that it doesn't have.
+	// We needn't check the level, because the server refuses those that it doesn't have.
 	if level := sql.IsolationLevel(options.Isolation); level != sql.LevelDefault {
 		text += " ISOLATION LEVEL " + level.String()
 	}

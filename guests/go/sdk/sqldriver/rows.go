@@ -11,7 +11,7 @@ import (
 	"orders/pumphouse"
 )
 
-// rows is a complete result, so other statements can run while it is read.
+// rows holds a complete result in memory, so other statements can run while it is read.
 type rows struct {
 	columns []pumphouse.RawColumn
 	unread  [][]*string
@@ -44,7 +44,8 @@ func (r *rows) Next(values []driver.Value) (err error) {
 	return nil
 }
 
-// ColumnTypeDatabaseTypeName returns the OID of a type that has no name here.
+// ColumnTypeDatabaseTypeName returns the name of a column's type, such as INT4, or _INT4 for an array. For a type that
+// isn't in `types`, it returns PostgreSQL's number for it (the OID).
 func (r *rows) ColumnTypeDatabaseTypeName(at int) string {
 	oid := r.columns[at].TypeOID
 	for elementOID, known := range types {

@@ -13,20 +13,21 @@ import (
 	"orders/pumphouse"
 )
 
-// transaction turns the transactions of all connections into savepoints in the transaction of the call.
+// transaction is the one real transaction that the host opens for each call, and commits on ack. Every transaction that
+// the program begins, on any conn, becomes a savepoint in it.
 type transaction struct {
 	lock sync.Mutex
 	// open has the oldest savepoint first.
 	open    []savepoint
 	created int
-	// failure keeps the call from being committed.
+	// failure is the first error of a rollback. It fails the call, so that nothing is committed.
 	failure error
 }
 
 type savepoint struct {
 	name  string
 	owner *conn
-	// hasChanges says that its owner has changed something.
+	// hasChanges says that the savepoint's owner has changed data.
 	hasChanges bool
 	// hasOtherChanges says that a rollback would also undo what another connection did.
 	hasOtherChanges bool
@@ -34,7 +35,8 @@ type savepoint struct {
 
 var current transaction
 
-// finish forgets the call's savepoints, so that a sql.Tx that outlives it can't affect the next message.
+// finish runs after each call, and returns an error if the call must not be committed. It forgets the savepoints, so
+// that a sql.Tx that outlives the call can't affect the next message.
 func (t *transaction) finish() error {
 	t.lock.Lock()
 	defer t.lock.Unlock()
@@ -67,7 +69,8 @@ func (t *transaction) run(c *conn, text string, parameters []pumphouse.RawParame
 				t.open[at].hasChanges = true
 			}
 		}
-		// Outside of a transaction, programs expect each statement to be committed.
+		// Without a transaction, the program expects this statement to be committed already. Tell the host, so that it
+		// warns if it rolls the call back.
 		if t.find(c) < 0 {
 			pumphouse.RawReportCommit()
 		}
@@ -99,7 +102,8 @@ func (t *transaction) commit(c *conn) error {
 		return sql.ErrTxDone
 	}
 
-	// Releasing an older savepoint would release the newer ones too. It does no harm if it stays.
+	// Release only the newest savepoint. Releasing an older one would release the newer ones too, and leaving it on the
+	// server does no harm.
 	if at == len(t.open)-1 {
 		if _, err := pumphouse.RawQuery("RELEASE SAVEPOINT " + t.open[at].name); err != nil {
 			return errors.Join(err, t.undo(at))
@@ -122,8 +126,8 @@ func (t *transaction) rollback(c *conn) error {
 	return t.undo(at)
 }
 
-// undo rolls back to a savepoint, which ends the newer ones too. Few callers check a rollback's error, so it also
-// fails the call.
+// undo rolls back to a savepoint, which ends the newer ones too. Few callers check a rollback's error, so any error
+// here also fails the call.
 func (t *transaction) undo(at int) error {
 	savepoint := t.open[at]
 	t.open = t.open[:at]
@@ -143,7 +147,8 @@ func (t *transaction) undo(at int) error {
 
 const maxControlLength = 40
 
-// controlOf returns what to do in place of a statement such as BEGIN, or nil. The host refuses the forms with options.
+// controlOf returns the savepoint operation that replaces a plain BEGIN, COMMIT or ROLLBACK, or nil for other
+// statements. Forms with options, such as BEGIN READ ONLY, go to the host, which refuses them.
 func controlOf(text string) func(*conn) error {
 	if text = strings.Trim(text, "; \t\r\n"); len(text) > maxControlLength {
 		return nil

@@ -20,11 +20,13 @@ const (
 	oidInferred   = 0
 	oidBytea      = 17
 	oidByteaArray = 1001
-	// The host passes such bytes as text, unless the server expects a bytea.
+	// oidUntypedBytes marks a []byte parameter. The host passes it as a bytea if the server expects one, and otherwise
+	// as text.
 	oidUntypedBytes = 705
 )
 
-// types has PostgreSQL's usual types by their OIDs. A value is read as the type of zero.
+// types has PostgreSQL's usual types by their numbers (OIDs). The field `zero` shows the Go type that a value is
+// decoded to.
 var types = map[uint32]struct {
 	name     string
 	arrayOID uint32
@@ -81,7 +83,8 @@ func parseBytes(text string) ([]byte, error) {
 	return hex.DecodeString(digits)
 }
 
-// encode converts a parameter to PostgreSQL's text format. The server infers all types but arrays of bytes.
+// encode converts a parameter to PostgreSQL's text format. It leaves the type for the server to infer, except for bytes
+// and arrays of bytes.
 func encode(value any) (parameter pumphouse.RawParameter, err error) {
 	if _, isValuer := value.(driver.Valuer); !isValuer {
 		// These are the types that database/sql would refuse or misread.
@@ -145,7 +148,7 @@ func parseTime(text string) (time.Time, error) {
 		year = 1 - year
 	}
 
-	// Without a year, Go parses a time in the year 0, which has February 29.
+	// The layouts have no year, so Go uses the year 0. That is a leap year, so February 29 parses too.
 	for _, layout := range []string{"01-02 15:04:05-07", "01-02 15:04:05", "01-02 15:04:05-07:00", "01-02"} {
 		if value, err := time.Parse(layout, rest); err == nil {
 			return value.AddDate(year, 0, 0).UTC(), nil

@@ -1,5 +1,5 @@
-// Checks the driver for database/sql against a real database. The message's body names the check. It panics at the
-// first difference, and otherwise publishes "passed".
+// A handler that checks the driver for database/sql against a real database. The message's body names the check. The
+// handler panics at the first unexpected result, and otherwise publishes "passed".
 package main
 
 import (

@@ -24,19 +24,20 @@ func sqlState(err error) string {
 	return found.SQLState()
 }
 
-// checkTransactions leaves the notes "kept" and "kept too".
+// checkTransactions checks transactions that are really savepoints. Afterwards, the table `notes` must have only the
+// rows "kept" and "kept too".
 func checkTransactions() {
 	outer := must(db.Begin())
 	expect(must(must(insert(outer, "kept")).RowsAffected()), int64(1))
 
-	// A failed statement ends only its own transaction.
+	// A failed statement ends only its own transaction. 23505 is a duplicate key, and 25P02 a failed transaction.
 	inner := must(db.Begin())
 	must(insert(inner, "undone"))
 	_, err := insert(inner, "kept")
 	expect(sqlState(err), "23505")
 	expect(sqlState(inner.Commit()), "25P02")
 
-	// The older transaction may end first, and reading next to one does no harm.
+	// The older transaction may end first. A ping outside of the open transaction doesn't disturb its rollback.
 	inner = must(db.Begin())
 	expect(outer.Commit(), nil)
 	must(insert(inner, "undone"))
@@ -56,7 +57,8 @@ func checkTransactions() {
 
 var stale *sql.Tx
 
-// checkStaleTransaction defers until an instance gets the message a second time. Then it leaves the note "kept".
+// checkStaleTransaction checks that a sql.Tx can't be used after its call. The first call leaves one open, and defers
+// the message. When the same instance gets the message again, only the row "kept" may be written.
 func checkStaleTransaction() error {
 	if stale == nil {
 		stale = must(db.Begin())
@@ -71,7 +73,7 @@ func checkStaleTransaction() error {
 	return tx.Commit()
 }
 
-// checkManualTransactions leaves the notes "kept" and "kept too", even if the call fails.
+// checkManualTransactions checks real transactions. The rows "kept" and "kept too" must stay, even if the call fails.
 func checkManualTransactions() {
 	must(insert(db, "kept"))
 	_, err := insert(db, "kept")

@@ -11,7 +11,7 @@ import (
 	"orders/pumphouse/sqldriver"
 )
 
-// same checks that the value is the same as the literal, in both directions.
+// same checks that a Go value matches an SQL literal in both directions: sent as a parameter, and read from a result.
 func same[T any](value T, sqlType, literal string) {
 	var read T
 	roundTrip(value, &read, sqlType, literal)
@@ -104,7 +104,7 @@ func checkColumns() {
 	expect(columns[0].Name()+" "+columns[0].DatabaseTypeName()+" "+columns[1].DatabaseTypeName(), "at TIMESTAMPTZ _INT4")
 	expect(columns[0].ScanType(), reflect.TypeFor[time.Time]())
 
-	// Enough data for a garbage collection before the next statement.
+	// Read enough data to cause a garbage collection before the next statement. The unread rows must survive it.
 	must(db.Exec("SELECT repeat('x', 1000) FROM generate_series(1, 3000)"))
 	must(db.Exec("SELECT"))
 	count := 0

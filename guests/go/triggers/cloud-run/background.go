@@ -7,10 +7,12 @@ import (
 	"time"
 )
 
-// WithMetadata adds what metadata.FromContext returns. It is nil unless the function imports that package.
+// WithMetadata returns a context in which Google's metadata.FromContext finds the event's details. It is nil unless the
+// function imports the package metadata; see entry/metadata.go.
 var WithMetadata func(ctx context.Context, id string, published time.Time, topic string) context.Context
 
-// toBackgroundEvent converts a CloudEvent for a function of the older kind, as Google's Functions Framework does.
+// toBackgroundEvent converts a CloudEvent to the arguments of a "background function", Google's older kind. Google's
+// Functions Framework does the same.
 func toBackgroundEvent(ctx context.Context, cloudEvent []byte) (context.Context, []byte, error) {
 	var event struct {
 		ID, Source string

@@ -43,8 +43,8 @@ type Function struct {
 	takesCloudEvent bool
 }
 
-// Load finds the function, or exits, so that a host refuses the version. The argument is what the package exports
-// under the entry point's name, or nil.
+// Load finds the function to call. If that fails, it exits, so that the host refuses to deploy this version. The
+// argument is the value that the user's package exports under the entry point's name, or nil.
 func Load(exported any) Function {
 	name, found, err := find(environment.EntryPoint, exported)
 	if err != nil {
@@ -113,7 +113,8 @@ func checkSignature(function any) (Function, error) {
 	return Function{reflect.ValueOf(function), strings.HasPrefix(event.PkgPath(), "github.com/cloudevents/sdk-go")}, nil
 }
 
-// isLambdaEvent recognizes the types for SQS and SNS. Their function would find no records, and acknowledge.
+// isLambdaEvent recognizes Lambda's event types for SQS and SNS. We refuse a function that takes one, because it would
+// find no records in Google's event, and acknowledge the message without handling it.
 func isLambdaEvent(event reflect.Type) bool {
 	if event.Kind() != reflect.Struct {
 		return false

@@ -16,7 +16,8 @@ import (
 	"0pumphouse/lambda/environment"
 )
 
-// runtimeAPI answers the requests of aws-lambda-go. See https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html.
+// runtimeAPI imitates the HTTP API from which aws-lambda-go fetches events, and to which it reports results. See
+// https://docs.aws.amazon.com/lambda/latest/dg/runtimes-api.html.
 type runtimeAPI struct {
 	// idle gets a value whenever the function asks for its next event.
 	idle   chan struct{}
@@ -47,7 +48,7 @@ func (api *runtimeAPI) RoundTrip(request *http.Request) (*http.Response, error) 
 		return newResponse(http.StatusOK, eventHeaders(), event), nil
 	case "response":
 		api.result = readResponse(body)
-		// A response that is a stream can fail halfway.
+		// A streamed response can fail halfway. The library then reports the error in a trailer.
 		if report := request.Trailer.Get("Lambda-Runtime-Function-Error-Body"); report != "" {
 			decoded, _ := base64.StdEncoding.DecodeString(report)
 			api.result = readError(decoded)

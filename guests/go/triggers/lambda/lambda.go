@@ -20,7 +20,8 @@ var errNoResult = errors.New("the function asked for another event without repor
 
 func init() { http.WASILocalServers[environment.APIHost] = &api }
 
-// Start runs main until it waits for its first event. So a host refuses a version whose setup fails.
+// Start runs main until it waits for its first event. This happens during initialization, so the host refuses to deploy
+// a version whose setup fails.
 func Start(main func()) {
 	go func() {
 		main()
@@ -53,7 +54,7 @@ func Invoke(event string) error {
 	return api.result
 }
 
-// Event returns the call's messages as JSON, or why they can't be an event.
+// Event returns the call's messages as a Lambda event in JSON. It fails if the host can't convert them.
 func Event() (string, error) {
 	result := new(struct {
 		_      structs.HostLayout

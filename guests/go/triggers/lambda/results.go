@@ -10,18 +10,20 @@ import (
 	"strings"
 )
 
-// maxFrames keeps a panic's message within the last lines of output, where the host looks for it.
+// maxFrames limits a panic's stack trace. The host looks for the panic's message only in the last lines of output, and
+// a long trace would push it out.
 const maxFrames = 6
 
-// ItemFailures has the ids of the records that the function wants retried. A malformed entry has an empty one.
+// ItemFailures has the ids of the records that the function wants retried. A malformed entry has an empty id.
 type ItemFailures []string
 
 func (ItemFailures) Error() string { return "the function reported batch item failures" }
 
-// ToResults returns `deferral` for each of the records' ids that has failed, and nil for the others.
+// ToResults takes the ids of all records, and returns `deferral` for each record that has failed, and nil for the
+// others.
 //
-// After a malformed report, Lambda retries all records. An error has the same effect on several, because each then runs
-// alone.
+// After a malformed report, Lambda retries all records. So we defer a single record whatever id the report has. For
+// several records we return an error, after which the host tries each alone.
 func (failures ItemFailures) ToResults(ids []string, deferral error) ([]error, error) {
 	if len(ids) == 1 {
 		return []error{deferral}, nil
@@ -39,8 +41,10 @@ func (failures ItemFailures) ToResults(ids []string, deferral error) ([]error, e
 	return results, nil
 }
 
-// readResponse returns nil unless the response reports failures. Lambda treats any other one as success.
+// readResponse returns the ItemFailures in a function's response, or nil. As on Lambda, any response without failures
+// is a success.
 func readResponse(response []byte) error {
+	// The first letter is left out, because it may be in either case.
 	if !bytes.Contains(response, []byte("atchItemFailures")) {
 		return nil
 	}
@@ -54,7 +58,7 @@ func readResponse(response []byte) error {
 		// The function may have converted its report to JSON itself.
 		return readResponse([]byte(value))
 	case map[string]any:
-		// The second name is that of a field without a tag.
+		// The capitalized name comes from a struct field without a JSON tag.
 		failures := append(readFailures(value["batchItemFailures"]), readFailures(value["BatchItemFailures"])...)
 		if len(failures) > 0 {
 			return failures
@@ -84,7 +88,8 @@ type frame struct {
 	Label string
 }
 
-// readError returns the error that the function has reported. It doesn't return if that is a panic.
+// readError returns the error that the function has reported. If the report describes a panic, it ends the instance
+// instead.
 func readError(body []byte) error {
 	var report struct {
 		ErrorMessage, ErrorType string
@@ -101,12 +106,13 @@ func readError(body []byte) error {
 	return errors.New(message)
 }
 
-// repeatPanic ends the instance. The library would do that too, but the host wouldn't learn the message and its place.
+// repeatPanic ends the instance with the panic that aws-lambda-go has recovered from. That library would exit too, but
+// the host then wouldn't learn the panic's message and source line.
 func repeatPanic(message string, stack []frame) {
 	// The frames before this one belong to the library's recovery.
 	start := slices.IndexFunc(stack, func(it frame) bool { return it.Label == "gopanic" })
 	stack = stack[start+1:]
-	// The library shortens paths, so the host can't tell that these files belong to Go's runtime.
+	// Remove the frames of Go's runtime for maps. The library shortens paths, so the host couldn't recognize them.
 	stack = slices.DeleteFunc(stack, func(it frame) bool { return strings.HasPrefix(it.Path, "maps/runtime") })
 
 	text := strings.ReplaceAll(message, "\n", " ")
@@ -114,7 +120,7 @@ func repeatPanic(message string, stack []frame) {
 		text += fmt.Sprintf("\n%s:%d %s", it.Path, it.Line, it.Label)
 	}
 
-	// In this goroutine, the panic would run the deferred calls of main, which could recover.
+	// Panic in a new goroutine. In this one, the panic would run the deferred calls of main, which could recover.
 	go func() { panic(text) }()
 	select {}
 }

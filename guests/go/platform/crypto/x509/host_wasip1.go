@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// loadHostRoots adds the host's certificate authorities to those of SSL_CERT_FILE. Every instance does this, so a
-// certificate is parsed only when a chain names it.
+// loadHostRoots returns the host's certificate authorities, together with those of SSL_CERT_FILE. Every instance
+// repeats this work, so we save time by parsing a certificate only when a chain names it.
 func loadHostRoots() (*CertPool, error) {
 	roots, err := loadSystemRoots()
 	if err != nil {
@@ -26,6 +26,7 @@ func loadHostRoots() (*CertPool, error) {
 	return roots, nil
 }
 
+// findRawSubject returns a certificate's subject in DER, without parsing the other fields.
 func findRawSubject(der cryptobyte.String) (subject cryptobyte.String, found bool) {
 	var certificate, fields cryptobyte.String
 	found = der.ReadASN1(&certificate, asn1.SEQUENCE) &&

@@ -1,4 +1,5 @@
-// Package host connects net, net/http and crypto/x509 to the host, and has the life cycle of an instance.
+// Package host connects net, net/http and crypto/x509 to the Pumphouse host, and decides how long goroutines run in
+// each call. `pumphouse build` adds it to Go's standard library.
 package host
 
 import (
@@ -6,16 +7,19 @@ import (
 	"unsafe"
 )
 
-// Handle refers to one of the host's resources. A resource must be dropped before the one that it came from.
+// Handle refers to a resource, which is an object in the host. A resource must be dropped before its parent, such as a
+// stream before the body that it came from.
 type Handle uint32
 
-// List is a list or a string. Its address has 32 bits, and the garbage collector doesn't see it.
+// List is a list or a string as the host passes it. The address is a 32-bit number, so the garbage collector doesn't
+// treat it as a pointer.
 type List struct {
 	_            structs.HostLayout
 	Address, Len uint32
 }
 
-// Items returns the host's data without copying it. Call it before the next Release; the slice then keeps the data.
+// Items returns a list's items without copying them. Call it before the next Release. From then on, the returned slice
+// keeps the memory from being collected.
 func Items[T any](list List) []T {
 	if list.Len == 0 {
 		return nil
@@ -23,8 +27,8 @@ func Items[T any](list List) []T {
 	return unsafe.Slice((*T)(unsafe.Pointer(uintptr(list.Address))), list.Len)
 }
 
-// Release frees the host's earlier results, and collects garbage if it is time. The package pumphouse defines it.
-// Projects have their own copies of that package, so the name for the linker must never change.
+// Release frees the memory of the host's earlier results, and collects garbage if the heap has doubled. The SDK (the
+// package pumphouse) defines it. Projects have their own copies of the SDK, so the link name must never change.
 //
 //go:linkname Release net/http/internal/wasi.release
 func Release()
@@ -51,7 +55,8 @@ func subscribeToClock(nanoseconds uint64) Handle
 //go:wasmimport wasi:io/poll@0.2.12 poll
 func poll(pollables *Handle, count uint32, to *List)
 
-// DropPollable frees a pollable that no goroutine watches.
+// DropPollable frees a pollable, which is a handle that becomes ready when an event happens in the host. No goroutine
+// may still be watching it.
 func DropPollable(pollable Handle) { dropPollable(pollable) }
 
 //go:wasmimport wasi:io/poll@0.2.12 [resource-drop]pollable

@@ -7,23 +7,28 @@ import (
 	"unsafe"
 )
 
-// This file decides how long goroutines run in each call. The rules are the same for all kinds of functions, and for
-// JavaScript and Python. ADR 118 has the reasons.
+// This file decides how long goroutines run in each call. They are frozen between calls. A goroutine that the current
+// message has started is that message's own work, and all others are background work. An ack waits for the own work.
+//
+// The rules are the same for all kinds of functions, and for JavaScript and Python. ADR 118 has the reasons.
 //
 //  1. A call starts with the background work that has become due.
 //  2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
 //  3. The last call waits for the timers that are due soon, and sends SIGTERM.
 
 const (
-	// maxBackgroundWait limits the wait for requests that don't decide about the ack.
+	// maxBackgroundWait limits how long a call waits for requests that an ack doesn't depend on.
 	maxBackgroundWait = 5 * time.Second
-	// After a background GET was cut off, calls don't wait for the next ones to that server for this long.
+	// If a background GET is still open when a call ends, it is probably a long poll. For longPollTime afterwards,
+	// calls don't wait for background GETs to that server.
 	longPollTime = time.Minute
 	// maxSilence limits the wait for a server if we can't tell whether a reply will come. Some protocols have none.
 	maxSilence = time.Second
-	// We stop waiting this long before the deadline, because the host's error would have no advice.
+	// We stop waiting this long before the deadline. Then the call fails with errOpenWork, which has advice, and not
+	// with the host's plain timeout.
 	deadlineMargin = 250 * time.Millisecond
-	// maxSearchedTimers limits reportNextDue. That runs for each message, and a cache may have thousands of timers.
+	// maxSearchedTimers limits how many timers reportNextDue looks at. It runs for each message, and a cache may have
+	// thousands of timers.
 	maxSearchedTimers = 64
 )
 
@@ -32,16 +37,19 @@ var errOpenWork = errors.New("the handler returned, but a request or command of 
 
 var (
 	lastOwner uint64
-	// currentOwner is the number of the message that is being handled, from 1 on, or 0. Its goroutines have it too.
+	// currentOwner numbers the message that is being handled, starting at 1. It is 0 between messages. Each goroutine
+	// has an owner too, which it inherits from the goroutine that starts it.
 	currentOwner uint64
-	// reportedDue is what we last told the host.
+	// reportedDue is the due time of the next timer that reportNextDue last sent to the host, or 0 for none.
 	reportedDue int64
-	// longPollEnds says for each server whose background GET was cut off when calls wait for such requests again.
+	// longPollEnds maps each server with a suspected long poll to the nanotime at which calls start to wait for its
+	// GETs again.
 	longPollEnds = map[string]int64{}
 	isLastCall   bool
 )
 
-// The package pumphouse calls these three. Projects have their own copies of it, so the names must never change.
+// The SDK (the package pumphouse) calls these three functions. Projects have their own copies of the SDK, so the names
+// must never change.
 
 //go:linkname OnCallStart
 var OnCallStart func()
@@ -52,10 +60,11 @@ var OnCallEnd func(isAck bool) error
 //go:linkname IsOwnWork
 var IsOwnWork func() bool
 
-// ReadInput is set by the package net. It lets clients notice the connections that have closed.
+// ReadInput reads what has arrived on open connections, so that clients notice those that have closed. The package net
+// sets it.
 var ReadInput func()
 
-// SendSIGTERM is set by the package os/signal. It returns whether anything listens.
+// SendSIGTERM delivers that signal, and returns whether the program listens for it. The package os/signal sets it.
 var SendSIGTERM func() bool
 
 func init() {
@@ -65,7 +74,8 @@ func init() {
 
 func isOwn(owner uint64) bool { return currentOwner != 0 && owner == currentOwner }
 
-// JoinMessage makes a goroutine that outlives messages work for the current one.
+// JoinMessage makes the calling goroutine part of the current message's own work. It is for a goroutine that outlives
+// messages, such as the loop of aws-lambda-go.
 func JoinMessage() { setOwner(currentOwner) }
 
 func startCall() {
@@ -78,12 +88,13 @@ func startCall() {
 // runDueWork catches up with what has happened since the last call. Otherwise the handler could see an expired cache
 // entry.
 func runDueWork() {
-	// Input comes first. Otherwise a timeout would fire although its reply has long arrived.
+	// Read input before timers fire. Otherwise a timeout would fire although its reply has long arrived.
 	if ReadInput != nil {
 		ReadInput()
 	}
 	if hasRequests() {
-		// The host has ended them with their call, so one poll without a real wait finds them.
+		// These requests are left from an earlier call, and the host aborted them when that call ended. Their pollables
+		// are already ready, so the shortest possible wait lets their goroutines see the error.
 		runUntilIdle(time.Nanosecond, hasRequests)
 	} else if hasRunnableGoroutines() || hasDueTimers() {
 		runReadyGoroutines()
@@ -100,8 +111,8 @@ func endCall(isAck bool) error {
 	return err
 }
 
-// finishWork runs the goroutines until they are blocked, and waits for their requests and commands. Before an ack, the
-// message's own must finish. Others get a limited time.
+// finishWork runs the goroutines until they are blocked, and waits for their HTTP requests and TCP commands. Before an
+// ack, the message's own requests and commands must finish, or the result is an error. The rest get a limited time.
 func finishWork(isAck bool) error {
 	if hasRunnableGoroutines() {
 		runReadyGoroutines()
@@ -159,8 +170,8 @@ func hasAwaitedRequests() bool {
 	return false
 }
 
-// isLongPoll finds a client that polls. It starts its next request immediately, so waiting for that would delay every
-// answer.
+// isLongPoll reports whether a request probably comes from a client that polls. Such a client starts its next request
+// immediately, so waiting for its requests would delay every answer.
 func isLongPoll(request request) bool {
 	return request.Method == "GET" && longPollEnds[request.Server] > nanotime()
 }
@@ -168,7 +179,7 @@ func isLongPoll(request request) bool {
 // isReplyOwed says whether a connection may be waiting for its server, and hasn't been silent for too long.
 func isReplyOwed() bool {
 	for _, reply := range waiting.replies {
-		// No later call could read the reply.
+		// In the last call, keep waiting through any silence, because no later call could read the reply.
 		if isLastCall && reply.isCertain {
 			return true
 		}
@@ -182,7 +193,8 @@ func isReplyOwed() bool {
 	return false
 }
 
-// runWhile returns false if the condition is still true at the end. It checks only while all goroutines are blocked.
+// runWhile lets the other goroutines run while the condition is true. It returns false if the time `end` comes first.
+// It checks the condition only while all goroutines are blocked.
 func runWhile(condition func() bool, end time.Time) bool {
 	for condition() {
 		left := time.Until(end)
@@ -202,9 +214,11 @@ func timeLeft() time.Duration {
 	return max(untilDeadline-deadlineMargin, untilDeadline/2)
 }
 
+// reportCutOffRequests tells the host about the background requests that are still open. The end of the call aborts
+// them.
 func reportCutOffRequests() {
 	for _, request := range waiting.requests {
-		// The message's own requests are only left if it has no ack.
+		// The message's own requests can only be open if it wasn't acknowledged, so their loss needs no report.
 		if isOwn(request.owner) {
 			continue
 		}
@@ -223,7 +237,8 @@ func reportCutOffCommands() {
 	}
 }
 
-// reportNextDue lets the host report a loss if the instance gets no last call.
+// reportNextDue tells the host when the next timer is due. If the instance ends without a last call, the host can then
+// report that this work was lost.
 func reportNextDue() {
 	if due := findNextTimer(maxSearchedTimers); due != reportedDue {
 		reportedDue = due
@@ -238,7 +253,7 @@ var success [3]uint32
 func runLastCall(limitMilliseconds uint32) unsafe.Pointer {
 	isLastCall = true
 	runDueWork()
-	// Timers come first, because a hook may close the client that they need.
+	// Finish the timers before SIGTERM, because a shutdown hook may close a client that they need.
 	finishTimers(time.Duration(limitMilliseconds) * time.Millisecond / 2)
 	if SendSIGTERM != nil && SendSIGTERM() {
 		finishTimers(timeLeft() / 2)

@@ -8,16 +8,17 @@ import (
 	_ "unsafe" // for go:linkname
 )
 
-// waiting has the pollables that goroutines wait for. One more goroutine polls them all.
+// waiting has the pollables that goroutines wait for. A pollable is a handle that becomes ready when an event happens
+// in the host. Polling blocks the only thread, so a single goroutine (runPoller) does it for all others.
 var waiting struct {
 	sync.Mutex
 	pollables []Handle
 	ready     map[Handle]chan struct{}
-	// requests has those of them that belong to HTTP requests, and replies those of connections that may be owed one.
+	// requests has the pollables of HTTP requests. replies has those of TCP connections whose server may owe a reply.
 	requests  map[Handle]request
 	replies   map[Handle]reply
 	hasPoller bool
-	// These are set during runUntilIdle.
+	// runUntilIdle passes its arguments to the poller in these fields, and waits until the poller closes idle.
 	idle       chan struct{}
 	maxWait    time.Duration
 	shouldWait func() bool
@@ -52,12 +53,12 @@ func Watch(pollable Handle) <-chan struct{} {
 
 	ready := make(chan struct{})
 	waiting.ready[pollable] = ready
-	// With room for the clock.
+	// Reserve room for all pollables and one for the timeout now, because the poller must not allocate.
 	waiting.pollables = slices.Grow(waiting.pollables[:0], len(waiting.ready)+1)
 	return ready
 }
 
-// Wake closes the channel from Watch, if there is one.
+// Wake ends the Watch of a pollable, if there is one, by closing its channel.
 func Wake(pollable Handle) {
 	waiting.Lock()
 	defer waiting.Unlock()
@@ -73,9 +74,12 @@ func wakeLocked(pollable Handle) {
 	}
 }
 
-// runUntilIdle returns when all other goroutines are blocked. Before that, it waits up to maxWait for a pollable or a
-// timer, if shouldWait is true when they are first blocked. That function must not allocate. Only one goroutine may call
-// this at a time.
+// runUntilIdle lets all other goroutines run, and returns when they are blocked.
+//
+// If maxWait is positive, it calls shouldWait when they are first blocked. If the answer is true, it waits up to
+// maxWait for a pollable or a timer, and lets the goroutines run until they are blocked again.
+//
+// shouldWait must not allocate. Only one goroutine may call runUntilIdle at a time.
 func runUntilIdle(maxWait time.Duration, shouldWait func() bool) {
 	idle := make(chan struct{})
 	waiting.Lock()
@@ -97,8 +101,8 @@ func startPoller() {
 	}
 }
 
-// runPoller neither allocates nor blocks between the scheduler's signal and the poll. Either could let other
-// goroutines become runnable, which the poll would then stall.
+// runPoller polls the host whenever no other goroutine can run. Between waitUntilIdle and the poll, it must neither
+// allocate nor block. Either could make other goroutines runnable, and the poll would then stall them.
 func runPoller() {
 	polled := new(List)
 	for {
@@ -130,6 +134,8 @@ func runPoller() {
 	}
 }
 
+// pollOnce blocks until a watched pollable is ready, and wakes its goroutine. The timeout is in nanoseconds, or
+// negative for none.
 func pollOnce(timeout int64, polled *List) {
 	pollables := waiting.pollables[:0]
 	for pollable := range waiting.ready {

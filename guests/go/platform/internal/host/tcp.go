@@ -7,12 +7,13 @@ import (
 	"unsafe"
 )
 
-// This file has the canonical ABI of wit/deps/pumphouse-tcp.wit.
+// This file calls the host's interface for TCP, wit/deps/pumphouse-tcp.wit. Its structs follow the canonical ABI, which
+// defines how a WebAssembly component lays out WIT values in memory.
 
 // MaxTransferBytes is the most that one read or write transfers.
 const MaxTransferBytes = 64 << 10
 
-// FailureKind is a case of `failure-kind`. Those of TLS don't occur, because Go has its own.
+// FailureKind is a case of the WIT enum `failure-kind`. The cases for TLS don't occur, because Go does TLS itself.
 type FailureKind uint8
 
 const (
@@ -35,7 +36,7 @@ func (f *Failure) Error() string   { return f.Message }
 func (f *Failure) Timeout() bool   { return f.Kind == TimedOut }
 func (f *Failure) Temporary() bool { return f.Kind == TimedOut || f.Kind == Limit }
 
-// Unwrap returns the error of a real socket, because libraries decide by it whether to retry.
+// Unwrap returns the error that a real socket would give, because libraries use it to decide whether to retry.
 func (f *Failure) Unwrap() error {
 	switch f.Kind {
 	case Denied:
@@ -54,11 +55,11 @@ func (f *Failure) Unwrap() error {
 	return nil
 }
 
-// result is a `result<T, failure>`, for a bool, a u32 or an optional list.
+// result receives a WIT `result<T, failure>`, where T is a bool, a u32 or an optional list.
 type result struct {
 	_      structs.HostLayout
 	failed uint8
-	// The host writes only the lowest byte for a bool, an option's tag and a failure's kind.
+	// value is a u32, a bool, an option's tag or a failure's kind. For all but the u32, only the lowest byte is valid.
 	value uint32
 	list  List
 }
@@ -67,10 +68,10 @@ func (r *result) failure() error {
 	return &Failure{FailureKind(r.value), string(Items[byte](r.list))}
 }
 
-// Connection is a `connection`. Its methods don't block, and must not run concurrently.
+// Connection is a TCP connection in the host. Its methods don't block, and must not run concurrently.
 type Connection struct {
 	handle Handle
-	// Readable and Writable are pollables.
+	// Readable and Writable are pollables: handles that become ready when a read or a write can make progress.
 	Readable, Writable Handle
 	result             result
 }
@@ -128,7 +129,7 @@ func (c *Connection) Drop() {
 	dropConnection(c.handle)
 }
 
-// CertificateAuthorities returns the host's, in DER.
+// CertificateAuthorities returns the root certificates that the host trusts, in DER.
 func CertificateAuthorities() [][]byte {
 	Release()
 	var all List

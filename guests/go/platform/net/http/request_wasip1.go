@@ -47,8 +47,8 @@ func (t *Transport) wasiRequest(req *Request) (*wasi.Request, error) {
 	return outgoing, wasiSetBody(outgoing, req)
 }
 
-// wasiUnsupported names a setting that the host can't follow. Ignoring it could send the request to another server,
-// or with less protection.
+// wasiUnsupported names a feature of the request or the Transport that the host doesn't support, or returns "". We
+// refuse such requests. Ignoring the feature could send the request to another server, or with less protection.
 func (t *Transport) wasiUnsupported(req *Request) string {
 	defaultPort := ":80"
 	if req.URL.Scheme == "https" {
@@ -123,7 +123,7 @@ func wasiSetBody(outgoing *wasi.Request, req *Request) error {
 	case usuallyHasBody:
 		outgoing.Body, outgoing.Length = req.Body, -1
 	default:
-		// Without a length, the host would leave out the body of a GET.
+		// Read the whole body to learn its length. Without a length, the host would leave out the body of a GET.
 		content, err := io.ReadAll(req.Body)
 		if err != nil {
 			return err

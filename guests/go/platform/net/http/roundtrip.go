@@ -14,10 +14,11 @@ import (
 	"time"
 )
 
-// WASILocalServers answer the requests for their hosts inside the component, whichever Transport sends them.
+// WASILocalServers maps host names to servers inside the component, such as our imitation of Lambda's runtime API. They
+// answer all requests for those names, whichever Transport sends them.
 var WASILocalServers = map[string]RoundTripper{}
 
-// RoundTrip passes the request to the host. The host connects, so the Transport's dialer isn't used.
+// RoundTrip passes the request to the Pumphouse host, which makes the connection. So the Transport's dialer isn't used.
 func (t *Transport) RoundTrip(req *Request) (*Response, error) {
 	if req.URL != nil && WASILocalServers[req.URL.Host] != nil {
 		return WASILocalServers[req.URL.Host].RoundTrip(req)
@@ -35,7 +36,7 @@ func (t *Transport) RoundTrip(req *Request) (*Response, error) {
 		outgoing.Headers = append(outgoing.Headers, wasi.Header{Name: "Accept-Encoding", Value: "gzip"})
 	}
 
-	// The context ends with the response's body.
+	// No `defer cancel()` here: the context must last until the response's body ends, and the body cancels it then.
 	ctx, cancel := context.WithCancelCause(req.Context())
 	sent, answered := make(chan struct{}), make(chan struct{})
 	outgoing.OnSent = func() { close(sent) }
@@ -112,14 +113,16 @@ func wasiResponse(req *Request, incoming *wasi.Response) *Response {
 		return resp
 	}
 
-	// A body that its caller forgets to close would keep its connection and its handles.
+	// Close the body when it becomes garbage. If the caller forgets to close it, it would otherwise keep its connection
+	// and its handles.
 	body := &wasiBody{incoming.Body}
 	runtime.AddCleanup(body, func(forgotten *wasi.Body) { forgotten.Close() }, incoming.Body)
 	resp.Body = body
 	return resp
 }
 
-// wasiBody becomes garbage when the caller drops it. The request's context still refers to the inner body.
+// wasiBody is a wrapper that only the caller refers to, so it becomes garbage when the caller drops it. The inner body
+// wouldn't, because the request's context still refers to it.
 type wasiBody struct{ *wasi.Body }
 
 func (b *wasiBody) Read(buffer []byte) (int, error) {

@@ -1,4 +1,5 @@
-// Package background is a Cloud Run function of the older kind, for tests.
+// Package background is a Cloud Run function for tests. It is a "background function", Google's older kind, which takes
+// the message instead of a CloudEvent.
 package background
 
 import (
@@ -16,7 +17,8 @@ type PubSubMessage struct {
 	Data []byte `json:"data"`
 }
 
-// Describe returns what it got as an error, unless the message is empty.
+// Describe returns its arguments and variables as an error, so that the test can read them. It succeeds for an empty
+// message.
 func Describe(ctx context.Context, message PubSubMessage) error {
 	meta, err := metadata.FromContext(ctx)
 	if err != nil || message.Data == nil {

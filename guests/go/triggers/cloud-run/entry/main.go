@@ -1,5 +1,5 @@
 // `pumphouse build` adds this program to the module of a Cloud Run function, and replaces the words in capitals. The
-// project's go.mod decides the version of the language, so it uses no recent features.
+// project's go.mod decides the version of Go, which may be old, so this file uses no recent features.
 package main
 
 import (

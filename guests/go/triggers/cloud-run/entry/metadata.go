@@ -1,4 +1,5 @@
-// The build adds this file only if the function imports the package metadata. Otherwise go.mod may lack it.
+// This file gives a Cloud Run function the event's details through Google's package metadata. The build adds it only if
+// the function imports that package, because go.mod may not list the package otherwise.
 
 package main
 

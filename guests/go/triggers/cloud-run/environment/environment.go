@@ -1,7 +1,8 @@
 // Package environment sets the variables that a function expects on Cloud Run, and asks the host about the call.
 //
-// Other packages read the variables while they are initialized. This one comes first, because its path sorts first,
-// and because it imports only what they need to read a variable.
+// Other packages read the variables while they are initialized, so this package must be initialized before them. Go
+// does that because its import path (0pumphouse/…) sorts first, and because it imports only packages that any reader of
+// a variable needs too.
 package environment
 
 import (
@@ -10,7 +11,7 @@ import (
 	"unsafe"
 )
 
-// EntryPoint is the function's name, or empty for the only one. The build replaces it.
+// EntryPoint is the name of the function to call, or empty to call the only registered one. The build fills it in.
 const EntryPoint = "ENTRY_POINT"
 
 func init() {
@@ -22,7 +23,7 @@ func init() {
 	}
 }
 
-// SetDefault sets a variable, unless a setting has its name.
+// SetDefault sets an environment variable, unless one of the handler's settings already defines it.
 func SetDefault(name, value string) {
 	if _, isSet := syscall.Getenv(name); !isSet {
 		syscall.Setenv(name, value)
@@ -41,7 +42,7 @@ func CloudEvent() []byte {
 
 type abiText struct{ address, len uint32 }
 
-// bytes doesn't copy. The slice keeps the data from being collected.
+// bytes returns the text without copying it. The slice keeps the data from being collected.
 func (t abiText) bytes() []byte {
 	return unsafe.Slice((*byte)(unsafe.Pointer(uintptr(t.address))), t.len)
 }

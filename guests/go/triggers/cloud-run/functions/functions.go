@@ -1,5 +1,7 @@
-// Package functions replaces the package of Google's Functions Framework, whose registry only its web server can read.
-// The framework's go.mod decides the version of the language, so it uses no recent features.
+// Package functions replaces the package of that name in Google's Functions Framework. The original keeps functions in
+// a registry that only the framework's web server can read.
+//
+// The framework's go.mod decides the version of Go, which may be old, so this file uses no recent features.
 package functions
 
 import (
@@ -16,7 +18,7 @@ func CloudEvent(name string, function func(context.Context, event.Event) error) 
 	google.RegisterCloudEvent(name, function)
 }
 
-// HTTP registers a function that a handler can't run. A package may have both kinds.
+// HTTP registers an HTTP function. Pumphouse can't run those, but a package may have them next to the one that it runs.
 func HTTP(name string, _ func(http.ResponseWriter, *http.Request)) { google.RegisterHTTP(name) }
 
 // Typed registers another kind of HTTP function.

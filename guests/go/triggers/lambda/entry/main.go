@@ -1,5 +1,6 @@
 // `pumphouse build` adds this file to the package main of a Lambda function. The project's go.mod decides the version
-// of the language, so it uses no recent features. The imports have names that the package is unlikely to declare.
+// of Go, which may be old, so this file uses no recent features. The imports have unusual names, so that they don't
+// collide with the package's own declarations.
 
 package main
 
@@ -20,7 +21,7 @@ func init() {
 			return pumphouse_sdk.Unacceptable("%v", err)
 		}
 
-		// The build replaces the last argument.
+		// The build replaces the last argument with the kind of event that the function expects.
 		if err := pumphouse_lambda.CheckTrigger(event, "TRIGGER"); err != nil {
 			return err
 		}

@@ -1,7 +1,8 @@
 // Package environment sets the variables that a function expects on Lambda.
 //
-// Other packages read them while they are initialized. This one comes first, because its path sorts first, and
-// because it imports only what they need to read a variable.
+// Other packages read the variables while they are initialized, so this package must be initialized before them. Go
+// does that because its import path (0pumphouse/…) sorts first, and because it imports only packages that any reader of
+// a variable needs too.
 package environment
 
 import (
@@ -10,10 +11,10 @@ import (
 	"unsafe"
 )
 
-// APIHost is the address of the runtime API. No real server can have it.
+// APIHost is the address of our imitation of Lambda's runtime API. No real server can have this name.
 const APIHost = "lambda.invalid"
 
-// FunctionARN is the same as in Python and JavaScript.
+// FunctionARN is the function's made-up AWS resource name. It has the same form for Python and JavaScript handlers.
 var FunctionARN string
 
 func init() {
@@ -28,12 +29,14 @@ func init() {
 	setDefault("AWS_LAMBDA_LOG_GROUP_NAME", name)
 	setDefault("AWS_LAMBDA_LOG_STREAM_NAME", version)
 
-	// With other values, the library would wait for its events elsewhere, or for several at a time.
+	// Settings must not override these three. Otherwise aws-lambda-go would fetch its events elsewhere, or several at a
+	// time.
 	syscall.Setenv("AWS_LAMBDA_RUNTIME_API", APIHost)
 	syscall.Unsetenv("AWS_LAMBDA_MAX_CONCURRENCY")
 	syscall.Unsetenv("_LAMBDA_SERVER_PORT")
 
-	// AWS SDKs from before November 2023 refuse the role's address in its full form.
+	// The host offers the credentials of the handler's AWS role at this address. AWS SDKs from before November 2023
+	// refuse it as a full URI, but accept it as a relative one.
 	if uri, _ := syscall.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"); uri == "http://169.254.170.2/credentials" {
 		syscall.Unsetenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
 		syscall.Setenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/credentials")
@@ -46,7 +49,7 @@ func setDefault(name, value string) {
 	}
 }
 
-// decimal avoids importing strconv, which could delay this package.
+// decimal formats a number. Importing strconv could make Go initialize this package later than those that need it.
 func decimal(number uint32) string {
 	digit := string(rune('0' + number%10))
 	if number < 10 {

@@ -2,7 +2,7 @@ package sysrand
 
 import "syscall"
 
-// The host ends a call that asks for more random bytes at a time.
+// maxRequestBytes is the most random bytes that we request at a time. The host fails a call that asks for more.
 const maxRequestBytes = 64 << 10
 
 func read(buffer []byte) error {

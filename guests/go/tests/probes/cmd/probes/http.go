@@ -24,6 +24,7 @@ var (
 	answerAtStart = text(http.Get(server + "/hello"))
 )
 
+// httpProbes each exercise net/http against the test's server, and return a text that the test checks.
 var httpProbes = map[string]func() string{
 	"start":    func() string { return answerAtStart },
 	"denied":   func() string { return text(http.Get("https://example.com")) },
@@ -83,7 +84,8 @@ func refused() string {
 	return text(client.Get("https://example.com"))
 }
 
-// timeouts waits for headers and for a body that never come.
+// timeouts waits for headers and for a body that never come. It returns whether each of three kinds of timeout ended
+// the wait with the right error.
 func timeouts() string {
 	const limit = 50 * time.Millisecond
 	_, whole := (&http.Client{Timeout: limit}).Get(server + "/silent")
@@ -98,7 +100,8 @@ func timeouts() string {
 	return fmt.Sprint(os.IsTimeout(whole), os.IsTimeout(headers), errors.Is(body, context.Canceled))
 }
 
-// together sends requests that the server answers only in groups, while the garbage collector runs.
+// together sends concurrent requests while the garbage collector runs, and counts the answers. The server answers only
+// when a whole group of requests is waiting.
 func together() string {
 	var answered atomic.Int32
 	var group sync.WaitGroup
@@ -116,7 +119,8 @@ func together() string {
 	return fmt.Sprint(answered.Load())
 }
 
-// dialogue sends each line only after the echo of the one before.
+// dialogue streams a request and its response at the same time. It sends each line only after the echo of the previous
+// one.
 func dialogue() (echoed string) {
 	reader, writer := io.Pipe()
 	defer writer.Close()
@@ -150,7 +154,8 @@ func latin1() string {
 	return fmt.Sprintf("%q", must(http.DefaultClient.Do(request)).Header["X-Tag"])
 }
 
-// droppedHeaders sends headers about the connection in a whole request, and in a streamed one.
+// droppedHeaders sends headers that describe the connection, which the transport must drop. The first body is small
+// enough to go to the host in one piece, and the second must be streamed.
 func droppedHeaders() string {
 	var answers []string
 	for _, size := range []int{1, 64<<10 + 1} {
@@ -177,7 +182,8 @@ func stalled() string {
 	return fmt.Sprint(os.IsTimeout(err))
 }
 
-// relativePath moves the port's last digit to the path.
+// relativePath moves the port's last digit to the start of the path. The request must fail. It would reach the server
+// if the transport simply joined the authority and the path.
 func relativePath() string {
 	last := len(server) - 1
 	request := must(http.NewRequest("GET", server[:last], nil))
@@ -191,7 +197,8 @@ func broken() string {
 	return text(http.Post(server+"/describe", "", body))
 }
 
-// unclosed drops more responses than the host allows at a time.
+// unclosed leaves more response bodies unclosed than the host allows to be open. That works only if the garbage
+// collector closes them.
 func unclosed() (status string) {
 	for range 40 {
 		status = must(http.Get(server + "/long")).Status

@@ -1,7 +1,8 @@
 // An ordinary Lambda function for tests, which also exercises net and net/http. It isn't part of `orders`, because
 // net/http makes a component much larger.
 //
-// The message's ID names a probe. Most probes return their result as an error.
+// The message's ID names a probe, which is one action to test. Most probes return their result as an error, because the
+// test can read an error's text.
 package main
 
 import (

@@ -16,11 +16,13 @@ import (
 
 var (
 	echoServer = os.Getenv("ECHO")
-	// The probe "keep" opens these two for the next message. A goroutine reads the second.
+	// The probe "keep" opens these two connections, and leaves them open for the next message. A goroutine reads from
+	// watchedConn, and stores its error in watcherErr.
 	idleConn, watchedConn *net.TCPConn
 	watcherErr            error
 )
 
+// socketProbes each exercise the package net against an echo server, and return a text that the test checks.
 var socketProbes = map[string]func() string{
 	"tcp-duplex":      duplex,
 	"tcp-interrupt":   interrupt,
@@ -52,7 +54,7 @@ func closedSocket() string {
 	return fmt.Sprint(seen, count, errors.Is(err, syscall.ECONNRESET))
 }
 
-// duplex transfers more than the instance's memory.
+// duplex writes and reads at the same time, and transfers more than fits into the instance's memory.
 func duplex() string {
 	conn := dialEcho()
 	defer conn.Close()

@@ -7,14 +7,15 @@ import (
 
 var counter int
 
-// n yields, so Go resumes its caller after each call.
+// n counts its calls. It also yields to the scheduler, so Go must be able to resume the caller after each of them.
 func n() int {
 	runtime.Gosched()
 	counter++
 	return counter
 }
 
-// tables is so large that the build splits it. Its loop jumps from the last part to the first.
+// tables compiles to a WebAssembly function so large that the build splits it into parts. Its loop has to jump from the
+// last part back to the first. The result says how many calls of n ran in the right order.
 func tables() string {
 	counter = 0
 	inOrder := 0

@@ -7,7 +7,8 @@ import (
 	"unsafe"
 )
 
-// This file has the canonical ABI of the functions in wit/ that the package calls.
+// This file declares the host's functions (see wit/) that the package calls. Arguments and results follow the canonical
+// ABI, which defines how a WebAssembly component lays out WIT values in memory.
 
 type (
 	handle = host.Handle
@@ -17,7 +18,7 @@ type (
 // none is never the handle of a resource.
 const none handle = 0
 
-// result is the memory for a function's result. Its methods take the offsets of the canonical ABI.
+// result is the memory to which the host writes a function's result. Each method reads a field at a byte offset.
 type result struct {
 	_     structs.HostLayout
 	words [7]uint64
@@ -32,14 +33,15 @@ func listOf(text string) list {
 	return list{Address: uint32(uintptr(unsafe.Pointer(unsafe.StringData(text)))), Len: uint32(len(text))}
 }
 
-// child calls a function that returns a part of a resource. It would only fail the second time.
+// child returns a part of a resource, such as a request's body. It ignores errors, because `get` fails only if it is
+// called twice for the same parent.
 func child(get func(handle, *result), parent handle) handle {
 	var to result
 	get(parent, &to)
 	return to.handle(4)
 }
 
-// These are cases of the variant `body`.
+// These are cases of the WIT variant `body` in pumphouse:requests.
 const (
 	emptyBody uint32 = 0
 	bytesBody uint32 = 2

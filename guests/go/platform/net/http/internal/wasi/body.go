@@ -12,15 +12,17 @@ import (
 
 const maxReadBytes = 64 << 10
 
-// Only the garbage collector finds the bodies that nobody has closed. It must do so before they use up the instance's
-// handles or the tenant's connections.
+// bodiesPerCollection makes us collect garbage whenever the number of open bodies reaches a multiple of it. A body that
+// the program forgets to close is closed only by the garbage collector. That must happen before such bodies use up the
+// instance's handles or the tenant's connections.
 const bodiesPerCollection = 12
 
 var openBodies atomic.Int32
 
 var errClosed = errors.New("http: read on closed response body")
 
-// Body is the body of a response. Its end, an error, Close and the end of its context all free its handles.
+// Body is the body of a response. It frees its handles when it is read to the end, fails or is closed, or when its
+// context ends.
 type Body struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -29,7 +31,8 @@ type Body struct {
 	mutex sync.Mutex
 	// buffered has the unread bytes that came with the headers.
 	buffered []byte
-	// stream has the rest, or is none. It has a parent only if it is from wasi:http.
+	// stream has the rest of the body, or is `none`. parent is the stream's incoming-body if the request went through
+	// wasi:http, and otherwise `none`.
 	stream, parent handle
 	// err is set when the handles are dropped.
 	err error

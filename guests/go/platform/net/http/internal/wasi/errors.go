@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// codes has the cases of `error-code`, in their order.
+// codes has the cases of wasi:http's `error-code`, in their order.
 var codes = [...]string{
 	"DNS-timeout", "DNS-error", "destination-not-found", "destination-unavailable", "destination-IP-prohibited",
 	"destination-IP-unroutable", "connection-refused", "connection-terminated", "connection-timeout",
@@ -25,7 +25,7 @@ var codes = [...]string{
 // hostError is the host's reason why a request failed. It is a net.Error.
 type hostError struct{ code, detail string }
 
-// errorAt reads an `error-code`.
+// errorAt reads an `error-code` at this byte offset of a result.
 func errorAt(from *result, at int) error {
 	err := &hostError{code: codes[from.tag(at)]}
 	switch err.code {
@@ -67,7 +67,7 @@ func (e *hostError) Timeout() bool { return strings.HasSuffix(e.code, "-timeout"
 
 func (e *hostError) Temporary() bool { return e.Timeout() }
 
-// Unwrap returns the error of Go's own transport, because libraries decide by it whether to retry.
+// Unwrap returns the error that Go's own transport would give, because libraries use it to decide whether to retry.
 func (e *hostError) Unwrap() error {
 	switch e.code {
 	case "connection-refused":

@@ -22,7 +22,7 @@ type Request struct {
 	Headers   []Header
 	// Body may be nil. Send closes it.
 	Body io.ReadCloser
-	// Length is that of the body, or -1 if it is unknown.
+	// Length is the body's length in bytes, or -1 if it is unknown.
 	Length int64
 	// OnSent is called when the host has all of the request.
 	OnSent func()
@@ -37,7 +37,8 @@ type Response struct {
 
 var errInvalidTarget = errors.New("net/http: invalid method or URL")
 
-// unanswered makes further requests wait, because each needs up to five of an instance's 1,024 handles.
+// unanswered is a semaphore for the requests that wait for their response. Each needs up to five of an instance's 1,024
+// handles, so further requests must wait for their turn.
 var unanswered = make(chan struct{}, 128)
 
 // Send returns when the response's headers have arrived. It cancels the context if the request's body fails, and
@@ -78,7 +79,8 @@ func sendStreamed(ctx context.Context, cancel context.CancelCauseFunc, request *
 	return receive(ctx, cancel, future)
 }
 
-// start hands the request to the host. The body's handle is valid only if the request has one.
+// start hands the request to the host, and returns the future for its response. The handle `body` is valid only if the
+// request has a body.
 func start(ctx context.Context, request *Request) (future, body handle, err error) {
 	host.Release()
 	if ctx.Err() != nil {
@@ -131,7 +133,7 @@ func setTarget(outgoing handle, request *Request) (isValid bool) {
 		scheme = 1
 	}
 
-	// A string that isn't UTF-8 would trap.
+	// Check for UTF-8 first, because passing any other string to the host would trap, which ends the instance.
 	return utf8.ValidString(request.Method) && !setMethod(outgoing, otherMethod, request.Method) &&
 		utf8.ValidString(request.Authority) && !setAuthority(outgoing, true, request.Authority) &&
 		utf8.ValidString(request.Path) && !setPath(outgoing, true, request.Path) &&
@@ -142,6 +144,7 @@ func setTarget(outgoing handle, request *Request) (isValid bool) {
 func receive(ctx context.Context, cancel context.CancelCauseFunc, future handle) (*Response, error) {
 	var answer result
 	futureResponse(future, &answer)
+	// The answer is an option<result<result<incoming-response, error-code>>>. The innermost tag is at offset 16.
 	if answer.tag(16) != 0 {
 		return nil, errorAt(&answer, 24)
 	}

@@ -8,10 +8,12 @@ import (
 	"io"
 )
 
-// errNotWanted means that the host reads no more of the body. The response, or its error, says why.
+// errNotWanted means that the host has stopped reading the request's body. The response, or the request's error, says
+// why.
 var errNotWanted = errors.New("the request has ended")
 
-// upload copies the request's body to the host. A server never gets a part of it as if it were complete.
+// upload copies the request's body to the host. If copying fails, it drops the body without finishing it, so that the
+// server can't mistake a part for the whole.
 func upload(ctx context.Context, cancel context.CancelCauseFunc, request *Request, body handle) {
 	defer request.OnSent()
 
@@ -20,7 +22,7 @@ func upload(ctx context.Context, cancel context.CancelCauseFunc, request *Reques
 	dropOutput(stream)
 
 	if err == nil {
-		// It fails only if the length is wrong, which copyBody has checked.
+		// We ignore the result. This fails only if the length is wrong, and copyBody has checked that.
 		finishOutgoingBody(body, false, 0, new(result))
 	} else {
 		dropOutgoingBody(body)
@@ -66,6 +68,7 @@ func (w *writer) Write(bytes []byte) (written int, err error) {
 			dropStreamErrorAt(&answer, 8)
 			return written, errNotWanted
 		}
+		// words[1] is the number of bytes that the stream accepts now.
 		count := min(answer.words[1], uint64(len(bytes)-written))
 		if count == 0 {
 			if err := host.Wait(w.ctx, subscribeToOutput(w.stream)); err != nil {

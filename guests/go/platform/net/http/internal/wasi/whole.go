@@ -10,10 +10,10 @@ import (
 	"unsafe"
 )
 
-// This file sends a whole request in one call of pumphouse:requests. Its body is complete, and has at most
-// maxWholeBodyBytes. Other requests are streamed.
+// This file sends a request together with its whole body, in one call of the host's interface pumphouse:requests. That
+// needs a body of known length, up to maxWholeBodyBytes. send.go streams all other requests through wasi:http.
 
-// maxWholeBodyBytes is the host's limit for the body. More would trap.
+// maxWholeBodyBytes is the host's limit for such a body. A larger one would trap, which ends the instance.
 const maxWholeBodyBytes = 64 << 10
 
 // buffers are reused, because many concurrent requests could fill the memory before the next collection.
@@ -24,7 +24,7 @@ func canSendWhole(request *Request) bool {
 		return false
 	}
 
-	// The host must find the same authority and path in the joined URL.
+	// The host gets one URL, and splits it again. These characters could make it find a different authority or path.
 	return !strings.ContainsAny(request.Authority, `/\?#@`) &&
 		strings.HasPrefix(request.Path, "/") && !strings.Contains(request.Path, "#")
 }
@@ -55,7 +55,8 @@ func sendWhole(ctx context.Context, cancel context.CancelCauseFunc, request *Req
 	return &Response{Status: int(answer.uint16(8)), Headers: decodeHeaders(headers), Body: body}, nil
 }
 
-// readAndStart reads the body in another goroutine, because a read may block beyond the end of the context.
+// readAndStart reads the request's body, starts the request, and returns the pollable for its response. It reads in
+// another goroutine, because a read may still block after the context has ended.
 func readAndStart(ctx context.Context, cancel context.CancelCauseFunc, request *Request) (handle, error) {
 	if request.Body == nil {
 		return startWhole(ctx, request)
@@ -92,7 +93,7 @@ func startWhole(ctx context.Context, request *Request) (pollable handle, err err
 		scheme = "https://"
 	}
 	url := scheme + request.Authority + request.Path
-	// A string that isn't UTF-8 would trap.
+	// Passing a string that isn't UTF-8 to the host would trap.
 	if !utf8.ValidString(request.Method) || !utf8.ValidString(url) {
 		return none, errInvalidTarget
 	}
@@ -118,7 +119,8 @@ func startWhole(ctx context.Context, request *Request) (pollable handle, err err
 	return startRequest(request.Method, url, headers, kind, unsafe.SliceData(body.Bytes()), uint32(body.Len()), 0, 0), nil
 }
 
-// encodeHeaders turns each byte of a value into one character.
+// encodeHeaders returns a line `name:value` for each header. A value may have any bytes, but the host takes only UTF-8.
+// So each byte becomes the character with that number, as in Latin-1.
 func encodeHeaders(headers []Header) string {
 	var lines strings.Builder
 	for _, header := range headers {
