@@ -1,14 +1,15 @@
 // Builds a project for `pumphouse build`: node build.js PROJECT WORK TOOLS [ENTRY]
 //
 // WORK is the project's folder for intermediate results, and TOOLS a folder that all projects share. ENTRY names the
-// handler's function, as in `src/index.handler`. The command joins two results into the final component:
+// handler's function, as in `src/index.handler`. `pumphouse build` joins two results into the final component:
 //
 //   WORK/component.wasm  the snapshot: the engine's memory, with our runtime and the libraries already loaded
 //   WORK/files/          files that an instance can read, among them the handler's own code
 //
 // So a change to the handler's own code needs no new snapshot. engine/main.js describes what runs in the component.
 //
-// The command lists the project's files that it will add in WORK/own-files.txt, and reads WORK/package-sizes.json.
+// Before this script runs, `pumphouse build` writes WORK/own-files.txt, which lists the project's files that the
+// component will contain. Afterwards it reads WORK/package-sizes.json.
 //
 // The steps are in build/:
 //
@@ -20,11 +21,16 @@
 //   loadable.js  adds the files that code may read, or load by a computed name
 //   intl.js      adds the code and the data for `Intl`
 //
-// Both bundling steps use lowering.js, which replaces `async`, scope.js, which gives each file its own `require` and
-// `__dirname`, places.js, which writes tables for stack traces, and unusable.js and optional.js, which let some imports
-// fail only when they run. libraries.js reads the entries in libraries/, patches.js applies their patches, and
-// patch-check.js fails if a needed one doesn't fit. umd.js handles an old module format, and decorators.js an option
-// of TypeScript.
+// handler.js and snapshot.js, the two bundling steps, also use:
+//
+// - lowering.js, which rewrites `async` functions;
+// - scope.js, which gives each file its own `require` and `__dirname`;
+// - places.js, which writes tables for stack traces;
+// - unusable.js and optional.js, which let some imports fail only when they run;
+// - libraries.js, which reads the entries in libraries/;
+// - patches.js, which applies their patches, and patch-check.js, which fails if a needed one doesn't fit;
+// - umd.js, which handles an old module format;
+// - decorators.js, which handles an option of TypeScript.
 import { BuildError } from "./build/errors.js";
 import {
   installDependencies,
@@ -56,7 +62,8 @@ try {
     await updateIntl(work, [intlUse, libraries.intlUse]);
   }
   await bundle().catch((error) => {
-    // Projects that bundle their code may list all packages in `devDependencies`.
+    // We may have skipped `devDependencies`, but projects that bundle their code often list all packages there. If one
+    // of those is missing, install them and try again.
     if (!error.unresolved?.some((name) => isMissingDevDependency(project, name))) throw error;
     installDependencies(project, { withDev: true });
     return bundle();

@@ -7,10 +7,10 @@ import { BUILDER, findTsconfig, installPackages, readManifest } from "./install.
 
 const DECORATOR = /(^|[(,])\s*@[A-Za-z_$]/m;
 
-/** By the path of a tsconfig.json, a function that compiles a file. It is undefined if the option is off. */
+/** Maps the path of a tsconfig.json to a function that compiles a file, or to undefined if the option is off. */
 const compilers = new Map();
 
-/** Returns the code of one of the project's files for esbuild. Most files stay as they are. */
+/** Returns the code that esbuild should get for one of the project's files. Most files stay as they are. */
 export function compileDecorators(project, file, code) {
   const tsconfig = /\.[cm]?ts$/.test(file) && DECORATOR.test(code) && findTsconfig(file);
   if (!tsconfig) return code;
@@ -21,7 +21,8 @@ export function compileDecorators(project, file, code) {
 function createCompiler(project, tsconfig) {
   const packages = installPackages(path.join(BUILDER, "typescript"), "typescript", "TypeScript, for decorators");
   const typescript = createRequire(import.meta.url)(path.join(packages, "typescript"));
-  // esbuild reports the errors in that file. Listing the project's files would only take time.
+  // We ignore errors in tsconfig.json, because esbuild reports them. We also skip listing the project's files, which
+  // would only take time.
   const reader = { ...typescript.sys, readDirectory: () => [], onUnRecoverableConfigFileDiagnostic() {} };
   const given = typescript.getParsedCommandLineOfConfigFile(tsconfig, {}, reader)?.options;
   if (!given?.emitDecoratorMetadata || !given.experimentalDecorators) return undefined;
@@ -34,12 +35,13 @@ function createCompiler(project, tsconfig) {
     ...{ noCheck: true, noLib: true, types: [] },
     module: readManifest(project).type === "module" ? ModuleKind.ESNext : ModuleKind.CommonJS,
     moduleResolution: ModuleResolutionKind.Bundler,
-    // For older targets, TypeScript would rewrite `async` itself.
+    // Use ES2021 at least. For older targets, TypeScript would rewrite `async`, which lowering.js must do instead.
     target: Math.max(given.target ?? 0, ScriptTarget.ES2021),
   };
 
   // The metadata depends on whether an imported name is a class, an enum or only a type. So TypeScript reads the
-  // project's other files too. The types of packages would take seconds, and it can do without them.
+  // project's other files too. We hide `node_modules` from it, because reading those types would take seconds, and it
+  // can do without them.
   const host = typescript.createCompilerHost(options);
   const [{ getSourceFile }, parsed] = [host, new Map()];
   host.getSourceFile = (file, ...rest) => {

@@ -13,7 +13,10 @@ const ENDINGS = [".ts", ".mts", ".cts", ".js", ".mjs", ".cjs"];
 const LAMBDA_FUNCTIONS = ["handler", "lambdaHandler"];
 const FUNCTIONS = ["handle", ...LAMBDA_FUNCTIONS];
 
-/** Returns the file, relative to the project, and the function's name. A Cloud Run function also has a `signature`. */
+/**
+ * Finds the handler's function. `entry` is the optional value of `--entry`. Returns the `file`, relative to the
+ * project, and the function's `name`. A Cloud Run function also has a `signature`: "event" or "cloudevent".
+ */
 export async function findEntry(project, entry) {
   if (/^[\w$-]+$/.test(entry ?? "")) return findCloudRunFunction(project, entry);
 
@@ -33,15 +36,16 @@ export async function findEntry(project, entry) {
       const registered = chooseRegistered(file, await readOwnCode(project, file), name);
       if (registered) return registered;
     }
-    // For a name that the user gave, a possible export is enough. Otherwise we prefer a certain export, and then accept
-    // a possible one only under a Lambda name. In CommonJS, any use of the word "handle" would count as possible.
+    // We can't always tell whether a file exports a name (see `exportsOf`). If the user gave the name, "maybe" is
+    // enough. Otherwise we prefer a sure export, and accept "maybe" only for Lambda's names. We don't for "handle",
+    // because any CommonJS file that contains this common word would match.
     const found = entry
       ? [name].find(mayBeExported)
       : (FUNCTIONS.find(isExported) ?? LAMBDA_FUNCTIONS.find(mayBeExported));
     if (found) return { file, name: found };
     if (isExported("handleBatch")) fileForBatches ??= file;
   }
-  // This name comes last, because Lambda functions often have a helper with it.
+  // `handleBatch` is the last choice, because Lambda functions often have a helper with that name.
   if (fileForBatches && !entry) return { file: fileForBatches, name: "handleBatch" };
 
   if (entry)
@@ -65,7 +69,8 @@ async function findCloudRunFunction(project, name) {
   const code = await readOwnCode(project, file);
   const registered = chooseRegistered(file, code, name);
   if (registered) return registered;
-  // The code may compute the name that it registers. Then only the runtime can tell.
+  // Fail only if the name can't be right. If the code passes a computed name to `cloudEvent`, only the runtime can
+  // tell.
   if (code && !code.includes(name) && !/\bcloudEvent\d*\)?\(\s*[\w`]/.test(code))
     throw new BuildError(`${file} neither registers nor exports "${name}"; ${advice}`);
   return { file, name, signature: "event" };
@@ -86,14 +91,20 @@ function findMain(project) {
   return files.find((file) => isFile(path.join(project, file)));
 }
 
-/** Returns a file's code with that of the project's files that it imports. If that fails, a later step explains why. */
+/**
+ * Returns a file's code, bundled with the project's files that it imports. If bundling fails, this returns "", and a
+ * later step reports the error.
+ */
 async function readOwnCode(project, file) {
   const options = { bundle: true, packages: "external", format: "esm", write: false, logLevel: "silent" };
   const built = await build({ ...options, absWorkingDir: project, entryPoints: [`./${file}`] }).catch(() => {});
   return built?.outputFiles[0].text ?? "";
 }
 
-/** Looks for `functions.cloudEvent("name", …)`. Without a name, it must be the only one. */
+/**
+ * Returns the Cloud Run function that the code registers with `functions.cloudEvent("name", …)`, or undefined. If
+ * `name` isn't given, the code must register only one.
+ */
 function chooseRegistered(file, code, name) {
   if (!code.includes(FRAMEWORK)) return undefined;
   const list = (call) => {
@@ -146,9 +157,9 @@ function assignsExport(text, name) {
     String.raw`\bdefineProperty\(exports, "${name}"`,
     // module.exports = { other, handler }
     String.raw`\bmodule\.exports = \{(.*,)? (async )?${name}(,|:|\(| \})`,
-    // The same with one property on each line. The indentation tells them from those of inner objects.
+    // `module.exports = {`, with one property on each line. The indentation excludes the properties of inner objects.
     String.raw`^( *)module\.exports = \{\n(\1 .*\n)*?\1  (async )?${name}\b`,
-    // The same if the previous property spans several lines, and the name follows its closing brace: `}, handler`
+    // `module.exports = {`, where the previous property spans several lines, and the name follows it: `}, handler`
     String.raw`^( *)module\.exports = \{.*\n(\1( |\},).*\n)*?\1\},(.*,)? (async )?${name}\b`,
   ];
   return forms.some((form) => new RegExp(form, "m").test(text));

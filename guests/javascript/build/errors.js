@@ -16,13 +16,15 @@ export const missingFolder = ({ text }) => /^Could not resolve (?:require|import
 
 export const describe = ({ text, location }) => text + (location ? ` (${location.file}:${location.line})` : "");
 
-/** esbuild doesn't say what to do about a missing package. */
+/** Describes an error of esbuild. For a missing package it adds advice, which esbuild doesn't give. */
 export function advise(error) {
   const isPackage = /^(@[^/]+\/)?\w/.test(unresolvedName(error) ?? "");
   return describe(error) + (isPackage ? "; add its package to package.json" : "");
 }
 
-/** Throws esbuild's errors. Each appears once, with its first place. */
+/**
+ * Throws a failure of esbuild as a `BuildError`. Each distinct error appears once, with the first place that has it.
+ */
 export function explainFailure(failure) {
   if (!failure.errors) throw failure;
 

@@ -1,4 +1,7 @@
-// Bundles the project's own code into one file, which each instance runs when it starts.
+// Bundles the project's own code into one file, which each instance runs when it starts. Libraries stay out of this
+// bundle. They go into the snapshot, the prepared memory from which every instance starts (see snapshot.js).
+//
+// A "computed name" is an argument of `require` or `import()` that isn't a literal, so that esbuild can't follow it.
 import fs from "node:fs";
 import { SourceMap, isBuiltin } from "node:module";
 import path from "node:path";
@@ -29,8 +32,8 @@ export const likeNode = (project, work) => ({
   platform: "node",
   // Without a list, esbuild would also use the condition "module" in a package's `exports`, which Node ignores.
   conditions: [],
-  // Functions share code through a folder outside of theirs. Their zip files put it next to each function's packages,
-  // so it expects to find those.
+  // Lambda functions often share code through a folder outside of the project. Their zip files put that code next to
+  // the function's packages, so its imports must find those packages here too.
   nodePaths: [path.join(project, "node_modules"), providedModules(work)],
   // esbuild renames classes and functions whose names collide. Code uses those names, as in `this.constructor.name`.
   keepNames: true,
@@ -72,8 +75,9 @@ function listProjectFiles(project, work) {
 const listProjectModules = (project, work) => listProjectFiles(project, work).filter(isCode);
 
 /**
- * Whether a folder has only files that the component may contain. `require("./config/" + name)` must not bundle an
- * ignored file with passwords. Outside of the project, we can only recognize hidden files and links.
+ * Whether every file in a folder may go into the component. For `require("./config/" + name)`, esbuild bundles the
+ * whole folder, which must not include an ignored file with passwords. Outside of the project, we have no list of
+ * allowed files, so we refuse only hidden files and links.
  */
 function hasOnlyPublicFiles(project, work, folder) {
   const own = new Set(listProjectFiles(project, work));
@@ -84,7 +88,10 @@ function hasOnlyPublicFiles(project, work, folder) {
   });
 }
 
-/** Returns the code that replaces a file in the bundle, and runs its copy. esbuild still resolves its `imports`. */
+/**
+ * Returns a stub that replaces a file in the bundle, and runs a separate copy of that file. The stub repeats the file's
+ * `imports`, so that esbuild still bundles them.
+ */
 function runSeparately(project, { file, imports }) {
   const quote = JSON.stringify;
   const names = imports.filter((it) => it.kind === "require-call" && !it.external).flatMap((it) => it.original ?? []);
@@ -100,7 +107,8 @@ export async function writeHandler(project, work, entry, { bundled }, libraries)
     .filter(({ file }) => fs.existsSync(file));
   const files = inputs.map(({ file }) => file);
 
-  // A bundle is strict as a whole, or not at all. If ES modules need that, other files without "use strict" run separately.
+  // A bundle is in strict mode as a whole, or not at all, and ES modules need strict mode. So if there are any, the
+  // CommonJS files without "use strict" must run outside of the bundle.
   const isStrict = inputs.some(({ format }) => format === "esm");
   const isSloppy = ({ file, format }) => format === "cjs" && !USE_STRICT.test(fs.readFileSync(file, "utf8"));
   const separate = isStrict ? inputs.filter(isSloppy) : [];
@@ -111,8 +119,8 @@ export async function writeHandler(project, work, entry, { bundled }, libraries)
   const replaced = new Map(separate.map((input) => [input.file, runSeparately(project, input)]));
   if (isLoading) bundled = await bundleWithLoaders(project, work, entry, files, replaced);
 
-  // Lowering is a second step, because esbuild refuses to lower `await` outside of a function. By now, `bundle` has
-  // wrapped all code in one.
+  // Lowering (rewriting `async` to generators) is a second step, because esbuild refuses to lower `await` outside of a
+  // function. By now, `bundle` has wrapped all code in a function.
   const { code, map } = await transform(bundled.outputFiles[0].text, {
     ...LOWERING,
     banner: isStrict ? '"use strict";' : "",
@@ -129,12 +137,16 @@ export async function writeHandler(project, work, entry, { bundled }, libraries)
   return findIntlUse(sources.join("\n"), { isLibrary: false });
 }
 
-/** Bundles again, so that a computed name finds the bundled `files`. `replaced` has other code for some of them. */
+/**
+ * Bundles again, with a loader for each of `files`, so that a computed name can find the bundled modules. `replaced`
+ * maps some of the files to code that replaces them.
+ */
 async function bundleWithLoaders(project, work, entry, files, replaced) {
   try {
     return await bundle(project, work, entry, { libraries: new Map() }, { files, replaced });
   } catch (error) {
-    // `require` can't load a module that awaits at its top level. We leave out the loaders that esbuild has refused.
+    // `require` can't load a module that awaits at its top level, so esbuild refuses its loader. The generated module
+    // has one line for each file, so the errors' lines tell us which files to leave out.
     const lines = error.locations?.filter(({ file }) => file === LOADERS).map(({ line }) => line) ?? [];
     if (lines.length === 0) throw error;
     const others = files.filter((_, index) => !lines.includes(index + 1));
@@ -143,10 +155,10 @@ async function bundleWithLoaders(project, work, entry, files, replaced) {
 }
 
 /**
- * Without this, QuickJS would report an error in `const { a } = b` at the line of the previous statement.
+ * Works around QuickJS, which reports an error in `const { a } = b` at the line of the previous statement.
  *
- * So we put the statement `0;` on the same line. It replaces two spaces of indentation, so that the source map's
- * columns stay right.
+ * We put the statement `0;` on the same line. It replaces two spaces of indentation, so that the source map's columns
+ * stay right.
  */
 function markDestructuring(code, sourceMap) {
   const map = new SourceMap(JSON.parse(sourceMap));
@@ -162,8 +174,11 @@ function markDestructuring(code, sourceMap) {
 }
 
 /**
- * The bundle is a script that passes a function and the entry point to `__define_handler`. `load` in engine/main.js
- * calls that function, which runs the project's modules and passes `__export_handler` a function that finds an export.
+ * Runs esbuild on the project's code. The resulting script works in three steps:
+ *
+ * 1. It passes a function with all the code, and the entry point, to `__define_handler`.
+ * 2. `load` in engine/main.js calls that function, which runs the project's modules.
+ * 3. That function gives `__export_handler` a callback that looks up the entry file's exports by name.
  */
 async function bundle(project, work, { file, name, signature }, imports, loadable) {
   // With `entry.default` instead of `Reflect.get`, esbuild would warn about an ES module that has no default export.
@@ -192,7 +207,10 @@ async function bundle(project, work, { file, name, signature }, imports, loadabl
   return { ...bundled, scopes };
 }
 
-/** A plugin that generates a module with one line for each file. It gives ../engine/modules.js that file's loader. */
+/**
+ * A plugin that generates a module with one line for each file. Each line registers a function that loads the file with
+ * ../engine/modules.js.
+ */
 const projectLoaders = (project, files) => ({
   name: "loaders",
   setup(builder) {
@@ -228,7 +246,7 @@ const externalImports = (project, { libraries, missing }) => ({
     builder.onResolve(
       { filter: /^[^./]/ },
       async ({ path: name, kind, importer, resolveDir, namespace, pluginData }) => {
-        // Our own call of `builder.resolve` below comes here again.
+        // Our own call of `builder.resolve` below invokes this callback again. Leave that request to esbuild.
         if (pluginData === "inner") return undefined;
         // An "external-module" has one import, the placeholder in `export * from "exports"` below. We resolve it to
         // the same library in the namespace "external".

@@ -26,10 +26,12 @@ function npm(folder, ...command) {
   if (status !== 0) throw new BuildError(`\`npm ${command[0]}\` failed in ${folder}`);
 }
 
-/** npm writes this file last, so packages without it may be incomplete. */
+/**
+ * Returns the path of npm's record of an installation. npm writes it last, so packages without it may be incomplete.
+ */
 const recordIn = (folder) => path.join(folder, "node_modules/.package-lock.json");
 
-/** Runs `npm install` in `folder`. `root` has the packages; in a workspace, it's a parent. */
+/** Runs `npm install` in `folder`. `root` is the folder that has `node_modules`; in a workspace, that is a parent. */
 function install(folder, root, ...values) {
   const modules = path.join(root, "node_modules");
   const isNew = !fs.existsSync(modules);
@@ -37,7 +39,8 @@ function install(folder, root, ...values) {
   try {
     npm(folder, "install", ...values);
   } catch (error) {
-    // npm would keep a package that it has unpacked only in part. An older folder may have files from the user.
+    // The next run of npm would keep a package that is only partly unpacked. So remove `node_modules`, but only if this
+    // run created it. An older one may have files from the user.
     if (isNew) fs.rmSync(modules, { recursive: true, force: true });
     throw error;
   }
@@ -62,7 +65,7 @@ export function installPackages(source, name, description) {
 
   if (!fs.existsSync(folder)) {
     console.error(`installing ${description} (once)`);
-    // Concurrent builds each fill a folder, and the first complete one gets the name.
+    // Builds may run concurrently. Each installs into its own temporary folder, and the first to finish renames it.
     const draft = fs.mkdtempSync(`${folder}-`);
     try {
       for (const file of ["package.json", "package-lock.json"])
@@ -101,7 +104,7 @@ export const findTsconfig = (file) =>
     .map((folder) => path.join(folder, "tsconfig.json"))
     .find(fs.existsSync);
 
-/** In a workspace, packages and lock files are in a parent folder. */
+/** Whether `name` exists in the project or above it. In a workspace, packages and lock files are in a parent folder. */
 const existsAround = (project, name) => parents(project).some((folder) => fs.existsSync(path.join(folder, name)));
 
 /** Whether an import leads into one of the `devDependencies` that isn't installed. */
@@ -111,19 +114,21 @@ export const isMissingDevDependency = (project, specifier) =>
   );
 
 /**
- * Most `devDependencies` are large tools that a build doesn't need. This finds the cases in which leaving them out
- * wouldn't cause an error, but another result.
+ * Whether to install `devDependencies` from the start. Most are large tools that a build doesn't need, so we usually
+ * wait until an import fails. Two kinds cause no failure if they are missing, but change the result: a package that
+ * tsconfig.json extends, and the AWS SDK.
  */
 function needsDevDependencies(project, names) {
   const bases = /"extends"\s*:\s*("[^"]*"|\[[^\]]*\])/.exec(readTsconfig(project))?.[1] ?? "";
-  // Projects list the AWS SDK there because Lambda provides it. `installProvided` would ignore their versions.
+  // Projects list the AWS SDK in `devDependencies` because Lambda provides it. If we skipped it, `installProvided`
+  // would install it without regard to the listed version.
   return names.some((name) => name.startsWith("@aws-sdk/") || bases.includes(`"${name}`));
 }
 
 /** Installs what package.json lists, if something is missing, the list has changed, or the last installation failed. */
 export function installDependencies(project, { withDev = false } = {}) {
   const { dependencies, devDependencies } = readManifest(project);
-  // The runtime replaces it.
+  // The runtime replaces Google's Functions Framework, so that package needn't be installed.
   delete dependencies?.[FRAMEWORK];
   withDev ||= needsDevDependencies(project, Object.keys(devDependencies ?? {}));
   const names = Object.keys({ ...dependencies, ...(withDev && devDependencies) });
@@ -133,7 +138,7 @@ export function installDependencies(project, { withDev = false } = {}) {
   const isMissing = (name) => !exists(`node_modules/${name}`);
   const otherLock = !fs.existsSync(path.join(project, "package-lock.json")) && Object.keys(OTHER_MANAGERS).find(exists);
   if (otherLock) {
-    // npm would ignore the locked versions.
+    // The project uses another package manager. We don't run npm, which would ignore the locked versions.
     const missing = Object.keys(dependencies ?? {}).find(isMissing);
     if (missing) throw new BuildError(`${missing} isn't installed; run \`${OTHER_MANAGERS[otherLock]} install\``);
     return;
@@ -152,7 +157,7 @@ export function installDependencies(project, { withDev = false } = {}) {
   if (changedAt(record) && !isStale && !names.some(isMissing)) return;
 
   console.error("installing the packages of package.json, without their install scripts");
-  // With `--omit`, npm would also remove those that are installed.
+  // Keep including `devDependencies` once they are installed, because `--omit=dev` would remove them.
   install(project, root, "--no-save", withDev || hasInstalledDev(record) ? "--include=dev" : "--omit=dev");
 }
 
@@ -171,7 +176,7 @@ export function lockFiles(project) {
     .filter((file) => fs.existsSync(file));
 }
 
-/** Where the packages are that Lambda provides, so that projects don't list them. */
+/** Returns the folder for the packages that Lambda has built in (the AWS SDK), if a project doesn't list them. */
 export const providedModules = (work) => path.join(work, "provided", "node_modules");
 
 /**

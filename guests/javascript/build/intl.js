@@ -1,6 +1,7 @@
 // Adds FormatJS and its data to the component's files, if the code uses `Intl`. ../platform/intl/ loads them.
 //
-// All of it has 300 MB. So a component gets only the classes that its code mentions, and the locales that it names.
+// FormatJS implements `Intl`, which our engine lacks, and has 300 MB with all its data. So a component gets only the
+// classes that its code mentions, and the locales that it names.
 import fs from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -12,7 +13,10 @@ import { DEPENDENCIES, INTL_FOLDER, findLocale } from "../platform/intl/layout.j
 import { BUILDER, installPackages } from "./install.js";
 import { LOWERING } from "./lowering.js";
 
-/** Without arguments, these methods need no data. */
+/**
+ * Code that needs `DateTimeFormat` without naming it: `toLocaleString` and its relatives with an argument, or a use of
+ * the variable `TZ`.
+ */
 const DATE_METHOD = /\.toLocale(Date|Time)?String\(\s*[^\s)]|\benv\b[?.["']+TZ\b/;
 
 /** A string that may be a locale, such as "de", "pt-BR" or "en-GB-u-hc-h12". */
@@ -20,7 +24,10 @@ const LOCALE = String.raw`["'\`]([a-z]{2,3}(?:-[A-Za-z]{4})?(?:[-_](?:[A-Za-z]{2
 const ANY_LOCALE = new RegExp(LOCALE, "g");
 const LOCALE_IN_CALL = new RegExp(String.raw`(?:Format|toLocale\w*String)\(\s*${LOCALE}`, "g");
 
-/** Returns the `classes` that code mentions, and its `locales`. Libraries list many locales that they never use. */
+/**
+ * Returns the `classes` of `Intl` that the code mentions, and its `locales`. Libraries list many locales that they
+ * never use, so in a library only a locale that is passed directly to a formatting call counts.
+ */
 export function findIntlUse(code, { isLibrary }) {
   const isMentioned = (name) => new RegExp(String.raw`[."']${name}\b|\b${name}\b[^{};]*\} ?= ?Intl\b`).test(code);
   const classes = /\bIntl\b/.test(code) ? Object.keys(DEPENDENCIES).filter(isMentioned) : [];
@@ -30,7 +37,7 @@ export function findIntlUse(code, { isLibrary }) {
   return { classes, locales: [...new Set(locales)] };
 }
 
-/** `uses` has results of `findIntlUse`. The files are kept until they change. */
+/** Writes the classes and data that `uses` need, unless they are up to date. `uses` has results of `findIntlUse`. */
 export async function updateIntl(work, uses) {
   const withDependencies = (name) => [name, ...DEPENDENCIES[name].flatMap(withDependencies)];
   const classes = [...new Set(uses.flatMap((use) => use.classes).flatMap(withDependencies))].sort();
@@ -60,7 +67,9 @@ export async function updateIntl(work, uses) {
   fs.writeFileSync(record, wanted);
 }
 
-/** Returns a function that takes an `Intl` with the class's dependencies, and returns the class. */
+/**
+ * Returns the source of a function. That function takes an `Intl` with the class's dependencies, and returns the class.
+ */
 async function bundleClass(source, name) {
   const exported = name === "ListFormat" || name === "RelativeTimeFormat" ? "default" : name;
   const { outputFiles } = await build({
@@ -78,7 +87,10 @@ async function bundleClass(source, name) {
   return outputFiles[0].text;
 }
 
-/** A plugin. The runtime chooses each locale's data. Finding the best fit would also need `Intl.Locale`, which is large. */
+/**
+ * A plugin that makes FormatJS look up locales by name. Its "best fit" search would need `Intl.Locale`, which is large,
+ * and our runtime has already chosen each locale's data.
+ */
 const exactLocales = {
   name: "exact locales",
   setup(builder) {
@@ -97,7 +109,10 @@ function readData(file, name, method) {
   return data;
 }
 
-/** Writes the data of the locales, and a list of all that exist. With that, an instance knows which one it lacks. */
+/**
+ * Writes the data of the locales, and a list of all locales that FormatJS has. With that list, an instance can tell a
+ * locale that the build has left out from one that doesn't exist.
+ */
 function copyLocales(source, name, locales, write) {
   const folder = path.join(source, "locale-data");
   if (!fs.existsSync(folder)) return;
@@ -106,7 +121,8 @@ function copyLocales(source, name, locales, write) {
   const existing = indexLocales(files.map((file) => path.basename(file, ".js")));
   write(`${name}/locales.json`, JSON.stringify(existing));
 
-  // The rules for plurals are small. Libraries for translations take the language from a message, and hide errors.
+  // Include the plural rules of all languages, which are small. Translation libraries take the language from a message,
+  // where the build can't see it, and they hide the error if its rules are missing.
   const wanted =
     name === "PluralRules" ? Object.values(existing) : locales.map((locale) => findLocale(existing, locale));
   for (const locale of new Set(wanted.filter(Boolean))) {
@@ -128,7 +144,10 @@ function indexLocales(names) {
   return locales;
 }
 
-/** The patterns for `formatRange` and for other calendars would cost every instance a second and several MiB. */
+/**
+ * Removes the patterns for `formatRange` and for calendars other than the Gregorian. Loading them would cost every
+ * instance a second and several MiB.
+ */
 function withoutRanges({ calendarData: _, intervalFormatTemplates: __, intervalFormats, formats, ...data }) {
   const { intervalFormatFallback } = intervalFormats;
   return { ...data, formats: { gregory: formats.gregory }, intervalFormats: { intervalFormatFallback } };

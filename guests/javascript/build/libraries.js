@@ -34,7 +34,10 @@ function runtimeCode({ name, replaces, modules, runtime }) {
   return lines.join("\n");
 }
 
-/** The first module of the runtime's bundle. It is generated, so that the engine needn't import any library. */
+/**
+ * The source of the entry module of the runtime's bundle. We generate it, so that the code in ../engine/ needn't import
+ * anything from ../libraries/.
+ */
 export const RUNTIME_ENTRY = `export * from "./engine/main.js";
 import { defineModule } from "./platform/node/modules.js";
 ${LIBRARIES.map(runtimeCode).join("\n")}`;

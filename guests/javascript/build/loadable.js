@@ -1,7 +1,12 @@
-// Adds the files that no import leads to, but that code may read or load while it runs. ../engine/modules.js loads them.
+// Adds the files that no import leads to, but that code may read or load while it runs. ../engine/modules.js loads
+// them.
 //
-// scope.js finds the code that may do so. If that is in a package, the component gets the package's files. It always
-// has the project's files, but their code needs lowering before it can run.
+// scope.js finds two kinds of such code. A "loading" file loads modules by computed names, as in `require(name)`. A
+// "locating" file asks where it is, as with `__dirname`, so it may read the files next to it. If a package has such a
+// file, the component gets that package's files.
+//
+// The component always has the project's own files. But before one can run as a module, it needs a lowered copy, in
+// which `async` is rewritten (see lowering.js).
 import fs from "node:fs";
 import { SourceMap } from "node:module";
 import path from "node:path";
@@ -45,7 +50,7 @@ export function findNames(files, packages) {
 
 export const listDependencies = (folder) => Object.keys(readManifest(folder).dependencies ?? {});
 
-/** Returns the folders of the packages that have one of `files` in the bundle. */
+/** Returns the folders of the packages that contain one of `files`. Only files that are in the bundle count. */
 function listPackages(project, { outputs }, files) {
   const inputs = Object.values(outputs).flatMap(({ inputs }) => Object.keys(inputs));
   const found = inputs.map((input) => path.resolve(project, input)).filter((file) => files.has(file));
@@ -61,9 +66,15 @@ function listPackages(project, { outputs }, files) {
 export class LoadablePackages {
   #project;
   #options;
-  /** Each has the `folder` of the project or package that uses a `name`, and the `file` that this leads to. */
+  /**
+   * `{ folder, name, file }` for each module that needs a loader. The project or package in `folder` uses `name`, which
+   * resolves to `file`.
+   */
   #modules;
-  /** The same for names that need no loader: the imports of packages, which are in the bundle anyway, and data files. */
+  /**
+   * Like `#modules`, but for names that need no loader: packages' own imports, which are bundled anyway, and data
+   * files.
+   */
   #aliases = [];
   /** The folders of the packages that load by computed names. */
   #loading = new Set();
@@ -112,13 +123,17 @@ export class LoadablePackages {
       return void this.#mentioned.add(target);
     }
 
-    // A second build of a package, such as its CommonJS one, would have separate state.
+    // If the handler imports this name too, use the same file. Another build of the package, such as its CommonJS one,
+    // would have separate state.
     const imported = this.#modules.find((it) => it.name === name && packageOf(it.file) === target);
     if (imported || listFiles(target).reduce((sum, { size }) => sum + size, 0) <= MAX_OPTIONAL_BYTES)
       this.#modules.push({ folder, name, file: imported?.file ?? file });
   }
 
-  /** Adds the names in the bundled packages that have one of the `loading` files. Returns whether the bundle must grow. */
+  /**
+   * Searches each bundled package that has a `loading` file for the names that it may load, and adds them. Returns
+   * whether that has added modules, so that we must bundle again.
+   */
   async searchPackages(metafile, loading) {
     const before = this.listFiles().length;
     for (const folder of listPackages(this.#project, metafile, loading)) {
@@ -137,9 +152,11 @@ export class LoadablePackages {
   }
 
   /**
-   * Returns what ../engine/modules.js needs to resolve a name without reading files. `names` has paths by
-   * `PACKAGE_FOLDER:NAME`, or by `:NAME` for the project. `packages` has the folders in which it may look
-   * for other names. `dependencies` has the names in the project's package.json.
+   * Returns the index with which ../engine/modules.js resolves a name without reading files:
+   *
+   * - `names` maps `PACKAGE_FOLDER:NAME` to a path. For the project's own code, the key is `:NAME`.
+   * - `packages` has the folders in which the runtime may search for other names.
+   * - `dependencies` has the names in the project's package.json.
    */
   createIndex() {
     const toPath = (file) => instancePath(this.#project, file);
@@ -153,13 +170,17 @@ export class LoadablePackages {
     const modules = [...forProject.map((it) => ({ ...it, folder: this.#project })), ...this.#aliases, ...this.#modules];
     return {
       names: Object.fromEntries(modules.filter(({ file }) => fs.existsSync(file)).map(toRow)),
-      // With `exports`, a name may stand for any other file.
+      // Leave out packages with `exports` in their package.json. That field can map a name to any file, so searching by
+      // path could find the wrong one.
       packages: [...this.#loading, ...this.#mentioned].filter((folder) => !readManifest(folder).exports).map(toPath),
       dependencies,
     };
   }
 
-  /** Copies the files of our packages, and the data of those with a `locating` file. Returns the originals. */
+  /**
+   * Copies packages' files into the component. Loading and mentioned packages get their data and their unbundled code.
+   * Packages with a `locating` file get only their data. Returns the paths of the originals.
+   */
   async copyFiles(work, metafile, locating) {
     const target = path.join(work, "files", PACKAGES_FOLDER);
     fs.rmSync(target, { recursive: true, force: true });
@@ -178,8 +199,8 @@ export class LoadablePackages {
 async function copyPackage(project, folder, target, isWanted) {
   let room = MAX_COPIED_BYTES;
   for (const { file, size, mayBeCopied } of listFiles(folder).sort((a, b) => a.size - b.size)) {
-    // A file that stays out still has its name in the folder. So using it is an error, and doesn't look as if it was
-    // an optional file that doesn't exist.
+    // For a file that we leave out, we write a marker. Using the file is then a clear error. If it were missing, the
+    // package might take it for an optional file, and silently go on without it.
     let contents = MODULE_MARK;
     if (mayBeCopied && isWanted(file) && size <= room) {
       room -= size;
@@ -189,7 +210,7 @@ async function copyPackage(project, folder, target, isWanted) {
   }
 }
 
-/** Unlike their paths in an instance, these differ for `util.js` and `../util.js`. */
+/** Returns the path of a module's lowered copy. Unlike `instancePath`, it differs for `util.js` and `../util.js`. */
 export const copyPath = (project, file) => `/${path.relative(project, file).replace(/(?<=^|\/)\.\.\//g, ".parent/")}`;
 
 /** Replaces the lowered copies of the project's modules by those of `files`. */
@@ -211,7 +232,8 @@ async function lowerModule(project, file) {
   const source = compileDecorators(project, file, fs.readFileSync(file, "utf8")).replace(/^#!.*/, "");
   const define = { "import.meta": defineLocation(filename)["import.meta"] };
   const options = { ...LOWERING, define, format: "cjs", metafile: true };
-  // With its own ending, esbuild would let an `.mjs` file import the others as CommonJS, which they now are.
+  // Change the ending `.mjs` to `.js`. In an `.mjs` file, esbuild would treat the imported modules as plain CommonJS,
+  // although they may be ES modules that we have converted.
   const name = file.replace(/\.[cm](?=[jt]s$)/, ".");
 
   try {

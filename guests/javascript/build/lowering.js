@@ -18,7 +18,7 @@ export const LOWERING = {
 /**
  * Libraries reach hidden classes through `Object.getPrototypeOf(async function* () {})` and the like. esbuild lowers
  * that argument to a plain function, so they would get the wrong prototype. This matches the lowered argument, and
- * `finishLowering` restores the original. That is safe, because nothing calls it.
+ * `finishLowering` restores the original. That is safe, because nothing calls this empty function.
  */
 const EMPTY_ASYNC_FUNCTION = new RegExp(
   String.raw`(?<=[gG]etPrototypeOf\( \(? )(?:function \( \) \{ return CALL ;? \}|\( \) => CALL)`
@@ -27,15 +27,18 @@ const EMPTY_ASYNC_FUNCTION = new RegExp(
   "g",
 );
 
-/** esbuild defines its helpers before the first module. A module may have its own with the same names. */
+/**
+ * Finds where esbuild's helpers end: at the first module. We replace helpers only before that, because a module may
+ * have its own functions with the same names.
+ */
 const FIRST_MODULE = /__(?:commonJS|esm|define_handler)\(|$/;
 
 /**
  * The runtime's replacements for esbuild's helpers. Ours follow the language more closely, are faster, and leave no
  * cycles for the garbage collector.
  *
- * platform/globals.js publishes them. In the runtime's own bundle, these definitions run before that, so they look up
- * the global at each call.
+ * platform/globals.js defines these `__` functions as globals. In the runtime's own bundle, the helpers are defined
+ * before that file runs, so they must look up the global at each call.
  */
 const HELPERS = {
   __async: "globalThis.__run_async ?? ((a, b, c) => __run_async(a, b, c))",
@@ -54,7 +57,7 @@ const requireComputed = (loaders) => (name) => {
   throw Object.assign(new Error(`Cannot find module '${name}'`), { code: "MODULE_NOT_FOUND" });
 };
 
-/** esbuild has the same helper for `import("./config/" + name)`, which must reject instead of throwing. */
+/** Wraps `requireComputed` for `import("./config/" + name)`, which must reject instead of throwing. */
 const importComputed = (find) => (loaders) => (name) => {
   try {
     return find(loaders)(name);
@@ -83,8 +86,8 @@ export function finishLowering(code) {
 }
 
 /**
- * In an async generator, `return promise` awaits before the `catch` and `finally` blocks run. esbuild leaves that
- * `await` out, so a `finally` could release a connection that is still in use.
+ * Adds an `await` to each `return` in an async generator. The language awaits the value before the `catch` and
+ * `finally` blocks run. esbuild leaves that out, so a `finally` could release a connection that is still in use.
  */
 function awaitReturns(code) {
   const options = { ecmaVersion: "latest", allowSuperOutsideMethod: true, checkPrivateFields: false };
@@ -101,7 +104,7 @@ function awaitReturns(code) {
     try {
       recursive(parseExpressionAt(code, found.index + found[0].length, options).body, undefined, visitors);
     } catch (error) {
-      // Then the text was in a string or a comment.
+      // A syntax error means that the match was in a string or a comment, so we skip it.
       if (!(error instanceof SyntaxError)) throw error;
     }
   }
@@ -109,6 +112,9 @@ function awaitReturns(code) {
   return insertions.reduce((text, [at, inserted]) => text.slice(0, at) + inserted + text.slice(at), code);
 }
 
-/** Matches only the start of the helper's definition. The rest stays in the code, assigned to `__unused`. */
+/**
+ * Replaces one of esbuild's helpers. We match only `var NAME =`, so the original definition stays in the code, assigned
+ * to `__unused`.
+ */
 const replaceHelper = (code, [name, replacement]) =>
   code.replace(new RegExp(String.raw`\bvar ${name} ?=`), () => `var ${name} = ${replacement}, __unused =`);

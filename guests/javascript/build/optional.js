@@ -1,5 +1,5 @@
-// Keeps optional imports from stopping the build. esbuild refuses a file that it can't bundle, even if that never runs.
-// So we build again, with code that fails only when it runs, as in Node.
+// Keeps libraries' optional imports from stopping the build. esbuild fails on an import that it can't bundle, even if
+// that code never runs. So we build again, and replace the import with code that fails only when it runs, as in Node.
 import path from "node:path";
 
 import { build } from "esbuild";
@@ -9,7 +9,7 @@ import { isMissingDevDependency } from "./install.js";
 import { nameOfPackage } from "./refusals.js";
 import { failingImports, failingModule, isGuarded } from "./unusable.js";
 
-/** A plugin. `sources` has the new code for each file. */
+/** A plugin that replaces the contents of files. `sources` maps a file's path to its new code. */
 const replaceFiles = (sources) => ({
   name: "replaced files",
   setup(builder) {
@@ -21,12 +21,15 @@ const replaceFiles = (sources) => ({
   },
 });
 
-/** Bundles the libraries. `requests` has the handler's imports of each. The result's `notes` are for the user. */
+/**
+ * Bundles the libraries. `requests` maps each library's file to the handler's imports of it. Returns esbuild's result,
+ * with `notes` that warn the user about the parts that will fail.
+ */
 export async function buildLibraries(options, requests) {
   const project = options.absWorkingDir;
-  // The importer of each name that can't be resolved.
+  // Maps each name that can't be resolved to the package that imports it.
   const missing = new Map();
-  // The error of each file that can't be bundled.
+  // Maps each file that can't be bundled to its error.
   const broken = new Map();
 
   let built;
@@ -59,7 +62,7 @@ function groupByValue(map) {
 /** Adds to `missing` and `broken`. Returns whether another attempt may succeed. */
 function noteErrors(project, errors, missing, broken) {
   const names = errors.map(unresolvedName).filter((name) => name && !missing.has(name));
-  // ../build.js installs a missing one of the `devDependencies`.
+  // If the missing package is in `devDependencies`, give up here. ../build.js then installs those, and tries again.
   if (names.some((name) => isMissingDevDependency(project, name))) return false;
   for (const error of errors.filter((error) => names.includes(unresolvedName(error))))
     missing.set(unresolvedName(error), nameOfPackage(error.location?.file) ?? "a library");
@@ -67,14 +70,18 @@ function noteErrors(project, errors, missing, broken) {
 
   const before = broken.size;
   for (const error of errors) {
-    // The location of this error is the importing file, which is fine.
+    // For a file of an unknown type, the error's location is the importing file, which isn't broken. So we take the
+    // broken file's path from the error's text.
     const file = /^(?:No loader is configured|Do not know how to load).*?: (.*)$/.exec(error.text)?.[1];
     if (error.location) broken.set(file ?? error.location.file, error);
   }
   return broken.size > before;
 }
 
-/** Returns the libraries that the handler imports without a guard, and the files that their import statements load. */
+/**
+ * Returns the files that must load: the libraries that the handler imports without a guard such as `try`, and all files
+ * that their import statements lead to.
+ */
 async function listRequired({ inputs }, requests) {
   const files = new Set();
   for (const [library, imports] of requests) {

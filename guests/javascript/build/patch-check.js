@@ -5,7 +5,7 @@ import path from "node:path";
 import { BuildError } from "./errors.js";
 import { readManifest } from "./install.js";
 
-/** `misses` has the patches that didn't fit, by the file's absolute path. */
+/** Throws if a needed patch is missing. `misses` maps a file's absolute path to the patches that didn't fit it. */
 export function checkPatches(project, metafile, libraries, misses) {
   const problems = [];
   const notes = new Set();
@@ -14,7 +14,7 @@ export function checkPatches(project, metafile, libraries, misses) {
     const relevant = libraries.filter((library) => isRelevant(library, copy));
     if (relevant.length === 0) continue;
     const { name = copy.name, version } = readManifest(copy.folder);
-    // An alias has installed another package under this name.
+    // Skip a different package that an npm alias has installed under this name.
     if (name !== copy.name) continue;
 
     const problem = relevant.map((library) => findProblem(library, { ...copy, version }, misses)).find(Boolean);
@@ -77,14 +77,17 @@ function findProblem(library, { name, version, folder, files }, misses) {
   return undefined;
 }
 
-/** A patch is for all tested packages, unless its `file` names some of them. */
+/**
+ * Whether the package `name` must have a file that the patch matches. That holds for all of a library's tested
+ * packages, unless the patch's `file` pattern names only some of them.
+ */
 function needsFile(library, patch, name) {
   const pattern = patch.file.source.replaceAll("\\", "");
   const named = Object.keys(library.tested ?? {}).filter((other) => pattern.includes(`/${other}/`));
   return named.length > 0 ? named.includes(name) : isTested(library, name);
 }
 
-/** Leaves out the packages that are installed inside this one. */
+/** Lists a package's files, without the other packages that are installed inside it. */
 function listFiles(folder) {
   return fs.readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const file = path.join(folder, entry.name);
@@ -96,7 +99,9 @@ function listFiles(folder) {
 const isForVersion = ({ neededFrom, neededBefore }, version) =>
   !(neededFrom && isOlder(version, neededFrom)) && (!neededBefore || isOlder(version, neededBefore));
 
-/** A prerelease counts as its release, and an unknown version as the newest. */
+/**
+ * Whether `version` is older than `other`. A prerelease counts as its release, and an unknown version as the newest.
+ */
 function isOlder(version, other) {
   const release = (text) => String(text).split(/[-+]/)[0];
   return version !== undefined && release(version).localeCompare(release(other), "en", { numeric: true }) < 0;

@@ -5,8 +5,8 @@ import { LIBRARIES } from "./libraries.js";
 import { checkPatches } from "./patch-check.js";
 
 /**
- * Returns `apply`, which takes a file's code and path, and a `check` that takes the metafile of the finished bundle.
- * `imported` has the files that the handler imports from packages.
+ * Returns two functions. `apply(code, path)` returns a file's patched code. `check(metafile)` throws if the finished
+ * bundle lacks a needed patch. `imported` has the files that the handler imports from packages.
  */
 export function createPatcher(project, imported) {
   const isWanted = ({ onlyWith }) => !onlyWith || imported.some((file) => onlyWith.test(file));
@@ -41,7 +41,7 @@ async function applyPatch(source, { find, replace }) {
   return undefined;
 }
 
-/** Returns undefined if the code has a syntax error. */
+/** Returns the code without comments and spaces, or undefined if it has a syntax error. */
 async function removeComments(source) {
   const result = await transform(source, { minifyWhitespace: true, legalComments: "none" }).catch(() => undefined);
   return result?.code;

@@ -1,4 +1,4 @@
-// What can't work in the sandbox, and what to use instead.
+// Recognizes imports that can't work in the sandbox, and writes the errors and warnings that say what to use instead.
 import fs from "node:fs";
 import path from "node:path";
 
@@ -32,7 +32,10 @@ export function refusePackage(file) {
 /** Returns the name of the package that has this file. */
 export const nameOfPackage = (file) => /^(?:.*\/)?node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(file)?.[1];
 
-/** A library may import a refused package or a native addon without using it. So these are only warnings. */
+/**
+ * Returns warnings about libraries that import a refused package or a native addon. These aren't errors, because a
+ * library may never use what it imports.
+ */
 export function listIndirectRefusals({ inputs }) {
   const refused = Object.assign({}, ...LIBRARIES.filter((it) => it.warnsIfIndirect).map(({ refuses }) => refuses));
   const warnings = new Set();

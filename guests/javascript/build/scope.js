@@ -8,7 +8,10 @@ import { build } from "esbuild";
 
 import { findTsconfig } from "./install.js";
 
-/** Finds the files that need a closer look. It may also match in a comment, but skips most sentences. */
+/**
+ * A quick test for whether a file may need `addScope`. It may also match in a comment, but not if the word "require" is
+ * followed by a lowercase word, as in a sentence.
+ */
 const MAY_NEED_SCOPE =
   /__dirname|__filename|import\.meta|createRequire|module\.require|(?<![\w$.])(require|import(?=\s*\())\b(?! +[a-z]|\s*\(\s*["'][^"']*["']\s*\))/;
 
@@ -20,13 +23,13 @@ const LITERAL = new RegExp(
   String.raw`\(${COMMENTS}(?:${TEXT}(?: \+ ${TEXT})*|${CONDITION}\? ${TEXT} : ${TEXT})${COMMENTS}[,)]`,
   "y",
 );
-/** For `("./locales/" + name)`, esbuild bundles every file in the folder. The group is that folder. */
+/** For `("./locales/" + name)`, esbuild bundles every file in the folder. The capture group is that folder. */
 const IN_FOLDER = new RegExp(String.raw`\(${COMMENTS}["'\`](\.\.?/(?:[^"'\`$]*/)?)`, "y");
 
 /** The path of a file in an instance, where the project's folder is `/`. */
 export const instancePath = (project, file) => path.join("/", path.relative(project, path.resolve(project, file)));
 
-/** The option `define` of esbuild that tells a file where it is. */
+/** Returns a value for esbuild's option `define`, which sets a file's `__filename`, `__dirname` and `import.meta`. */
 export function defineLocation(filename) {
   const dirname = path.dirname(filename);
   const meta = { url: `file://${encodeURI(filename)}`, filename, dirname };
@@ -54,8 +57,8 @@ export function compile(file, contents, options) {
  * - `locating` has the files that ask where they or other modules are, so they may read the files next to them.
  * - `loading` has those that load modules by computed names.
  *
- * `change` may return other code for a file. esbuild lets only one plugin load each file, so patches use this.
- * `mayBundle` says whether esbuild may bundle all files of a folder.
+ * `change(code, file)` may return other code for a file. Patches use it, because esbuild lets only one plugin load each
+ * file. `mayBundle` says whether esbuild may bundle all files of a folder.
  */
 export function createScopes(project, change, mayBundle = () => true) {
   const [locating, loading] = [new Set(), new Set()];
@@ -63,7 +66,7 @@ export function createScopes(project, change, mayBundle = () => true) {
   async function load({ path: file }) {
     const original = fs.readFileSync(file, "utf8");
     const changed = await change(original, file);
-    // If the file has a syntax error, the bundling reports that.
+    // We ignore a syntax error here, because esbuild reports it when it bundles the file.
     const scoped = MAY_NEED_SCOPE.test(changed) && (await addScope(project, file, changed, mayBundle).catch(() => {}));
     if (scoped?.isLocating) locating.add(file);
     if (scoped?.isLoading) loading.add(file);
@@ -76,7 +79,10 @@ export function createScopes(project, change, mayBundle = () => true) {
   return { plugin: { name: "scopes", setup }, locating, loading };
 }
 
-/** The result has no `code` if the file can stay as it is. */
+/**
+ * Rewrites a file to use its own location and `require`. Returns `{ isLocating, isLoading, code }`, without `code` if
+ * the file can stay as it is.
+ */
 async function addScope(project, file, source, mayBundle) {
   // `define` replaces only real references to globals, and leaves strings, comments and local variables alone. It
   // can't replace a keyword, so `import(` first becomes a call of a global.

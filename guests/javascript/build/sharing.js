@@ -1,10 +1,11 @@
-// Changes the finished snapshot, so that instances can share it.
+// Changes the finished snapshot, so that instances can share its memory. The snapshot is the memory of the JavaScript
+// engine, QuickJS, after the build has loaded our runtime and the libraries. Every instance starts from it.
 //
 // Instances share each page of the snapshot until they write to it. QuickJS would write to most pages:
 //
 // - Its garbage collector writes to every object on its list. So we take the snapshot's objects off that list.
-// - New objects go into the holes that freed ones have left between the old. So we mark the holes as used, both in
-//   the engine's arenas and in the C library's heap below them.
+// - New objects would fill the holes that freed objects have left in the snapshot. So we mark the holes as used, both
+//   in the engine's arenas and in the C library's heap, from which the arenas are allocated.
 //
 // The collector also waits until the heap has grown by half. With a large snapshot, each instance would pile up
 // megabytes of garbage. So we leave the snapshot out of that calculation.
@@ -64,7 +65,9 @@ function expect(condition) {
     throw new BuildError("this machine's build of componentize-qjs isn't the expected one; please report that");
 }
 
-/** Returns the address of the `JSRuntime`. Its list has one context, which points back to it. */
+/**
+ * Finds the address of the `JSRuntime`. We recognize it by its list of contexts, whose only entry points back to it.
+ */
 function findRuntime(memory) {
   const read = (address) => (address >= 0 && address + 4 <= memory.length ? memory.readUInt32LE(address) : undefined);
   const found = [];
@@ -78,11 +81,13 @@ function findRuntime(memory) {
 }
 
 /**
- * The collector takes a reference from an object that isn't on its list for one from outside, such as from the stack.
- * So it keeps every new object that an old one refers to.
+ * Takes the snapshot's objects off the garbage collector's list.
  *
- * But it expects that an object is on the list if only listed objects refer to it. So each old object gets one more
- * reference, which nothing ever releases. It can still change, but is never freed.
+ * New objects stay safe. The collector treats a reference from an unlisted object like one from the stack, so it keeps
+ * every new object that an old one refers to.
+ *
+ * But the collector assumes that an object is on its list if all references to it come from listed objects. So each old
+ * object gets an extra reference, which nothing ever releases. The object can still change, but is never freed.
  */
 function freezeObjects(memory, runtime) {
   for (const object of takeAll(memory, runtime + RUNTIME.gcObjectList)) {
@@ -92,7 +97,10 @@ function freezeObjects(memory, runtime) {
   }
 }
 
-/** An arena has small blocks of one size. For each size, a list has the arenas that aren't full. */
+/**
+ * Marks all arenas as full. An arena has small blocks of one size. For each size, the engine lists the arenas that
+ * still have free blocks.
+ */
 function fillArenas(memory, runtime) {
   for (let index = 0; index < ARENA_SIZE_COUNT; index++) {
     for (const arena of takeAll(memory, runtime + RUNTIME.freeArenaLists + index * LIST_HEAD_SIZE)) {
@@ -121,10 +129,10 @@ function fillHeap(memory) {
 const firstChunk = (address) => Math.ceil((address + 8) / 16) * 16 - 8;
 
 /**
- * Returns the address of the allocator's state, and those of the chunks below its top.
+ * Returns `heap`, the address of the allocator's state, and `chunks`, the addresses of all chunks below the top one.
  *
- * We recognize the state because it points to a chunk of `topSize` bytes. Other data can look like that by chance, so
- * the chunks from its `leastAddress` on must also lead exactly to that one.
+ * We recognize the state because its `top` points to a chunk of `topSize` bytes. Other data can look like that by
+ * chance, so we also check that walking the chunks from `leastAddress` ends exactly at `top`.
  */
 function findHeap(memory) {
   const read = (address) => (address + 4 <= memory.length ? memory.readUInt32LE(address) : undefined);
@@ -152,7 +160,10 @@ function listChunks(memory, first, top) {
   return chunk === top ? chunks : undefined;
 }
 
-/** Empties a list, and returns its items. Each becomes a ring of one, because the engine may try to unlink it again. */
+/**
+ * Empties a linked list, and returns its items. We link each item to itself, so that it does no harm if the engine
+ * unlinks the item again.
+ */
 function takeAll(memory, list) {
   const items = [];
   let item = list;

@@ -1,4 +1,5 @@
-// Builds the component's code: the engine, with the runtime and the libraries loaded. It's kept until they change.
+// Builds the snapshot: the JavaScript engine with our runtime and the handler's libraries already loaded into its
+// memory. Every instance starts from it. We build it again only when the runtime or the libraries change.
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
@@ -39,8 +40,8 @@ export const lastCall = { run: runLastCall };
 __cqjs.runGc();`;
 
 /**
- * `handler` is the result of `bundleHandler`. Returns whether a library `isLoading` modules by computed names, and the
- * libraries' `intlUse`.
+ * Builds the snapshot, unless it is up to date. `handler` is the result of `bundleHandler`. In the result, `isLoading`
+ * says whether a library loads modules by computed names, and `intlUse` how the libraries use `Intl`.
  */
 export async function updateSnapshot(project, work, handler) {
   const wanted = [listImports(handler.requests), handler.names, listDependencies(project)];
@@ -81,7 +82,7 @@ function listImports(requests) {
   return [...new Set(pairs)].sort().map((pair) => pair.split("\n"));
 }
 
-/** A digest of all that affects the snapshot. `inputs` are the libraries' files that the component has. */
+/** Returns a digest of everything that affects the snapshot. `inputs` are the libraries' files in the component. */
 function fingerprint(project, wanted, inputs) {
   const hash = createHash("sha256")
     .update(JSON.stringify(wanted))
@@ -143,7 +144,10 @@ const ownModules = {
   },
 };
 
-/** A plugin that leaves native addons to the runtime, which refuses them. A name such as "Arrow.node" may be JavaScript. */
+/**
+ * A plugin that leaves native addons out of the bundle, so that the runtime refuses them if they are loaded. It
+ * resolves the name first, because an import such as "Arrow.node" may lead to a JavaScript file.
+ */
 const nativeAddons = {
   name: "native addons",
   setup(builder) {
@@ -156,15 +160,15 @@ const nativeAddons = {
 };
 
 /**
- * The bundle is a function that returns a loader for each library. Each call starts with nothing loaded, which lets
- * engine/libraries.js discard libraries and load them again.
+ * Bundles the libraries into one function, which returns a loader for each library. Each call of that function starts
+ * with nothing loaded, which lets engine/libraries.js discard libraries and load them again.
  */
 async function bundleLibraries(project, work, { requests, names }) {
   const files = path.join(work, "files", ".pumphouse");
   fs.rmSync(path.join(files, "data"), { recursive: true, force: true });
   fs.mkdirSync(files, { recursive: true });
 
-  /** Returns the path at which an instance can read the file. */
+  /** Adds a data file to the component, and returns the path at which an instance can read it. */
   function writeDataFile(name, text) {
     fs.mkdirSync(path.join(files, "data"), { recursive: true });
     fs.writeFileSync(path.join(files, "data", name), text);
@@ -191,7 +195,8 @@ async function bundleLibraries(project, work, { requests, names }) {
   const loadable = new LoadablePackages(project, likeNode(project, work), listImports(requests));
   await loadable.addNames(project, names);
   let built;
-  // A package that a string names may load by computed names too.
+  // Packages that load modules by computed names make us add more packages, which may do the same. So we repeat until
+  // nothing is added.
   do {
     const rows = (files, toKey) => files.map((file) => `${quote(toKey(file))}: () => require(${quote(file)})`);
     const contents = `module.exports = {

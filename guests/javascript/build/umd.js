@@ -6,7 +6,7 @@
 
 const PASSES_REQUIRE = /\bfactory\(require[,)]/;
 
-/** The function is the argument of `define`, or of the wrapper that TypeScript writes. */
+/** Finds that parameter. Its function is the argument of `define`, or of the wrapper that TypeScript writes. */
 const PARAMETER = /^((?:\s*define|\}\))\(function ?\()require\b/m;
 
 export const revealUmdImports = (code) => (PASSES_REQUIRE.test(code) ? code.replace(PARAMETER, "$1_unused") : code);

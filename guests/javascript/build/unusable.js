@@ -1,7 +1,7 @@
 // Lets an import that can't work fail when it runs, and not in the build.
 //
 // - A library may name a package that isn't installed, for a feature that the handler never uses.
-// - A guarded import of something that can't work must fail, so that the code takes its fallback.
+// - A guarded import, such as one in a `try`, must throw if its module can't work, so that the code takes its fallback.
 //
 // ../platform/node/unsupported.js handles the remaining case: a library imports one of Node's modules without a guard.
 import fs from "node:fs";
@@ -12,16 +12,21 @@ import { UNSUPPORTED } from "../platform/node/unsupported.js";
 import { missingFolder, unresolvedName } from "./errors.js";
 import { refuseModule } from "./refusals.js";
 
-/** A result for `onResolve`. The module throws this message, as Node does for a missing one. */
+/**
+ * Returns a result for `onResolve`: a module that throws this message when it is imported, like a missing one in Node.
+ */
 export const failing = (message) => ({ path: message, namespace: "failing" });
 
-/** Returns code that replaces a file, and fails with this message. It works for both kinds of modules. */
+/** Returns code that replaces a file, and fails with this message, whether it is loaded with `import` or `require`. */
 export function failingModule(message) {
   const name = JSON.stringify(`failing:${message}`);
   return `export * from ${name}; export { default } from ${name};`;
 }
 
-/** A plugin that `failing` needs. It also lets guarded imports of unsupported modules and those of `missing` fail. */
+/**
+ * The plugin that provides the modules of `failing`. It also resolves two kinds of imports to such modules: guarded
+ * imports of Node's unsupported modules, and the names in `missing`.
+ */
 export const failingImports = (missing = new Map()) => ({
   name: "failing imports",
   setup(builder) {
@@ -32,18 +37,20 @@ export const failingImports = (missing = new Map()) => ({
       (await isGuarded(request)) ? failing(refuseModule(request.path)) : undefined,
     );
 
-    // An import statement always runs, so it stays an error. Asking about every import would slow down other builds.
+    // We register this callback only if names are missing, because it sees every import and slows down the build. It
+    // skips import statements: they always run, so they remain errors of the build.
     if (missing.size > 0) {
       builder.onResolve({ filter: /./ }, async ({ path: name, kind, resolveDir, pluginData }) => {
         if (!missing.has(name) || kind === "import-statement" || pluginData === "inner") return undefined;
-        // Another library may have its own copy.
+        // The name may be missing only for some importers, because a library can have its own copy of a package.
         const found = await builder.resolve(name, { kind, resolveDir, pluginData: "inner" });
         const advice = /^[./]/.test(name) ? "" : "; add its package to package.json";
         return found.path ? undefined : failing(`Cannot find module '${name}'${advice}`);
       });
     }
 
-    // esbuild runs a module only once, but reads its exports for each import. Every import must fail.
+    // The module throws in a getter, so that every import fails. Throwing at its top level would fail only the first,
+    // because esbuild runs a module only once.
     builder.onLoad({ filter: /./, namespace: "failing" }, ({ path: message }) => ({
       contents: `Object.defineProperty(module, "exports", { get: fail });
         function fail() { throw Object.assign(new Error(${JSON.stringify(message)}), { code: "MODULE_NOT_FOUND" }); }`,
@@ -63,7 +70,7 @@ export async function isGuarded({ path: name, importer, kind }) {
   const stdin = { contents: fs.readFileSync(importer), loader: /\.[cm]?ts$/.test(importer) ? "ts" : "js" };
   const options = { stdin, bundle: true, platform: "neutral", write: false, logLevel: "silent" };
   const { errors } = await build(options).catch((failure) => failure);
-  // After another error, such as one of syntax, we know nothing.
+  // After any other error, such as a syntax error, we can't tell, and count the import as unguarded.
   const names = errors.filter((error) => !missingFolder(error)).map(unresolvedName);
   return names.every((unresolved) => unresolved && unresolved !== name);
 }

@@ -1,11 +1,14 @@
-// Edits the modules in a component, for sharing.js. A component or module has a header and then sections. A section has
-// an id, a size and its content.
+// Edits the binary of a WebAssembly component, for sharing.js. A component contains modules. Both consist of a header
+// and then sections, and each section has an id, a size and its content.
 
 const HEADER_SIZE = 8;
 const PAGE_SIZE = 64 * 1024;
-/** Ids of sections: two of a component, and two of a module. */
+/** Section ids. In a component, `MODULE` and `COMPONENT` contain a nested binary. `CODE` and `DATA` are in a module. */
 const [MODULE, COMPONENT, CODE, DATA] = [1, 4, 10, 11];
-/** A segment of data starts with these bytes, its address and `END`. They mean memory 0, and `i32.const`. */
+/**
+ * A data segment starts with `SEGMENT_START`, its address, and `END`. The two bytes of `SEGMENT_START` mean "memory 0"
+ * and `i32.const`.
+ */
 const [SEGMENT_START, END] = [[0, 0x41], 0x0b];
 
 /** Replaces the code of each function with the result of `edit`. */
@@ -32,7 +35,8 @@ export function editMemory(component, edit) {
     for (const { address, bytes } of segments) bytes.copy(memory, address);
     edit(memory);
 
-    // The segments leave out zeros, which `edit` may have changed. So we write one segment with everything.
+    // The original segments leave out runs of zeros, but `edit` may have written there. So we write one segment with
+    // everything.
     return Buffer.concat([Buffer.from([1, ...SEGMENT_START, ...signed(start), END]), sized(memory.subarray(start))]);
   });
 }

@@ -12,7 +12,10 @@ const ADVICE = [
   [/^not a function$/, "check its name, and whether an `await` is missing"],
 ];
 
-/** Errors that old code may get only because the libraries' bundle is an ES module. */
+/**
+ * Errors that an old library may get only because it runs in strict mode. The libraries' bundle is an ES module, which
+ * is always strict.
+ */
 const STRICT_MODE =
   /is not defined$|is read-only$|^no setter for|^invalid property access|not extensible$|^cannot set prop/;
 

@@ -1,7 +1,8 @@
 // The build turns `async` functions into plain ones (see ../build/lowering.js). This file hides that from code that
 // asks for a function's kind, and refuses the `async` functions that the build never saw.
 //
-// Libraries such as `async` ask before they decide whether to pass a callback or to await the result.
+// For example, the package `async` checks a function's kind to decide whether to pass a callback or to await the
+// result.
 
 // The build doesn't rewrite code in a string, so these are the engine's prototypes of such functions.
 const NATIVE_ASYNC_FUNCTION = Object.getPrototypeOf((0, eval)("(async function () {})"));
@@ -13,7 +14,10 @@ const { bind, toString } = Function.prototype;
 const MAX_HEAD_LENGTH = 1000;
 const STRINGS = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g;
 const INNERMOST_BRACKETS = /\([^()]*\)|\[[^[\]]*\]/g;
-/** The text before that call if nothing else runs first, such as `function save { return`. The parameters are removed. */
+/**
+ * Matches the text before the call of `__async` if that call is the function's first statement, as in
+ * `function save { return`. `readKind` has removed the parameters by then.
+ */
 const ONLY_HEAD = /^[^{}(=]*(?:=>|\{[\s;]*return)\s*$/;
 
 /** Caches the results of `readKind`, because getting a function's text copies all of it. */
@@ -26,7 +30,7 @@ function kindOf(value) {
   return kinds.get(value);
 }
 
-/** A rewritten function does nothing but call `__async` or `__asyncGenerator`. */
+/** Finds a function's kind from its source text. A rewritten function only calls `__async` or `__asyncGenerator`. */
 function readKind(text) {
   const end = text.search(/\b__async(Generator)?\(/);
   if (end < 0 || end > MAX_HEAD_LENGTH) return Function.prototype;
@@ -57,7 +61,7 @@ export function imitateAsyncFunctions() {
   defineByKind("constructor");
   defineByKind(Symbol.toStringTag);
 
-  // A bound function has no text, so it gets the prototype itself, as in Node.
+  // A bound function has no source text for `readKind`. So we record its kind here, and set its prototype, as in Node.
   Function.prototype.bind = function (...values) {
     const [bound, kind] = [Reflect.apply(bind, this, values), kindOf(this)];
     if (kind === Function.prototype) return bound;
@@ -72,7 +76,10 @@ function refuseNativeAsync() {
   );
 }
 
-/** The engine's promises never call back during a call from the host. Waiting for one would last until the deadline. */
+/**
+ * Makes it an error to wait for one of the engine's own promises, or to create an `async` function from a string. Those
+ * promises never call back during a call from the host, so the wait would last until the deadline.
+ */
 export function refuseNativePromises(NativePromise) {
   NativePromise.prototype.then = refuseNativeAsync;
 

@@ -10,7 +10,8 @@ import { Promise, fail, fulfill, pending, queueMicrotask } from "./promise.js";
 let isInBody = false;
 
 /**
- * The engine's `yield*` can't read an async iterator, so it gets this one instead, in three steps:
+ * The engine's `yield*` can't read an async iterator, so we give it this synchronous one instead. There are three
+ * steps:
  *
  * 1. The first `next` returns the `Delegation` itself. The engine yields that to our `AsyncGenerator`.
  * 2. `AsyncGenerator` reads the async iterator to its end.
@@ -24,7 +25,10 @@ class Delegation {
     this.iterator = iterator;
   }
 
-  /** Only the reader of a plain generator asks for this. */
+  /**
+   * Only code that reads a plain generator gets here. `AsyncGenerator` recognizes a `Delegation` before it reads
+   * `value`.
+   */
   get value() {
     throw new TypeError("only an async generator can use yield* with an async iterable");
   }
@@ -52,7 +56,8 @@ class Delegation {
 export function delegate(source) {
   if (!isInBody) return source;
   if (source[Symbol.asyncIterator] != null) return new Delegation(source[Symbol.asyncIterator]());
-  // If an item is a rejected promise, `yield*` must throw its error. Only generators have a `throw` for that.
+  // If an item is a rejected promise, `yield*` must throw its error, and for that the iterator needs a method `throw`.
+  // Plain iterators have none, so we wrap them in a generator.
   return source.throw ? source : yieldEach(source);
 }
 
@@ -103,11 +108,14 @@ class AsyncGenerator {
 
   #finishRequest(settle, result) {
     settle(this.#requests.shift().promise, result);
-    // A finished generator answers immediately. With hundreds of readers, a direct call would overflow the stack.
+    // Start the next request in a new task. A finished generator answers immediately, so with hundreds of waiting
+    // requests, direct calls would overflow the stack.
     if (this.#requests.length > 0) queueMicrotask(() => this.#startRequest());
   }
 
-  /** An error continues the generator by throwing in it. */
+  /**
+   * Waits for a value, and passes it to `onValue`. If it is a rejected promise, the error is thrown in the generator.
+   */
   #await(value, onValue) {
     Promise.resolve(value).then(onValue, (error) => this.#resume("throw", error));
   }
@@ -132,7 +140,7 @@ class AsyncGenerator {
     else this.#await(value, (value) => this.#finishRequest(fulfill, { value, done }));
   }
 
-  /** Passes a request to the iterator of `yield*`. Our own generator continues when that one has ended. */
+  /** Passes a request to the inner iterator of `yield*`. The outer generator continues when that iterator has ended. */
   async #resumeInner(method, input) {
     const inner = this.#inner;
     let done, value;

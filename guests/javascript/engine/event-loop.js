@@ -4,6 +4,8 @@
 // decides how long it runs in each.
 //
 // A pollable is a handle that becomes ready when something has happened in the host, such as the arrival of a response.
+// A scope records which message a callback works for (see owners.js). The current message's work is its "own" work, and
+// the rest is background work. The "last call" is the one that the host makes before it ends the instance.
 import clock from "wasi:clocks/monotonic-clock@0.2.12";
 import io from "wasi:io/poll@0.2.12";
 
@@ -14,18 +16,19 @@ import { expire, hasOwnTimers, lastTimerId, now, ownTimers, timers } from "./tim
 /** Maps each pollable that we wait for to `{ callback, canBlock }`. See `watch`. */
 const watchers = new Map();
 /**
- * A pollable that becomes ready at `alarmDue`, to end a wait for a timer. It outlives its timer and its message. Most
- * timers are timeouts that never fire, and each is due later than the last, so one alarm serves many of them.
+ * A pollable that becomes ready at the time `alarmDue`, so that a poll ends when a timer is due. We keep it after its
+ * timer is cleared, even for later messages. Most timers are timeouts that never fire, and each is due later than the
+ * previous one. So one early alarm serves many of them.
  */
 let alarm;
 let alarmDue = Infinity;
-/** Whether the last step of the loop ran a callback of `setImmediate` without asking the host. */
+/** Whether the last step of the loop ran a callback of `setImmediate` without polling the host. */
 let hasSkippedPoll = false;
 
-/** What `process.exit()` throws in the last call. It ends the loop, even if background work throws it. */
+/** `process.exit()` throws this error in the last call. It ends the loop, even if background work throws it. */
 export class Exit extends Error {}
 
-/** The open exchanges of ../platform/web/http/exchange.js. The host ends each with the call that started it. */
+/** The open HTTP requests (see ../platform/web/http/exchange.js). The host aborts them when their call ends. */
 export const requests = new Set();
 /**
  * Other objects that must not outlive the call. `endCall` calls their `close`. The SQL session also has `failWaiting`
@@ -33,13 +36,15 @@ export const requests = new Set();
  */
 export const openResources = new Set();
 
-/** The object of ../platform/node/tcp/lifecycle.js. It is undefined until the handler opens a connection. */
+/**
+ * The hooks for TCP connections from ../platform/node/tcp/lifecycle.js. Undefined until the handler opens a connection.
+ */
 export let sockets;
 export const setSockets = (value) => void (sockets = value);
 
 /**
- * Calls back once, when the pollable is ready. `canBlock` says that the callback can do the waiting. It is then called
- * early if there is nothing else to wait for, which saves a call of the host.
+ * Calls back once, when the pollable is ready. `canBlock` says that the callback may be called earlier, and then blocks
+ * by itself. We do that if there is nothing else to wait for, because it saves a call of the host.
  */
 export const watch = (pollable, callback, canBlock) => void watchers.set(pollable, { callback, canBlock });
 
@@ -50,14 +55,17 @@ export function dropPollable(pollable) {
 
 const hasRequests = () => requests.size > 0 && requests.values().some((request) => request.isUnderWay);
 
-/** Whether the message has nothing left to wait for. With an open socket, its timers may be endless heartbeats. */
+/**
+ * Whether the message has nothing left to wait for. While a socket is open, its timers don't count, because they may be
+ * a client's endless heartbeats.
+ */
 export const isIdle = () => !hasRequests() && (!hasOwnTimers() || sockets?.hasOpen() === true);
 
 /**
- * Runs the loop until `isDone()`, and returns true. Returns false if nothing is left that could make it so. Throws the
- * message's errors that nothing has caught, also those of promises.
+ * Runs the loop until `isDone()`, and returns true. Returns false if there is nothing left to wait for before then.
+ * Throws the current message's uncaught errors and unhandled rejections.
  *
- * With `mayFire`, the other timers stay pending.
+ * If `mayFire` is given, only the timers for which it returns true fire. The others stay pending.
  */
 export function runUntil(isDone, mayFire) {
   for (;;) {
@@ -86,7 +94,10 @@ export function runTasks() {
   }
 }
 
-/** A client's own error has probably broken it. That fails the call too, so that the host replaces the instance. */
+/**
+ * Fails the call if the current message's work has thrown the error, and otherwise only reports it. An error in a
+ * socket's callbacks fails the call too: it has probably broken the client, and the host then replaces the instance.
+ */
 function onUncaught(error) {
   if (isOwnWork() || isSocketScope(scope.current) || error instanceof Exit) throw error;
   reportUncaught(error);
@@ -111,7 +122,7 @@ function waitForOnlyWatcher() {
   runCallback(callback);
 }
 
-/** The callback sets its own scope. */
+/** Runs a watcher's callback. We don't restore a scope here, because each callback sets its own. */
 function runCallback(callback) {
   try {
     callback();
@@ -123,14 +134,15 @@ function runCallback(callback) {
 /** Waits until a pollable is ready, but no longer than until the timer is due, and runs the callbacks. */
 function waitWithTimer(timer, mayFire) {
   if (sockets) {
-    // Clients write each command in a `setImmediate`. Asking the host every second time is enough to get input.
+    // Clients write each command in a `setImmediate`, and a poll before each would be slow. So we poll only before
+    // every second one, which is enough to receive input.
     hasSkippedPoll = timer.delay === 0 && !hasSkippedPoll;
     if (hasSkippedPoll) return fire(timer);
   }
   if (alarmDue > timer.due) {
     const wait = Math.max(Math.ceil(timer.due - now()), 0);
-    // With watchers, we ask the host even if the timer is due. Otherwise a busy interval would keep responses from
-    // arriving.
+    // With watchers, we poll the host even if the timer is already due. Otherwise a busy interval would keep responses
+    // from arriving.
     if (wait === 0 && watchers.size === 0) return fire(timer);
     clearAlarm();
     alarm = clock.subscribeDuration(BigInt(wait) * 1_000_000n);
@@ -140,7 +152,8 @@ function waitWithTimer(timer, mayFire) {
 
   clearAlarm();
   runTasks();
-  // The alarm may have been for an older timer. And a callback may have cleared this one, or started an earlier one.
+  // Check again before firing. The alarm may have been set for an older timer. And a callback may have cleared this
+  // timer, or started one that is due earlier.
   if (findNextTimer(mayFire) === timer && timer.due <= now()) fire(timer);
 }
 
@@ -183,7 +196,8 @@ export function fireDueTimers() {
 function fire(timer) {
   const isOwn = ownTimers.has(timer);
   expire(timer);
-  // A timer that a socket's input has started must not work for a later message.
+  // The callbacks for a socket's input work for whichever message is current, and their timers inherit that scope. If
+  // such a timer outlives its message, it becomes background work, so that it can't act for a later message.
   scope.current = !isOwn && isSocketScope(timer.scope) ? scopeForSocket(timer.scope) : timer.scope;
   try {
     timer.callback(...timer.values);

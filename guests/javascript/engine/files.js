@@ -1,4 +1,4 @@
-// The handler's files, through wasi:filesystem. Errors have the codes that Node's have.
+// Reads and writes the handler's files, through wasi:filesystem. Errors have Node's codes, such as ENOENT.
 import preopens from "wasi:filesystem/preopens@0.2.12";
 
 import { MODULE_MARK, PACKAGES_FOLDER } from "./module-files.js";
@@ -25,7 +25,7 @@ export function fileError(reason, path) {
 }
 
 /**
- * Pairs of a handle and a path, for the folders that the host offers. The longest is first, so `/tmp` wins over `/`.
+ * `[handle, path]` for each folder that the host offers. The longest path is first, so that `/tmp` matches before `/`.
  */
 let folders;
 
@@ -64,7 +64,7 @@ export function withFile(path, openFlags, flags, action) {
   });
 }
 
-/** Fills `target`, unless the file ends first. Returns the number of bytes. */
+/** Reads from `position` until `target` is full or the file ends. Returns the number of bytes read. */
 export function readAt(file, target, position) {
   let length = 0;
   while (length < target.length) {
@@ -90,7 +90,10 @@ export function isFile(path) {
   }
 }
 
-/** Throws if the component has only the name of this file, or a changed copy of its code. */
+/**
+ * Throws if the component lacks the original contents of this file of a package. The build has then stored either a
+ * marker, or rewritten code that only the module loader can use.
+ */
 export function throwIfLeftOut(path) {
   if (!isInPackage(path) || !isFile(path)) return;
 

@@ -1,9 +1,13 @@
-// The places where a folder in ../libraries/ can change what the runtime does. Its runtime.js adds to these lists.
+// The places where a folder in ../libraries/ can change what the runtime does. That folder's runtime.js adds entries to
+// these lists. Each comment describes one entry.
 
 export const hooks = {
   /** `[pattern, advice]`. If an error's message matches the pattern, the log shows the advice after the match. */
   errorAdvice: [],
-  /** `[pattern, advice]`. DNS queries always fail. If the name matches the pattern, the error has this advice. */
+  /**
+   * `[pattern, advice]`. A handler's queries for DNS records always fail. If the queried name matches the pattern, the
+   * error has this advice.
+   */
   dnsAdvice: [],
   /** `(error) => cause`, for errors that don't use the property `cause`. It returns undefined for other errors. */
   causeFinders: [],

@@ -1,12 +1,13 @@
 // Loads the packages that the handler imports, and decides whether an instance may use the snapshot's copies.
 //
-// The build loads them, so that instances start quickly. But a library that stores something while it loads could then
-// have a wrong value in every instance. snapshot.js records two cases:
+// The snapshot is the engine's memory at the end of the build, and every instance starts as a copy of it. The build
+// loads the libraries into it, so that instances start quickly. But a library that stores something while it loads
+// could then have a wrong value in every instance. snapshot.js records two cases:
 //
-// - It uses the time, random numbers, a file or the host. Then the snapshot has only its compiled code, and each
-//   instance loads it.
-// - It reads an environment variable, which is undefined during the build. Then it stays loaded, but an instance that
-//   has this variable loads all libraries again.
+// - The library uses the time, random numbers, a file or the host. Then the snapshot has only its compiled code, and
+//   each instance loads it.
+// - The library reads an environment variable, which is undefined during the build. Then it stays loaded, but an
+//   instance that has this variable loads all libraries again.
 import { requireBuiltin } from "../platform/node/modules.js";
 import { hooks } from "./hooks.js";
 import { addLoaders, forgetPackages } from "./modules.js";
@@ -22,7 +23,8 @@ let baseGlobals;
 
 /** The `require` for the imports that the build has resolved. `name` is a library's file, or one of Node's modules. */
 export function require(name) {
-  // Not `unloadLibraries`: the handler's code is already running, and would lose its globals too.
+  // The handler has set a variable that a library read during the build, so the libraries must load again. We don't
+  // call `unloadLibraries`, because that would also delete the globals of the handler's running code.
   if (snapshot.isOutdated) forgetLoaded();
   if (!Object.hasOwn(loaders, name)) return requireBuiltin(name);
 
@@ -72,7 +74,7 @@ function preload(name) {
     runMicrotasks();
     return !snapshot.needsInstance && unhandled.size === 0;
   } catch {
-    // The instance will load it, and reports the error if it happens there too.
+    // Each instance will load this library itself, and report the error if it happens there too.
     return false;
   } finally {
     // Leaves no callbacks or errors behind, which would be blamed on the next library.

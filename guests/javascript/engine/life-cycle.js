@@ -1,5 +1,8 @@
-// Decides how long the event loop runs in each call. The rules are the same for all kinds of functions, and for Python
-// and Go. ADR 118 has the reasons.
+// Decides how long the event loop runs in each call. The instance is frozen between calls. Work that the current
+// message has started is its "own" work, and the rest is background work (see owners.js). The "last call" is one
+// without a message, which the host makes before it ends the instance.
+//
+// The rules are the same for all kinds of functions, and for Python and Go. ADR 118 has the reasons.
 //
 // 1. A call starts with the background work that has become due.
 // 2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
@@ -14,20 +17,28 @@ import { hasShortTimers, isShort, lastTimerId, now, ownTimers, setTimeout, timer
 
 /** Limits `runShortTimers`, because each timer may start another. */
 const MAX_SHORT_TIMER_ROUNDS = 1000;
-/** The same for background work, where such a chain may be an endless loop that every call would pay for. */
+/**
+ * A lower limit for background work, where a chain of timers may be an endless loop that would slow down every call.
+ */
 const MAX_BACKGROUND_ROUNDS = 3;
-/** How long a call waits for requests that don't decide about its ack. */
+/** How long a call waits for requests that an ack doesn't depend on. */
 const MAX_BACKGROUND_MILLISECONDS = 5000;
-/** After a background GET was cut off, calls don't wait for the next ones to that server for this long. */
+/**
+ * If a background GET is still open when a call ends, it is probably a long poll. For this long afterwards, calls don't
+ * wait for background GETs to that server.
+ */
 const LONG_POLL_MILLISECONDS = 60_000;
-/** We stop waiting this long before the deadline, because the host's error would have no advice. */
+/** We stop waiting this long before the deadline, so that our error, which has advice, precedes the host's timeout. */
 const DEADLINE_MARGIN_MILLISECONDS = 250;
-/** `reportNextDue` runs for each message, and a cache may have thousands of timers with `unref()`. */
+/**
+ * Limits the search in `reportNextDue`. That runs for each message, and a cache may have thousands of timers with
+ * `unref()`.
+ */
 const MAX_SEARCHED_TIMERS = 64;
 
-/** What we last told the host. */
+/** The due time that `reportNextDue` last sent to the host, or undefined for none. */
 let reportedDue;
-/** For each server whose background GET was cut off, when calls wait for such requests again. */
+/** Maps each server with a suspected long poll to the time at which calls start to wait for its GETs again. */
 const longPollEnds = new Map();
 
 export let isLastCall = false;
@@ -38,7 +49,7 @@ export function timeLeft() {
   return Math.max(untilDeadline - DEADLINE_MARGIN_MILLISECONDS, untilDeadline / 2);
 }
 
-/** The same for work that doesn't decide about an ack. */
+/** The milliseconds that the call may wait for work that an ack doesn't depend on. */
 export const backgroundTimeLeft = () => Math.min(MAX_BACKGROUND_MILLISECONDS, timeLeft() / 2);
 
 /** Like `runUntil`, but returns false after this many milliseconds. */
@@ -66,7 +77,7 @@ export function runDueWork() {
   leaveMessage();
   if (ownTimers.size > 0) ownTimers.clear();
   if (unsettled.size > 0) unsettled.clear();
-  // Input comes first. Otherwise a timeout would fire although its reply has long arrived.
+  // Read input before timers fire. Otherwise a timeout would fire although its reply has long arrived.
   sockets?.readInput();
   if (sockets || hasMicrotasks()) runTasks();
   if (timers.length > 0) fireDueTimers();
@@ -104,14 +115,20 @@ export function finishWork(isAck) {
   }
 }
 
-/** A client that polls starts its next request immediately, so waiting for that would delay every answer. */
+/**
+ * Whether a request probably comes from a client that polls. Such a client starts its next request immediately, so
+ * waiting for its requests would delay every answer.
+ */
 const isLongPoll = (request) => request.method === "GET" && longPollEnds.get(request.server) > now();
 
 const isAwaited = (request) => request.isUnderWay && (request.isOwn || !isLongPoll(request));
 const hasAwaitedRequests = () => requests.size > 0 && requests.values().some(isAwaited);
 const findOwnRequest = () => requests.values().find((request) => request.isOwn && request.isUnderWay);
 
-/** Intervals wait for the next call. Otherwise one that the message has started could always have a request open. */
+/**
+ * Waits for the message's own requests, and throws if the deadline comes first. Intervals don't fire during this wait.
+ * Otherwise an interval that the message has started could keep starting new requests.
+ */
 function waitForOwnRequests() {
   const mayFire = (timer) => !timer.repeats;
   if (runWithin(timeLeft(), () => !findOwnRequest(), mayFire)) return;
@@ -123,14 +140,18 @@ function waitForOwnRequests() {
   );
 }
 
-/** Intervals and new timers wait for the next call. Otherwise they could start one request after another. */
+/**
+ * Waits until the time `end` for requests that an ack doesn't depend on. Intervals and newly started timers with a real
+ * delay don't fire during this wait. Otherwise they could start one request after another.
+ */
 function waitForOtherRequests(end) {
   const start = now();
   const lastId = lastTimerId;
   const mayFire = (timer) => isShort(timer) || (!timer.repeats && timer.id <= lastId);
   runWithin(end - start, () => !hasAwaitedRequests(), mayFire);
 
-  // If a server is slower than the interval that calls it, every call would otherwise have such a wait.
+  // Restart the intervals whose whole period has passed during the wait. If a server is slower than the interval that
+  // calls it, that interval would otherwise be due again in every call, and make every call wait.
   const waited = now() - start;
   const dueTimers = [];
   for (let at = 0; at < timers.length && timers[at].due <= start + waited; at++) dueTimers.push(timers[at]);
@@ -139,7 +160,7 @@ function waitForOtherRequests(end) {
 
 function cutOffRequests() {
   for (const request of requests) {
-    // The message's own requests are only left if it has no ack.
+    // Report only background requests. The message's own can only be open if it wasn't acknowledged.
     if (request.isUnderWay && !request.isOwn) {
       host.reportFailure(`a request to ${request.server} was cut off, because no call could wait that long for it`);
       if (request.method === "GET" && !isLongPoll(request)) {
@@ -158,7 +179,10 @@ export function endCall() {
   reportNextDue();
 }
 
-/** Lets the host report a loss if the instance gets no last call. A client's timers are probably heartbeats. */
+/**
+ * Tells the host when the next timer is due. If the instance ends without a last call, the host can then report that
+ * this work was lost. We skip the timers of socket clients, which are probably heartbeats.
+ */
 function reportNextDue() {
   let due;
   for (let at = 0; at < timers.length && at < MAX_SEARCHED_TIMERS && due === undefined; at++) {
@@ -183,7 +207,10 @@ export function finishTimers(milliseconds) {
   runUntilFired((timer) => timer.due <= start + milliseconds && (timer.isReferenced || isInFirstTurn(timer)));
 }
 
-/** The second part: calls `emit`, and finishes the work that its listeners start, or tell to end. */
+/**
+ * The second part of the last call: runs exit listeners through `emit`, which returns whether there were any. Then it
+ * waits for the work that they start, or that they ask to shut down.
+ */
 export function runExitHook(emit) {
   enterMessage();
   ownTimers.clear();

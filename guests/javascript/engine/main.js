@@ -30,7 +30,7 @@
 // - A string for the host goes through `toWellFormed()`, because UTF-8 can't express half of a surrogate pair.
 // - A handle refers to an object in the host. We must drop it, with `[Symbol.dispose]()`, to free that object.
 //
-// Three more habits:
+// Three more conventions:
 //
 // - QuickJS is an interpreter, so every call and every new object costs time. That is why code that runs for each
 //   message has loops with an index, checks for empty lists first, and sometimes caches its last result.
@@ -101,7 +101,10 @@ export function checkLoad() {
   }
 }
 
-/** The host calls this for each message that runs alone. It is synchronous: the event loop runs inside it. */
+/**
+ * The host calls this for a single message. `fields` is the WIT record. It is synchronous: the event loop runs inside
+ * it.
+ */
 function handle(fields) {
   try {
     return run([fields])[0];
@@ -115,8 +118,8 @@ function handle(fields) {
 }
 
 /**
- * The same for several messages. Every error fails the call, because we can't tell which message it is about. An empty
- * batch follows `checkLoad`, and asks whether the handler takes batches.
+ * The host calls this for a batch of messages. Every error fails the call, even a rejection, because we can't tell
+ * which message it is about. After `checkLoad`, the host sends an empty batch to ask whether the handler takes batches.
  */
 export function handleBatch(allFields) {
   if (allFields.length === 0) {
@@ -164,7 +167,10 @@ function finishCall() {
   flushOutput();
 }
 
-/** An uncaught error in a socket's callbacks fails the call, but must not reject its message. */
+/**
+ * Runs the background work that has become due since the last call. An uncaught error in a socket's callbacks fails the
+ * call, but must not reject the new message.
+ */
 function catchUp() {
   try {
     runDueWork();
@@ -173,7 +179,9 @@ function catchUp() {
   }
 }
 
-/** The message's other work goes on, as in Node. The first error has decided the answer, so we only log later ones. */
+/**
+ * Finishes the message's other work after an error. The first error has decided the answer, so we only log later ones.
+ */
 function finishAfterError() {
   for (let count = 0; count < MAX_LATER_ERRORS; count++) {
     try {
@@ -191,7 +199,7 @@ export function runLastCall(timeLimit) {
   allowExit();
   try {
     runDueWork();
-    // Timers come first, because a hook may close the client that they need.
+    // Finish the timers before the exit hooks, because a hook may close a client that they need.
     finishTimers(timeLimit / 2);
     runExitHook(() => process.emit("SIGTERM", "SIGTERM"));
     runExitHook(() => process.emit("beforeExit", 0));
@@ -204,7 +212,10 @@ export function runLastCall(timeLimit) {
   }
 }
 
-/** These two errors must not reject a message that the handler hasn't even seen. */
+/**
+ * Turns the two errors that reject a message into a plain `Error`. Use it for code that runs before the handler has
+ * seen the message.
+ */
 function toFailure(error) {
   const isRejection = error instanceof Unacceptable || error instanceof DeliveryError;
   return isRejection ? new Error(error.message, { cause: error }) : error;
@@ -237,7 +248,9 @@ function load() {
   return chooseTrigger(findExport);
 }
 
-/** `findExport` takes the name of one of the entry point's exports. */
+/**
+ * Returns a value for `trigger` that fits the kind of function. `findExport(name)` returns an export of the entry file.
+ */
 function chooseTrigger(findExport) {
   const cloudRunFunction = findFunction(entry, findExport(entry.name));
   if (cloudRunFunction) {

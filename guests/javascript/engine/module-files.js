@@ -1,14 +1,21 @@
 // Where the component keeps the files of packages, and the modules that aren't bundled. ../build/loadable.js writes them.
 
-/** Has each file of a package under its whole path. files.js looks there for all paths in `node_modules`. */
+/**
+ * This folder has each file of a package, under its whole path. files.js looks here for all paths in `node_modules`.
+ */
 export const PACKAGES_FOLDER = "/.pumphouse/packages";
-/** Has the lowered copies of the project's modules. The originals are at their own paths. */
+/**
+ * This folder has copies of the project's modules in which `async` is rewritten. The originals keep their own paths.
+ */
 export const PROJECT_FOLDER = "/.pumphouse/project";
 
 /**
- * Starts a file that doesn't have its original contents. If nothing follows, the build has left the contents out.
- * Otherwise it is a module: a list in JSON with the original line for each line of code, a line feed, and that code as
- * CommonJS.
+ * The first bytes of a file that doesn't have its original contents. If nothing follows, the build has left the
+ * contents out. Otherwise the file is a module, and three parts follow:
+ *
+ * 1. a list in JSON, with the original line number for each line of code;
+ * 2. a line feed;
+ * 3. the code, as CommonJS.
  */
 export const MODULE_MARK = "\0pumphouse\0";
 

@@ -1,4 +1,5 @@
-// Node's `require` and `import()`, for the names that the build couldn't follow. ../build/scope.js directs those here.
+// Node's `require` and `import()`, for names that are computed at run time, which the build couldn't follow.
+// ../build/scope.js directs those calls here.
 //
 // A module comes from a bundle if one has it, so that it never runs twice. Otherwise it comes from the component's files.
 import { isBuiltin, moduleNotFound, requireBuiltin } from "../platform/node/modules.js";
@@ -9,14 +10,14 @@ import { evaluate } from "./stack.js";
 
 const ENDINGS = ["", ".js", ".json", ".ts", "/index.js", "/index.json", "/index.ts"];
 
-/** By path, a function that runs a module at its first call, and returns its exports. */
+/** Maps a module's path to its loader: a function that runs the module at its first call, and returns its exports. */
 const loaders = new Map();
 /** `require.cache`. It has only the project's modules, because libraries.js decides when packages load again. */
 const cache = Object.create(null);
 
 /** See `createIndex` in ../build/loadable.js. */
 let index = { names: {}, packages: [], dependencies: [] };
-/** The module whose code is running for the first time. */
+/** The module whose top-level code is running. It becomes the `parent` of the modules that it loads. */
 let running;
 
 const paths = () => requireBuiltin("path");
@@ -42,7 +43,10 @@ class Module {
 }
 running = new Module("/");
 
-/** `run` takes `exports` and `module`. As in Node, a module that throws runs again at its next import. */
+/**
+ * Returns a loader that runs a module with `run(exports, module)`. As in Node, a module that throws runs again at its
+ * next import.
+ */
 function createLoader(filename, run) {
   const isCached = !packageOf(filename) && filename.startsWith("/");
   let module;
@@ -77,7 +81,7 @@ export function defineCommonJs(wrapper) {
   return load;
 }
 
-/** Adds bundled modules by their paths. An ES module is only known through this. */
+/** Adds the loaders of bundled modules, by their paths. ES modules need this, because they skip `defineCommonJs`. */
 export function addLoaders(byPath) {
   for (const [filename, load] of Object.entries(byPath)) loaders.set(filename, load);
 }
@@ -94,8 +98,8 @@ export function forgetProject() {
 }
 
 /**
- * Runs a module from the component's files. For one that the handler imports, the build adds where its `copy` is, and
- * `imports`, which has a loader for each literal name.
+ * Runs a module from the component's files. If the module was taken out of the handler's bundle, the build passes two
+ * options: `copy` is the path of its rewritten code, and `imports` has a loader for each name that it requires.
  */
 export function runModule(filename, module, { copy = filename, imports = {} } = {}) {
   const isJson = filename.endsWith(".json");
@@ -134,7 +138,8 @@ function findInPackages(name, importer) {
 
   for (let folder = folderOf(importer); ; folder = folderOf(folder)) {
     const path = paths().resolve(folder, "node_modules", name);
-    // Libraries look for optional packages while they load. Reading a file would keep them out of the snapshot.
+    // Search only the packages in the index. Libraries often look for optional packages while they load, and a library
+    // that reads a file then can't be preloaded by the build (see libraries.js).
     const file = index.packages.includes(packageOf(path)) && findFile(path);
     if (file || folder === "/") return file;
   }
@@ -149,7 +154,8 @@ function resolve(specifier, importer, errorCode = "MODULE_NOT_FOUND") {
   const file = isPath ? findFile(path, name.endsWith("/")) : findInPackages(name, importer);
   if (file) return file;
 
-  // Node would find this package. Many callers catch the error and go on without it, so we also log it.
+  // The project lists this package, so Node would find it. Many callers catch the error and go on without the package,
+  // so we also log the error.
   if (index.dependencies.includes(name)) {
     const error = new Error(`the build didn't bundle ${name}; add \`import "${name}"\` to the handler`);
     console.warn(error.message);

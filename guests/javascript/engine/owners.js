@@ -1,23 +1,25 @@
-// Says whose work is running. An instance has one event loop, so timers and promises outlive their message.
+// Tracks which message the running code works for. An instance has one event loop for its whole life, so timers and
+// promises can outlive their message.
 //
-// Each task remembers a scope (see promise.js), and the scope names its owner. Only the current message's own work may
-// use its transaction and its outbox, and only its errors fail the call. All other work is background work.
+// Each callback remembers a scope, which is a map that it inherits from the code that registered it (see promise.js).
+// The scope names the owner. Only the current message's own work may run SQL and publish, and only its errors fail the
+// call. All other work is background work.
 import host from "pumphouse:background/work@1.0.0";
 
 import { describeError } from "../platform/web/console.js";
 import { scope } from "./promise.js";
 
-/** The key in a scope. Its value is the number of a message, from 1 on, or one of the constants below. */
+/** The key of the owner in a scope. The owner is the number of a message, from 1 on, or one of the constants below. */
 const OWNER = Symbol("owner");
 /** The top-level code of modules. */
 const MODULES = 0;
-/** A client's housekeeping, such as reconnecting. */
+/** The housekeeping of a client that uses a socket, such as reconnecting. */
 const SOCKET = -1;
 /** The callbacks for a socket's input. We can't tell whose reply it is, so they work for the current message. */
 const ANY_MESSAGE = -2;
 
 let lastOwner = MODULES;
-/** Undefined while only background work runs. */
+/** The owner whose work counts as own work now. Undefined while only background work runs. */
 let currentOwner = MODULES;
 
 export const isLoading = () => currentOwner === MODULES;
@@ -51,7 +53,10 @@ export function isSocketScope(values) {
   return owner === SOCKET || owner === ANY_MESSAGE;
 }
 
-/** Refuses publishing and SQL outside of a message. Otherwise an unrelated message's outcome would decide about them. */
+/**
+ * Refuses publishing and SQL outside of a message's own work. Otherwise the outcome of an unrelated message would
+ * commit or drop their effects.
+ */
 export function throwIfNoMessage(caller) {
   if (isLoading()) throw new Error(`${caller} can't be called while modules load; call it in the handler's function`);
   if (isOwnWork()) return;
@@ -64,8 +69,8 @@ export function throwIfNoMessage(caller) {
 }
 
 /**
- * Shows an uncaught error of background work in the host's log and status. It would have ended Node's process, and may
- * have ended a loop that later messages need. So the host replaces the instance.
+ * Shows an uncaught error of background work in the host's log and status, and asks the host to replace the instance.
+ * In Node, the error would have ended the process. Here it may have ended a loop that later messages need.
  */
 export function reportUncaught(error) {
   host.reportFailure(describeError(error));

@@ -31,18 +31,24 @@ export const scope = { current: undefined };
 export const unhandled = new Map();
 
 /**
- * The current message's results of `new Promise` whose executor hasn't answered yet. See
- * ../platform/node/tcp/commands.js.
+ * The promises from `new Promise` in the current message whose executor hasn't yet called `resolve` or `reject`.
+ * ../platform/node/tcp/commands.js uses them to find commands that still wait for a server's reply.
  */
 export const unsettled = new Set();
 /** Says whether a new promise belongs in `unsettled`. It is undefined until code loads node:net. */
 let shouldTrack;
 export const trackPromises = (condition) => void (shouldTrack = condition);
 
-/** `{ promise, hasTimeLimit }` while the executor of such a promise runs. Tasks that start to wait then keep it. */
+/**
+ * `{ promise, hasTimeLimit }` while the executor of a promise in `unsettled` runs. Each task that starts to wait during
+ * that time stores this record as its `executor`.
+ */
 let currentExecutor;
 
-/** Notes that the promise whose executor is running may settle before the promises that it waits for. */
+/**
+ * Notes that the running executor has started a timer or a race. Its promise may then settle before the promises that
+ * it waits for.
+ */
 export function noteTimeLimit() {
   if (currentExecutor) currentExecutor.hasTimeLimit = true;
 }
@@ -209,7 +215,10 @@ const ownThen = Promise.prototype.then;
 
 export const fail = (promise, error) => settle(promise, REJECTED, error);
 
-/** Blames the scope that has created the promise. A shared client rejects the commands of all messages from its own. */
+/**
+ * Rejects a promise in the scope that created it, so that an unhandled rejection counts against the right message. A
+ * client that messages share rejects all their commands from the client's own scope.
+ */
 function failFor(creator, promise, error) {
   const outer = scope.current;
   scope.current = creator;
@@ -251,7 +260,7 @@ function runExecutor(promise, executor) {
   }
 }
 
-/** Like `runExecutor`, but keeps the promise in `unsettled` until the executor answers. */
+/** Like `runExecutor`, but keeps the promise in `unsettled` until `resolve` or `reject` is called. */
 function runTrackedExecutor(promise, executor) {
   let calls = 0;
   const creator = scope.current;
@@ -312,7 +321,9 @@ class Adoption {
   }
 }
 
-/** The task that continues an `async` function after an `await`. All of a call's `await`s use the same one. */
+/**
+ * The task that continues an `async` function after an `await`. One call of the function reuses it for every `await`.
+ */
 class AsyncCall {
   constructor(generator, result) {
     this.generator = generator;

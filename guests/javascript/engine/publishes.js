@@ -1,5 +1,7 @@
-// Some clients collect their messages until a timer fires. An ack doesn't wait for timers, so it would come before a
-// publish that the handler didn't await. A library's patch lists such publishes here.
+// Makes a call wait for the messages that it publishes through a library's client, such as Google's for Pub/Sub.
+//
+// Such clients collect messages until a timer fires. An ack doesn't wait for timers, so it could come before a publish
+// that the handler didn't await. Our patch for the library therefore registers each publish here.
 import { runUntil } from "./event-loop.js";
 import { finishWork } from "./life-cycle.js";
 

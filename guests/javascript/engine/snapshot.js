@@ -1,13 +1,16 @@
-// Notices what a library uses while the build loads it into the snapshot. See libraries.js.
+// Records what a library uses while the build loads it into the snapshot, the memory from which every instance starts.
+// libraries.js then decides whether instances must load that library again.
 
 export const snapshot = {
-  /** There is no host yet, and all instances will share what is computed now. */
+  /** True during the build. There is no host yet, and all instances will share what is computed now. */
   isBuilding: true,
   /** Whether the current library used something that differs between instances. */
   needsInstance: false,
-  /** The environment variables that libraries have read. They were all undefined. */
+  /** The names of the environment variables that libraries have read during the build, when all were undefined. */
   variables: new Set(),
-  /** Whether the handler's code has just set one of them. The next `require` loads libraries again. */
+  /**
+   * Whether the handler's code has just set one of those variables. If so, the next `require` loads libraries again.
+   */
   isOutdated: false,
 };
 

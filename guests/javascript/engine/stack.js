@@ -25,8 +25,8 @@ let nextLine = 1;
 /**
  * Runs the handler's bundle, or a module. For a module, `source` has its `file`, and the original `lines` of its code.
  *
- * The engine gives all code from `eval` the same name. So each script starts after as many empty lines as the earlier
- * ones had, and a line's number tells them apart.
+ * The engine gives all code from `eval` the same name. So we put as many empty lines before each script as the earlier
+ * scripts had lines in total. A line number then identifies the script.
  */
 export function evaluate(code, source) {
   if (!source) [scripts.length, nextLine] = [0, 1];
@@ -51,7 +51,7 @@ export function translatePlace(script, line, column) {
   return bundle ? findPlace((tables[bundle] ??= readTable(bundle)), line, column) : undefined;
 }
 
-/** Also removes the frames of the engine and of this runtime. */
+/** Rewrites the places in a stack trace, and removes the frames of the engine and of this runtime. */
 export function translateStack(text) {
   if (snapshot.isBuilding || !text.includes("    at ")) return text;
 

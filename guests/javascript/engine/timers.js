@@ -1,14 +1,15 @@
-// Timers such as `setTimeout`, which QuickJS lacks. event-loop.js fires them. None ends with its message.
+// Timers such as `setTimeout`, which QuickJS lacks. event-loop.js fires them. A timer stays pending after the message
+// that started it has ended.
 import { isOwnScope, isOwnWork, isSocketScope } from "./owners.js";
 import { noteTimeLimit, scope } from "./promise.js";
 import { throwIfBuilding } from "./snapshot.js";
 
-/** The engine's clock, in milliseconds. We keep it here, because the runtime replaces `performance`. */
+/** The engine's clock, in milliseconds. We save the function here, because the runtime replaces `performance`. */
 export const now = performance.now.bind(performance);
 
 /** The pending timers, sorted by the time when they are due. Uncleared timeouts can make it long. */
 export const timers = [];
-/** Those of them that the current message has started. */
+/** The pending timers that the current message has started. */
 export const ownTimers = new Set();
 export let lastTimerId = 0;
 
@@ -33,7 +34,7 @@ export class Timer {
     if (this.isCleared) return this;
     remove(this);
     insert(this);
-    // It may have fired already.
+    // If the timer has already fired, it has left `ownTimers`, so we add it again.
     if (isOwnScope(this.scope) && !isSocketScope(this.scope)) ownTimers.add(this);
     return this;
   }
@@ -88,12 +89,13 @@ function insert(timer) {
 function remove(timer) {
   if (timers[0] === timer) return void timers.shift();
   for (let at = findLater(timer.due) - 1; at > 0 && timers[at].due === timer.due; at--) {
-    // After `splice` has removed an element, QuickJS needs hundreds of times as long for each `shift` of that array.
+    // We avoid `splice`. After it has removed an element, each `shift` of that array is hundreds of times slower in
+    // QuickJS.
     if (timers[at] === timer) return void timers.copyWithin(at, at + 1).pop();
   }
 }
 
-/** Call this before its callback. An interval starts again. */
+/** Removes a timer that is about to fire, or schedules the next run of an interval. Call this before the callback. */
 export function expire(timer) {
   if (timer.repeats) return void timer.refresh();
   remove(timer);
@@ -117,7 +119,7 @@ export const clearTimeout = (timer) => {
 /** Whether a timer has no real delay. Code uses such timers to yield, so they count as work that is ready to run. */
 export const isShort = (timer) => timer.delay <= 1 && !timer.repeats && timer.isReferenced;
 
-/** With `filter`, only those for which it returns true count. */
+/** Whether a timer without a real delay is pending. With `filter`, only the timers for which it returns true count. */
 export function hasShortTimers(filter) {
   if (timers.length === 0) return false;
   const soon = now() + 1;

@@ -71,7 +71,7 @@ defineLazily(
   () => require("./web/streams.js"),
 );
 
-// Code that is turned into text and back may still call this helper of esbuild.
+// Code that is turned into text and evaluated again loses its bundle's helpers, but may still call esbuild's `__name`.
 globalThis.__name = (target, value) => Object.defineProperty(target, "name", { value, configurable: true });
 
 Math.random = random;
@@ -81,7 +81,8 @@ trackProxies();
 imitateAsyncFunctions();
 refuseNativePromises(Object.getPrototypeOf(Promise));
 
-// The engine's versions of these two use native promises, so they would never finish. See ../engine/promise.js.
+// The engine's `AsyncDisposableStack` and `Array.fromAsync` use native promises, so they would never finish (see
+// ../engine/promise.js). We remove the first, and replace the second.
 delete globalThis.AsyncDisposableStack;
 Array.fromAsync = async (items, map = (item) => item) => {
   const all = [];

@@ -2,7 +2,8 @@
 import { DeliveryError, Unacceptable, ack, defer, hold, reject, secret, setting } from "./pumphouse.js";
 
 /**
- * `load` returns another module of the runtime. Handlers that don't use `publish` or `sql` never load their code.
+ * Creates the module. `load(name)` returns another module of the runtime. `publish` and `sql` are getters, so that
+ * handlers that don't use them never load their code.
  *
  * @returns {typeof import("pumphouse")}
  */

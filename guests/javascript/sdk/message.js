@@ -2,8 +2,8 @@
 import { decode } from "../platform/web/text.js";
 import { Unacceptable } from "./pumphouse.js";
 
-// JSON.parse recurses without a limit. Deeper JSON could overflow the stack, which ends the instance and can't be
-// caught.
+// The deepest nesting of JSON that we parse. JSON.parse recurses without a limit, and a stack overflow ends the
+// instance and can't be caught.
 const MAX_DEPTH = 1000;
 
 /** @import * as types from "pumphouse" */
@@ -17,8 +17,9 @@ export class Message {
     this.contentType = fields.contentType;
     this.orderingKey = fields.orderingKey;
     this.publishedAt = fields.publishedAt == null ? null : Number(fields.publishedAt);
-    // This copies the bytes. The garbage collector starts when enough memory was allocated, but doesn't count bytes
-    // from the host. Without a copy, which it does count, old bodies could fill the memory first.
+    // This copies the bytes on purpose. The garbage collector starts when enough memory was allocated, but doesn't
+    // count bytes that the host has written. It does count a copy. Without one, old bodies could fill the memory before
+    // any collection.
     this.body = new Body(fields.body);
   }
 
@@ -38,7 +39,7 @@ export class Message {
     try {
       return JSON.parse(text);
     } catch (error) {
-      // Other errors, such as a lack of memory, say nothing about the message.
+      // Only a syntax error rejects the message. Other errors, such as a lack of memory, aren't the message's fault.
       throw error instanceof SyntaxError ? new Unacceptable(`the body isn't JSON: ${error.message}`) : error;
     }
   }
@@ -64,7 +65,7 @@ const NOT_BRACKETS = /(?:[^"[\]{}]|"[^]*?"){1,256}/g;
 
 function isTooDeep(text, bytes) {
   if (count(bytes, "[") + count(bytes, "{") <= MAX_DEPTH) return false;
-  // Without escaped backslashes and quotes, every quote starts or ends a string.
+  // We first remove escaped backslashes and quotes, so that every remaining quote starts or ends a string.
   const brackets = text.replaceAll("\\\\", "").replaceAll('\\"', "").replace(NOT_BRACKETS, "");
   let depth = 0;
   for (const bracket of brackets) {

@@ -44,7 +44,7 @@ function findPosition(message) {
 }
 
 function toJson(body) {
-  // A promise, a Map or a Blob would become `{}`.
+  // Refuse objects such as a promise, a Map or a Blob, which JSON would silently turn into `{}`.
   const kind = body?.toJSON ? undefined : body?.[Symbol.toStringTag];
   const json = kind ? undefined : JSON.stringify(body);
   if (json === undefined)

@@ -14,13 +14,15 @@ declare module "pumphouse" {
   export function ack(): Outcome;
   /** Try again later: after this many milliseconds, or after the subscription's `retry` delay. */
   export function defer(milliseconds?: number | null): Outcome;
-  /** Give up without a reason. */
+  /**
+   * Give up on the message. Unlike `Unacceptable` and `DeliveryError`, this has only a description, and no `reason`.
+   */
   export function reject(description: string): Outcome;
 
   /**
    * The answer of `handleBatch(messages)`: one outcome for all messages, or a list with one for each, in their order.
    *
-   * If the function throws, or returns one `reject()` for several messages, it gets each message again, alone.
+   * If the function throws, or returns one `reject()` for several messages, it is called again with each message alone.
    */
   export type BatchOutcome = Outcome | readonly Outcome[];
 
@@ -55,15 +57,15 @@ declare module "pumphouse" {
   /**
    * Asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when `handle` returns.
    *
-   * Then return `defer()`. The handler gets the message again after the hold, and that doesn't count towards
-   * `max_deliveries`.
+   * After calling this, return `defer()`. The handler gets the message again after the hold, and that delivery doesn't
+   * count towards `max_deliveries`.
    */
   export function hold(milliseconds: number): void;
 
   export interface PublishOptions {
     /**
-     * The message that has caused the new one, or its record in a Lambda event. A batch needs this. The new message
-     * leaves only if that one is acknowledged.
+     * The message that has caused the new one, or its record in a Lambda event. It is required in a batch, where the
+     * new message is sent only if its cause is acknowledged.
      */
     causedBy?: Message | { readonly messageId: string };
     /** An object, or pairs such as `message.headers`. A header without a value is left out. */
@@ -77,7 +79,7 @@ declare module "pumphouse" {
   }
 
   /**
-   * Publishes to a destination of `grants.publish`. The message leaves only if the handler answers `ack`.
+   * Publishes to a destination of `grants.publish`. The message is sent only if the handler answers `ack`.
    *
    * Text and bytes are sent as they are, and other values as JSON. Throws if the destination isn't granted or would
    * refuse the message.
@@ -95,7 +97,7 @@ declare module "pumphouse" {
     query<Row = any>(query: string | Query, values?: readonly unknown[]): Promise<QueryResult<Row>>;
     /** Returns a client. Between its `BEGIN` and its `COMMIT` or `ROLLBACK`, the statements of other clients wait. */
     connect(): Promise<PoolClient>;
-    /** Isn't needed. The pool stays usable. */
+    /** Needn't be called. The pool stays usable afterwards. */
     end(): Promise<void>;
     readonly options: object;
   }
@@ -121,7 +123,9 @@ declare module "pumphouse" {
     rows: Row[];
     /** How many rows the statement returned or changed. As in pg, it is null for a statement such as `CREATE`. */
     rowCount: number;
-    /** The kind of statement, such as `SELECT`. It's a string, but Kysely's types expect only some. */
+    /**
+     * The kind of statement, such as `SELECT`. It's a string, but typed `any` because Kysely's types allow only a few.
+     */
     command: any;
     fields: { name: string; dataTypeID: number }[];
   }

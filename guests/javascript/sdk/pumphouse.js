@@ -46,7 +46,7 @@ export function setting(key, fallback) {
   return value === undefined ? missing(`setting "${key}"`) : value;
 }
 
-// The host adds the advice.
+// The error needs no advice, because the host adds that.
 function missing(what) {
   throw new Error(`no ${what}`);
 }

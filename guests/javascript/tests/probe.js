@@ -1,5 +1,7 @@
-// For the sandbox's tests. Runs the case that the message's ID names, or else the example `orders`, so that the tests
-// compile only one component. A case reports its result as a rejection.
+// A handler for the sandbox's tests. It runs the case that the message's ID names, or else the example `orders`, so
+// that the tests compile only one component. A case reports its result as the text of a rejection.
+//
+// A comment that starts with "place" marks a line that a test expects in an error.
 import { handle as orders } from "../examples/orders/handler.ts";
 import { ack, defer, hold, publish, reject, setting } from "pumphouse";
 import { handle as s3 } from "../examples/s3/handler.js";

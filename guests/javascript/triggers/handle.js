@@ -4,7 +4,10 @@ import { Message } from "../sdk/message.js";
 
 const isOutcome = (value) => value?.tag === "ack" || value?.tag === "defer" || value?.tag === "reject";
 
-/** `wait` runs the event loop until a promise has its value. */
+/**
+ * Calls `handle` with a message's fields, and returns the outcome. `wait` runs the event loop until a promise has its
+ * value.
+ */
 export function callHandle(handler, fields, wait) {
   const message = new Message(fields);
   batch.messages = [message];
@@ -13,7 +16,7 @@ export function callHandle(handler, fields, wait) {
   throw new TypeError("handle() must return ack(), defer() or reject()");
 }
 
-/** The same for the fields of each message. Returns an outcome for each. */
+/** Calls `handleBatch` with the fields of each message, and returns an outcome for each. */
 export function callHandleBatch(handler, allFields, wait) {
   // Outcomes are matched by their positions, so the handler must not sort this list.
   const messages = Object.freeze(allFields.map((fields) => new Message(fields)));
@@ -35,7 +38,10 @@ export function callHandleBatch(handler, allFields, wait) {
   return outcomes;
 }
 
-/** One rejection for several messages is usually meant for one of them. If the call fails, each of them runs alone. */
+/**
+ * Repeats one outcome for `count` messages. A single rejection is usually meant for only one of them, so we throw
+ * instead. The host then tries each message alone.
+ */
 export function forAll(outcome, count) {
   if (outcome.tag === "reject" && count > 1)
     throw new Error(`the whole batch was rejected: ${outcome.val.description}`);

@@ -24,13 +24,13 @@ export function callLambda(handler, wait) {
   let answer, failure, onAnswer;
   function callback(error, value) {
     answer ??= { value };
-    // Lambda ignores an error after the first answer, but that could lose a message.
+    // Lambda ignores an error that follows the first answer. We don't, because the ack could lose the message.
     failure ??= error;
     onAnswer?.();
   }
 
   const event = readEvent();
-  // The function may change its event.
+  // Copy the ids and the records now, because the function may change its event.
   const ids = batch.size > 1 ? event.Records.map((record) => record.messageId) : undefined;
   batch.messages = event.Records.slice();
   if (process.env.FUNCTION_SIGNATURE_TYPE !== "lambda") {
@@ -44,8 +44,9 @@ export function callLambda(handler, wait) {
   const isPromise = typeof returned?.then === "function";
   const hasAgent = isPromise && context.succeed !== succeed;
   if (hasAgent) {
-    // Lambda passes a promise's result to these two functions, so Elastic APM replaces them to send its events. If the
-    // function that it wraps uses the callback, the promise never settles.
+    // A monitoring agent such as Elastic APM has replaced `succeed` and `fail`, to send its events before the answer.
+    // Lambda passes a promise's result to those two, so we do too. We wait for the answer instead of the promise, which
+    // never settles if the wrapped function uses the callback.
     returned.then(context.succeed, context.fail);
     if (!answer) wait(new Promise((resolve) => (onAnswer = resolve)));
   }
@@ -75,9 +76,12 @@ export function callLambda(handler, wait) {
 }
 
 /**
- * The function may be waiting for a timer that it hasn't started, such as one for a client to reconnect. `isIdle` ignores
- * those timers, so without the second check we would acknowledge the message before its work has run. And only an answer
- * tells us that an open socket has no more work.
+ * Whether a function that hasn't answered has nothing left to do. That needs three conditions:
+ *
+ * - The message has no open requests or timers (`isIdle`).
+ * - No other one-time timer is pending. The function may be waiting for one that it didn't start, such as a client's
+ *   timer to reconnect.
+ * - No socket is open, because we can't tell whether an open one has more work.
  */
 export const hasRunOutOfWork = () =>
   isIdle() && !timers.some((timer) => timer.isReferenced && !timer.repeats) && !sockets?.hasOpen();
@@ -97,13 +101,17 @@ function toOutcome(value) {
   // The event has one record, so an entry either names it or is malformed. Lambda retries in both cases.
   if (readFailures(value).length === 0) return ack();
 
-  // The error that a middleware has caught (see libraries/middy). After a deferral, all dead letters would look alike.
+  // If a middleware has caught an error (see libraries/middy), we throw it. A deferral would retry the message too, but
+  // its dead letter wouldn't show the cause.
   const cause = value[Symbol.for("pumphouse.cause")];
   if (cause !== undefined) throw cause;
   return defer();
 }
 
-/** The same for several records, with these ids. Lambda retries all of them after a malformed report. */
+/**
+ * Returns an outcome for each of several records, whose ids are given. After a malformed report, Lambda retries all
+ * records, so we throw.
+ */
 function toOutcomes(value, ids) {
   if (isOwnOutcome(value)) return forAll(value, ids.length);
   throwIfGenerator(value);
@@ -137,7 +145,7 @@ function readFailures(response) {
   return Array.isArray(failures) ? failures : [undefined];
 }
 
-/** The fields that never change. */
+/** The fields of the context that are the same in every call. */
 let constants;
 
 function createContext(callback) {
@@ -162,7 +170,8 @@ function createContext(callback) {
     callback(error, value);
   }
   context.done = done;
-  // Not through `context.done`: an agent that has replaced all three would see the answer twice.
+  // `succeed` and `fail` don't call `context.done`. Otherwise a monitoring agent that has replaced all three would see
+  // the answer twice.
   context.succeed = (value) => done(null, value);
   // Without a default error, `fail()` would count as success.
   context.fail = (error) => done(error ?? "handled");

@@ -1,4 +1,5 @@
-// Notices a function that was written for the other cloud. It would find nothing to do, and acknowledge the message.
+// Detects a Lambda function that gets Google's event, or a Google function that gets Lambda's. Such a function would
+// find nothing to do, and acknowledge the message without handling it.
 
 /**
  * Makes reading `event[name]` throw `message`. `fail` gets the error too, because the function may catch it. The
@@ -12,7 +13,7 @@ export function failOnRead(event, name, message, fail) {
       fail(error);
       throw error;
     },
-    // A wrapper may convert the event by adding the field.
+    // Setting the field is allowed, because a wrapper may convert the event by adding it.
     set(value) {
       Object.defineProperty(this, name, { value, configurable: true, enumerable: true, writable: true });
     },

@@ -1,7 +1,7 @@
 export default {
   tested: { "abort-controller": "3.0.0" },
   patches: [
-    // esbuild renames this class, and node-fetch recognizes a signal by the name.
+    // esbuild renames the class `AbortSignal`, but node-fetch recognizes a signal by that name. So we restore it.
     {
       file: /\/abort-controller\/dist\/abort-controller\.js$/,
       find: "exports.AbortSignal = AbortSignal;",

@@ -1,11 +1,14 @@
-// Versions 2 and 3 of the AWS SDK.
+// Adapts versions 2 and 3 of the AWS SDK.
 import fs from "node:fs";
 import path from "node:path";
 
 /** The address from which a handler fetches its role's credentials. */
 const ROLE_HOST = '"169.254.170.2"';
 
-/** Version 2 describes hundreds of services. As files, the unused ones need no memory. */
+/**
+ * A plugin for version 2, which has descriptions of hundreds of services. It moves them from the bundle to files, so
+ * that the unused ones need no memory.
+ */
 const lazyServiceModels = (writeDataFile) => ({
   name: "lazy service models",
   setup(builder) {
@@ -26,7 +29,8 @@ export default {
       find: "FULL_URI_ALLOWED_HOSTNAMES = [",
       replace: `$&${ROLE_HOST},`,
     },
-    // Version 3 had such a list until 2024, in one of these files. If the patch misses, the SDK refuses the URL.
+    // Version 3 had such a list until 2024, in one of these files. The patch is optional, because without it the SDK
+    // fails with a clear error about the URL.
     {
       file: /\/credential-provider-imds\/.*\.js$/,
       find: "GREENGRASS_HOSTS = {",

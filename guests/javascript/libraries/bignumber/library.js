@@ -1,4 +1,5 @@
-// bignumber.js draws a random number while it loads, which would keep Google's clients out of the snapshot.
+// bignumber.js draws a random number while it loads. The build can't preload a library that does so, and Google's
+// clients depend on this one. Without the patch, every instance would have to load those clients itself.
 import { GOOGLE_PACKAGE } from "../google-gax/plugins.js";
 
 export default {

@@ -1,4 +1,5 @@
-// Clients of brokers can't work even with a socket, because an idle instance reads nothing and answers no heartbeat.
+// Refuses the clients of message brokers. They can't work even with a socket, because an instance is frozen between
+// messages, and then reads nothing and answers no heartbeat.
 
 const CLIENTS = [
   ...["kafkajs", "kafka-node", "node-rdkafka", "@confluentinc/kafka-javascript", "@platformatic/kafka"],

@@ -1,8 +1,8 @@
 export default {
   tested: { bson: "7.4.0" },
   patches: [
-    // Each load allocates 17 MiB for serializing, and an instance may load the snapshot's libraries again. No data
-    // stays in that buffer, so all loads can share it.
+    // bson allocates a buffer of 17 MiB for serializing whenever it loads. It may load twice: during the build, and
+    // again in an instance. No data stays in the buffer, so we keep it on `process`, where all loads share it.
     {
       file: /\/bson\/lib\/bson(\.node)?\.[cm]?js$/,
       find: /(?<=buffer = )[\w.]+\(MAXSIZE\)/,

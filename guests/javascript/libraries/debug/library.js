@@ -1,4 +1,5 @@
-// debug lists all environment variables while it loads, which would keep its users out of the snapshot.
+// The package debug lists all environment variables while it loads. The build can't preload a library that does so, nor
+// the libraries that use it. So we make it check only the four variables that it needs.
 export default {
   tested: { debug: "4.4.3" },
   patches: [

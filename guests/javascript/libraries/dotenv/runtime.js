@@ -8,8 +8,8 @@ hooks.exportWrappers.push((exported, file, importedFiles) =>
 );
 
 /**
- * Whether `file` belongs to dotenv. We leave it alone if the handler also uses dotenv-expand, which would take a `$` in a
- * value for a reference, and change the variable.
+ * Whether `file` belongs to dotenv, and should get our change. It shouldn't if the handler also uses dotenv-expand,
+ * which would treat a `$` in a value as a reference, and change the variable.
  */
 const needsEnvFile = (file, importedFiles) =>
   isIn("dotenv", file) && !importedFiles.some((other) => isIn("dotenv-expand", other));
@@ -17,7 +17,8 @@ const needsEnvFile = (file, importedFiles) =>
 const isIn = (name, file) => file.includes(`/node_modules/${name}/`);
 
 /**
- * Returns a copy of dotenv, so that only the handler's own code sees the change. No parser runs, so values are exact.
+ * Returns a copy of dotenv whose `config()` returns the environment variables if `.env` is missing. Only the handler's
+ * own code gets this copy. The values don't pass through dotenv's parser, so they stay exact.
  */
 function withEnvFile(dotenv) {
   if (typeof dotenv.config !== "function") return dotenv;

@@ -1,7 +1,8 @@
 export default {
   tested: { "@google-cloud/firestore": "9.4.1" },
   patches: [
-    // Reading `Value` at startup would load all generated classes. See `lazyMessages` in ../google-gax/plugins.js.
+    // The package reads the generated class `Value` while it loads, which would load all generated classes. The proxy
+    // delays that until the first use. See `lazyMessages` in ../google-gax/plugins.js.
     {
       file: /\/@google-cloud\/firestore\/build\/src\/serializer\.js$/,
       find: /^var Value = (.*);/m,

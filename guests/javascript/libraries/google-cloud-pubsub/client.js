@@ -1,11 +1,13 @@
-// The module "pumphouse/google-cloud-pubsub". The package calls it after the build has patched it.
+// The module "pumphouse/google-cloud-pubsub". The patches in library.js make Google's client for Pub/Sub call it.
 import { scope } from "../../engine/promise.js";
 import { publishes } from "../../engine/publishes.js";
 import { refuse } from "../../platform/node/unsupported.js";
 
 export const refuseSubscriber = refuse("Pub/Sub's subscriber", "receive with a subscription in pumphouse.toml");
 
-/** Makes one of the library's queue classes report its open publishes, so that an answer waits for them. */
+/**
+ * Makes one of the library's queue classes register its open publishes, so that the call waits for them before it ends.
+ */
 export function trackPublishes({ prototype }) {
   const { add } = prototype;
   prototype.add = function (message, callback) {
@@ -15,7 +17,9 @@ export function trackPublishes({ prototype }) {
     try {
       add.call(this, message, (...result) => {
         publishes.delete(publish);
-        // A batch may have several callers, and the library would swallow the callback's own error.
+        // A batch may contain the messages of several callers. So we run the callback in its own caller's scope, which
+        // says which message it works for. It runs in a new tick, because the library would swallow an error that it
+        // throws.
         const batchScope = scope.current;
         scope.current = callerScope;
         process.nextTick(callback, ...result);
@@ -28,6 +32,7 @@ export function trackPublishes({ prototype }) {
   };
 }
 
+/** Makes a queue send its batch now, by removing the delay of its timer. */
 function sendBatch({ pending: timer }) {
   if (timer?.delay > 0) Object.assign(timer, { delay: 0 }).refresh();
 }

@@ -1,10 +1,11 @@
-/** The code with which a patched file reaches client.js. */
+/** The expression with which patched code imports client.js. */
 const RUNTIME = '__require_external("pumphouse/google-cloud-pubsub")';
 
 export default {
   tested: { "@google-cloud/pubsub": "6.5.2" },
   patches: [
-    // A publish that the handler didn't await would be lost. `find` reaches the end of the file.
+    // Track publishes, because one that the handler didn't await would otherwise be lost. `find` matches up to the end
+    // of the file, so the new code is appended there.
     {
       file: /\/@google-cloud\/pubsub\/build\/src\/publisher\/message-queues\.js$/,
       find: /\bclass Queue\b[^]*?\n +add\([^]*\bclass OrderedQueue\b[^]*/,

@@ -1,8 +1,9 @@
-// Plugins for esbuild that keep gRPC and the generated classes out of the snapshot.
+// Plugins for esbuild that make Google's clients smaller. They keep gRPC and the classes that were generated from
+// protobuf out of the bundle.
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 
-/** The code with which a patched file reaches rest.js. */
+/** The expression with which patched code imports rest.js. */
 export const RUNTIME = '__require_external("pumphouse/google-gax")';
 
 export const GOOGLE_PACKAGE = /\/node_modules\/(@?google|firebase-)/;
@@ -22,13 +23,17 @@ export const withoutGrpc = {
   },
 };
 
-/** Each client exports megabytes of generated classes, which it hardly uses. As files, they need no memory. */
+/**
+ * A plugin that moves the generated classes to files, which load at their first use. Each client exports megabytes of
+ * them, but hardly uses any.
+ */
 export const lazyMessages = (writeDataFile) => ({
   name: "lazy messages",
   setup(builder) {
     builder.onLoad({ filter: /\/(@google[\w-]*\/[^/]+|google-gax)\/build\/protos\/\w+\.c?js$/ }, async (file) => {
       const source = fs.readFileSync(file.path, "utf8");
-      // We expect one import: protobufjs.
+      // `loadLazily` can supply only one import, protobufjs. If a file has any other number of imports, it stays in the
+      // bundle.
       const imports = source.match(/\brequire\(["'][^)]*\)/g);
       if (imports?.length !== 1) return undefined;
 

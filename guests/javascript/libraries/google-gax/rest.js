@@ -2,7 +2,7 @@
 import { refuse, refuseOthers, unsupportedError } from "../../platform/node/unsupported.js";
 
 const NO_GRPC = "handlers reach Google over REST, so use a method that doesn't stream its requests";
-/** Clients don't retry after this status. */
+/** gRPC's status code for an unsupported method. We use it because clients don't retry after it. */
 const UNIMPLEMENTED = 12;
 
 export function refuseStream() {
@@ -19,7 +19,10 @@ export function createGrpc(members) {
   return refuseOthers("grpc", { ...members, credentials, Client, __esModule: true }, NO_GRPC);
 }
 
-/** Stops google-gax's REST transport from using TLS and credentials with an emulator. Its gRPC transport doesn't. */
+/**
+ * Stops google-gax's REST transport from using TLS and real credentials with an emulator. Its gRPC transport already
+ * leaves them out.
+ */
 export function supportEmulators({ prototype }, { OAuth2Client }) {
   const { createStub } = prototype;
   prototype.createStub = function (service, options, ...rest) {
@@ -33,7 +36,9 @@ export function supportEmulators({ prototype }, { OAuth2Client }) {
   };
 }
 
-/** Returns the exports of a generated file with classes for messages. It is read when one of `names` is first used. */
+/**
+ * Returns the exports of a generated file with protobuf classes. The file is read when one of `names` is first used.
+ */
 export function loadLazily(file, names, protobuf) {
   let exported;
   function load() {

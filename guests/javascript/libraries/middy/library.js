@@ -1,6 +1,9 @@
 /**
- * Runs in the handler. Middy turns a record's error into an entry of `batchItemFailures`. This attaches the error to
- * that response, for ../../triggers/lambda.js.
+ * Wraps Middy's middleware for partial batch failures. That middleware turns a record's error into an entry of
+ * `batchItemFailures`, and drops the error. We attach the error to the response, so that ../../triggers/lambda.js can
+ * report it.
+ *
+ * The patch below pastes this function's source into the package, so it runs in the handler, and not in the build.
  */
 function keepCause(createMiddleware) {
   const wrap = (step) => async (request) => {

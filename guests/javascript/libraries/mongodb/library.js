@@ -1,8 +1,9 @@
 export default {
   tested: { mongodb: "7.10.1" },
   patches: [
-    // The monitor always has a pending promise. It runs outside the context of the message that opened the connection,
-    // so that the runtime doesn't take that promise for one of the message's commands.
+    // Before an ack, the runtime waits for the message's pending promises, because they may be unfinished commands. The
+    // driver's server monitor always has one. So we run the monitor outside the context of the message that opened the
+    // connection.
     {
       file: /\/mongodb\/lib\/sdam\/monitor\.js$/,
       find: /(class MonitorInterval \{[^]*?this\.fn = )fn;/,

@@ -1,4 +1,5 @@
-// Warns when code uses a part of the package pg that we lack, and that would otherwise just have no effect.
+// Our replacement for the package pg lacks some of its features. These helpers warn when code uses one that would
+// otherwise silently have no effect.
 
 const warned = new Set();
 
@@ -8,7 +9,7 @@ export function warnMissing(what, advice) {
   warned.add(what);
 }
 
-/** Reading one of these properties warns, unless code has assigned it. */
+/** Defines properties that warn when they are read, unless code has assigned a value first. */
 export function defineMissing(prototype, owner, names, advice) {
   for (const name of names) {
     Object.defineProperty(prototype, name, {

@@ -4,8 +4,8 @@ import { toBytes } from "../../platform/web/text.js";
 // A parameter names its type by an OID, PostgreSQL's number for it. With 0, the server infers the type.
 const INFERRED = 0;
 /**
- * PostgreSQL's type `unknown`. The host passes such bytes as text, unless the server expects a bytea. If we named
- * bytea, a text column would silently store their hexadecimal digits.
+ * The OID of PostgreSQL's type `unknown`, which we use for bytes. The host passes them as a bytea if the server expects
+ * one, and otherwise as text. If we always named bytea, a text column would silently store their hexadecimal digits.
  */
 const UNTYPED_BYTES = 705;
 
@@ -30,7 +30,10 @@ function formatElement(value) {
   return Array.isArray(value) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
 }
 
-/** In local time, which a column without a zone keeps. PostgreSQL's years have no sign, and its year before 1 is 1 BC. */
+/**
+ * Formats a date in local time with its offset, so that a column without a time zone stores the local time. PostgreSQL
+ * has no negative years and no year 0, so JavaScript's year 0 is 1 BC.
+ */
 function formatDate(date) {
   const minutesWest = date.getTimezoneOffset();
   const local = new Date(date.getTime() - minutesWest * 60_000);

@@ -1,7 +1,7 @@
 // Replaces the package pg, which needs sockets. Libraries that build on it, such as Kysely and Drizzle, run unchanged.
 //
-// The host has the connection, so all pools and clients use the handler's database, whatever address they have. A
-// statement goes through session.js to statement.js. parameters.js and types.js convert the values.
+// The Pumphouse host owns the connection, so all pools and clients use the handler's database, whatever address they
+// were given. A statement goes through session.js to statement.js. parameters.js and types.js convert the values.
 import { isLoading, throwIfNoMessage } from "../../engine/owners.js";
 import EventEmitter from "../../platform/node/events.js";
 import { defineMissing, warnMissing } from "./missing.js";
@@ -36,7 +36,7 @@ const refuse = (message, callback) => promiseOrCallback(Promise.reject(new Error
 
 function copyOptions(options) {
   const copy = typeof options === "string" ? { connectionString: options } : { ...options };
-  // Hides these from code that logs a pool.
+  // Make these options non-enumerable, so that code that logs a pool doesn't show them.
   for (const secret of ["password", "ssl"])
     if (secret in copy) Object.defineProperty(copy, secret, { enumerable: false });
   return copy;
@@ -63,7 +63,7 @@ function emitResults(query, error, results) {
   query.emit("end", results);
 }
 
-/** Makes a pool's client like a new one, without its `SET` statements. */
+/** `resetClient(client, isConnected)` makes a pool's client like a new one, by forgetting its `SET` statements. */
 let resetClient;
 
 export class Client extends EventEmitter {
@@ -77,7 +77,7 @@ export class Client extends EventEmitter {
   #connection;
   #drainTimer;
   #isConnected = false;
-  /** Pools read this field of pg. */
+  /** Whether `end` was called. The name is pg's, because other packages' pools read this field. */
   _ending = false;
 
   static {
@@ -99,7 +99,7 @@ export class Client extends EventEmitter {
     if (options.Promise && options.Promise !== Promise) warnMissing("the option Promise", "remove it");
   }
 
-  /** Emits nothing. Sequelize listens here for the server's version, and then asks for it with a statement. */
+  /** An emitter that never emits. Sequelize listens here for the server's version, and falls back to a query for it. */
   get connection() {
     return (this.#connection ??= new EventEmitter());
   }
@@ -151,13 +151,15 @@ export class Client extends EventEmitter {
     }
   }
 
-  /** The query's callback comes first, and may start another query. */
+  /** Emits "drain" a little later, because the query's callback must run first, and may start another query. */
   #scheduleDrain() {
     this.#drainTimer?.close();
     this.#drainTimer = setImmediate(() => this.emit("drain"));
   }
 
-  /** A statement with a name needs its text only once. */
+  /**
+   * Returns the text of a named statement. Callers need to pass the text only the first time that they use the name.
+   */
   #findNamed({ name, text }) {
     if (text !== undefined) this.#named.set(name, text);
     return this.#named.get(name);
@@ -200,11 +202,19 @@ const IGNORED_POOL_OPTIONS = [
 const DEFAULT_MAX_CLIENTS = 10;
 const POOL_HAS_ENDED = "Cannot use a pool after calling end on the pool";
 
-/** Clients have no connection, so a pool neither limits nor expires them. In each call, they behave like new ones. */
+/**
+ * A pool whose clients all share the call's one connection, so it neither limits nor expires them. In each call of the
+ * handler, a reused client behaves like a new one.
+ */
 export class Pool extends EventEmitter {
-  /** The first runs the statements of `query`, so that it continues its transaction. */
+  /**
+   * The idle clients. `query` always uses the first, so that it continues a transaction that an earlier `query` began.
+   */
   #idle = [];
-  /** For each client, the `session` that it's prepared for, and the promise of its `hooks`. */
+  /**
+   * Maps each client to `{ session, hooks }`: the call's session that it was prepared for, and the promise of
+   * `#runHooks`.
+   */
   #preparations = new WeakMap();
   /** The clients that `connect` has handed out, each with its session. */
   #acquired = new Map();
@@ -243,8 +253,8 @@ export class Pool extends EventEmitter {
   }
 
   /**
-   * Runs the code that prepares a connection. Its effects, such as a temporary table, end with the call, so each call
-   * repeats it. Returns a promise if the caller must wait.
+   * Runs the pool's hooks for a new connection, such as `onConnect`. Their effects, such as a temporary table, end with
+   * the handler's call, so each call repeats them. Returns a promise if the caller must wait.
    */
   #prepare(client) {
     const hasHooks = client.connect !== ownConnect || this.options.onConnect || this.options.verify;
@@ -332,13 +342,13 @@ export class Pool extends EventEmitter {
 
   async #end() {
     const idle = this.#idle.splice(0);
-    // Earlier statements may still wait for their hooks.
+    // Wait for the clients' hooks first, because earlier statements may still be queued behind them.
     const preparations = idle.map((client) => this.#preparations.get(client));
     await Promise.allSettled(preparations.map((found) => found?.session === currentSession() && found.hooks));
     await Promise.all(idle.map((client) => currentSession().disconnect(client)));
     for (const client of idle) if (!client._ending) this.#remove(client);
 
-    // A client of an earlier call may never return.
+    // Wait only for the clients that were acquired in this call. One from an earlier call may never be released.
     while (this.ending && this.#acquired.values().some((session) => session === currentSession()))
       await new Promise((resolve) => this.once("remove", resolve));
     this.ended = this.ending;

@@ -1,6 +1,6 @@
 // Splits a text with several statements, because the host takes only one at a time.
 
-/** Matches one token. A literal that never ends takes the rest. */
+/** Matches one token of SQL. An unterminated literal extends to the end of the text. */
 const TOKEN = new RegExp(
   [
     /\s+|--[^\n\r]*|\/\*/,
@@ -16,8 +16,8 @@ const TOKEN = new RegExp(
 /**
  * Returns the statements, without the comments before them.
  *
- * If we split inside a literal by mistake, the server refuses the first part, which ends the script. If we miss a
- * semicolon, it refuses both statements.
+ * A mistake here can't run the wrong statement. If we split inside a literal, the server refuses the first part, which
+ * ends the script. If we miss a semicolon, the server refuses the two statements that we have left joined.
  */
 export function splitScript(script) {
   // Most texts are a single statement, and reading their tokens would be slow.
@@ -25,7 +25,7 @@ export function splitScript(script) {
   if ((semicolon < 0 || semicolon === script.trimEnd().length - 1) && /^\s*\w/.test(script)) return [script];
 
   const statements = [];
-  // Semicolons end no statement in parentheses (CREATE RULE), or in a function's body between BEGIN ATOMIC and END.
+  // A semicolon doesn't end the statement inside parentheses (as in CREATE RULE), or between BEGIN ATOMIC and END.
   let [parentheses, blocks] = [0, 0];
   let start, previous;
   for (const { token, at } of readTokens(script)) {
@@ -46,7 +46,10 @@ export function splitScript(script) {
   return statements;
 }
 
-/** Skips spaces and comments. A comment that never ends is a token, so that the server reports it. */
+/**
+ * Yields the tokens in uppercase, without spaces and comments. An unterminated comment counts as a token, so that it
+ * reaches the server, which reports it.
+ */
 function* readTokens(script) {
   for (let at = 0, end; at < script.length; at = end) {
     TOKEN.lastIndex = at;
@@ -56,7 +59,7 @@ function* readTokens(script) {
   }
 }
 
-/** Comments can be nested. */
+/** Returns the index after a block comment, or Infinity if it never ends. PostgreSQL's comments can be nested. */
 function findEndOfComment(script, start) {
   let depth = 0;
   for (const edge of script.slice(start).matchAll(/\/\*|\*\//g)) {

@@ -1,4 +1,4 @@
-// Shares the call's one transaction between clients.
+// Lets several pg clients share the one transaction of a handler's call.
 //
 // The host runs all statements of a call in one transaction, and commits that if the handler acknowledges. So a
 // client's BEGIN, COMMIT and ROLLBACK must not reach the server. We imitate them with a savepoint.
@@ -6,8 +6,8 @@
 // Rolling back to a savepoint undoes everything that ran since, whichever client ran it. So while one client has a
 // transaction, the statements of the others wait.
 //
-// With manual transactions, all statements reach the server. The others wait then too, because the call has only one
-// connection.
+// With `grants.database.transactions = "manual"`, BEGIN, COMMIT and ROLLBACK do reach the server. Other clients must
+// still wait for an open transaction, because the call has only one connection.
 import { openResources } from "../../engine/event-loop.js";
 import { ActiveSettings } from "./settings.js";
 import { createError, execute, reportCommit, transactionStatus } from "./statement.js";
@@ -20,7 +20,9 @@ const BEGIN =
 const COMMIT = /^\s*(?:commit|end)(?:\s+work|\s+transaction)?[\s;]*$/i;
 const ROLLBACK = /^\s*(?:rollback|abort)(?:\s+work|\s+transaction)?[\s;]*$/i;
 
-/** The commands that change rows. We can't see what a function does. */
+/**
+ * The commands that we count as changing rows. A SELECT may call a function that does so too, but we can't see that.
+ */
 const CHANGES = new Set(["INSERT", "UPDATE", "DELETE", "MERGE", "CALL"]);
 
 // PostgreSQL's error codes.
@@ -29,7 +31,7 @@ const ACTIVE_TRANSACTION = "25001";
 
 let current;
 
-/** Each call has a new session. */
+/** Returns the session of the current call, and creates it at its first use. */
 export const currentSession = () => (current ??= new Session());
 
 class Session {
@@ -49,7 +51,10 @@ class Session {
     openResources.add(this);
   }
 
-  /** Returns a result for each statement. `settings` are the client's. */
+  /**
+   * Runs a client's statements when it is that client's turn. Returns a promise for their results. `settings` is the
+   * client's map from settings.js.
+   */
   query(client, settings, statements, parameters) {
     return this.#schedule(client, () => {
       if (!this.#owner) this.#settings.restore(settings);
@@ -60,13 +65,16 @@ class Session {
     });
   }
 
-  /** Returns the letter of PostgreSQL's protocol: idle, in a transaction, or after an error in one. */
+  /**
+   * Returns the client's status as PostgreSQL's protocol does: "I" (idle), "T" (in a transaction) or "E" (in a failed
+   * transaction).
+   */
   statusOf(client) {
     if (this.#owner !== client) return "I";
     return this.#hasFailedStatement ? "E" : "T";
   }
 
-  /** Whether the client has a transaction, or waits for another one. */
+  /** Whether the client has an open transaction, or waits for another client's transaction to end. */
   isBusy(client) {
     return this.#owner === client || this.#waiting.some((task) => task.client === client);
   }
@@ -81,7 +89,10 @@ class Session {
     });
   }
 
-  /** The event loop calls this if nothing else can happen. Returns whether a statement was waiting. */
+  /**
+   * Fails all waiting statements, and returns whether there were any. The event loop calls this when nothing else can
+   * happen, so that they would wait forever.
+   */
   failWaiting() {
     const message =
       "the statement waits for another client's transaction, which doesn't end; inside a transaction, use its client " +
@@ -130,7 +141,10 @@ class Session {
     return at < 0 ? undefined : this.#waiting.splice(at, 1)[0];
   }
 
-  /** A script's statements succeed or fail together. With manual transactions, that needs an implicit one. */
+  /**
+   * Runs several statements so that they succeed or fail together. With manual transactions, we must wrap them in an
+   * implicit transaction for that.
+   */
   #runScript(client, statements) {
     const results = [];
     let isImplicit = false;
@@ -140,7 +154,8 @@ class Session {
           this.#run(client, "BEGIN");
           isImplicit = true;
         }
-        // A BEGIN takes over the implicit transaction.
+        // If the script has its own BEGIN, the implicit transaction becomes that explicit one, and the script must end
+        // it.
         const begin = isImplicit && BEGIN.exec(text);
         if (begin?.[1]) this.#run(client, `SET TRANSACTION ${begin[1]}`);
         results.push(begin ? { command: "BEGIN" } : this.#run(client, text));
@@ -169,7 +184,8 @@ class Session {
     this.#settings.noteChange(text, parameters, !isManual && this.#owner !== undefined);
     this.#hasChanges ||= CHANGES.has(result.command);
 
-    // The program takes its changes for committed after a COMMIT, and after a statement outside of a transaction.
+    // After a COMMIT, or a statement outside of a transaction, the program believes that its changes are committed.
+    // Tell the host, so that it warns if it rolls the call back.
     if (this.#hasChanges && !this.#owner && result.command !== "ROLLBACK") reportCommit();
     return result;
   }
@@ -193,8 +209,9 @@ class Session {
     try {
       return execute(text, parameters);
     } catch (error) {
-      // With the real pg, a failed statement outside of a transaction doesn't affect the next one. Here it does, and
-      // the server's error would mention a transaction that the handler never began.
+      // With the real pg, a failed statement outside of a transaction doesn't affect the next one. Here it fails the
+      // call's whole transaction. We replace the server's error, which would mention a transaction that the handler
+      // never began.
       if (error.code !== IN_FAILED_TRANSACTION || this.#owner) throw error;
       const message =
         "an earlier statement of this call failed; to go on after an error, put that statement between BEGIN and " +
@@ -207,7 +224,7 @@ class Session {
     this.#execute(`SAVEPOINT ${SAVEPOINT}`);
     this.#owner = client;
     try {
-      // The server refuses what a savepoint can't have, such as another isolation level.
+      // Pass the modes on. The server refuses those that can't change in a savepoint, such as the isolation level.
       if (modes) execute(`SET TRANSACTION ${modes}`);
     } catch (error) {
       this.#rollBack();

@@ -1,12 +1,12 @@
-// Gives each client its own settings, such as `search_path`.
+// Gives each pg client its own PostgreSQL settings, such as `search_path`.
 //
 // All clients share the call's connection, which the host resets after the call. But libraries run `SET` only when they
-// connect. So a client has a map from names to values, and we restore those before its statements.
+// connect. So each client remembers its settings in a map, and we restore them before its statements.
 import { warnMissing } from "./missing.js";
 import { toParameter } from "./parameters.js";
 import { execute } from "./statement.js";
 
-/** Finds the name in a statement whose effect outlasts its transaction. */
+/** Matches a SET, RESET or DISCARD ALL whose effect outlasts its transaction, and captures the setting's name. */
 const CHANGE =
   /^\s*(?:set|reset|discard(?=\s+all))\s+(?:session\s+)?(?!(?:local|session|transaction|constraints)\s)([\w."]+)/i;
 
@@ -15,13 +15,16 @@ const LOCAL_CHANGE = /^\s*set\s+local\s+(?!session\s)([\w."]+)/i;
 /** A literal or a parameter, which may have a cast. */
 const SIMPLE_ARGUMENT = String.raw`\s*('[^']*'|\$\d+|true|false)\s*(?:::\s*\w+\s*)?`;
 const ANY_ARGUMENT = String.raw`(?:[^'(),]|'[^']*'|\((?:[^'()]|'[^']*'|\([^()]*\))*\))+`;
-/** Finds the name and `is_local`. Without groups, the statement computes one of them. */
+/**
+ * Matches a call of `set_config`, and captures its arguments for the name and `is_local`. If either is a computed
+ * expression, it matches without captures.
+ */
 const SET_CONFIG = new RegExp(
   String.raw`\bset_config\s*\((?:${SIMPLE_ARGUMENT},${ANY_ARGUMENT},${SIMPLE_ARGUMENT}\))?`,
   "gi",
 );
 
-/** Differs from every client's value, so that `restore` replaces it. */
+/** A value that differs from every client's value, so that `restore` sets that setting again. */
 const EXPIRED = Symbol("expired");
 
 /** `SET` has special words for some settings, as in `SET TIME ZONE`. */
@@ -51,12 +54,18 @@ export function readSettings(options) {
   return settings;
 }
 
-/** The settings of the call's connection. `restore` and `save` run between transactions, where no rollback follows. */
+/**
+ * Tracks the settings that the call's connection has now. `restore` and `save` run only between transactions, so that
+ * no rollback can undo their work.
+ */
 export class ActiveSettings {
   #values = new Map();
   /** The names that statements have set since the last `save`. */
   #changed = [];
-  /** The names that a client has set for its transaction. That is a savepoint, so the server would keep the values. */
+  /**
+   * The names that a client has set with SET LOCAL. Its transaction is only a savepoint, so the server keeps these
+   * values after the commit, and we must reset them.
+   */
   #local = [];
 
   restore(settings) {
@@ -72,7 +81,10 @@ export class ActiveSettings {
     this.#values = new Map(settings);
   }
 
-  /** `isInSavepoint` says that the client has a transaction which we imitate. */
+  /**
+   * Records which settings a statement has changed. `isInSavepoint` says that the client is in a transaction that we
+   * imitate with a savepoint.
+   */
   noteChange(statement, parameters, isInSavepoint) {
     if (statement.toLowerCase().includes("set_config")) this.#noteCalls(statement, parameters, isInSavepoint);
     const local = isInSavepoint && LOCAL_CHANGE.exec(statement)?.[1].replaceAll('"', "").toLowerCase();
@@ -96,16 +108,20 @@ export class ActiveSettings {
 
   #expireLocal() {
     const names = this.#local.splice(0);
-    // The server doesn't let us reset a transaction's modes.
+    // Skip settings such as `transaction_isolation`, because the server doesn't let us reset them.
     for (const name of names) if (!name.startsWith("transaction")) this.#values.set(name, EXPIRED);
 
-    // The server would report the local value, and the client would keep that.
+    // We can't save a name that got both SET and SET LOCAL. The server would report the local value, and the client
+    // would keep that value permanently.
     if (!this.#changed.some((name) => names.includes(name))) return;
     warnMissing("SET with SET LOCAL for the same name", "move SET out of the transaction");
     this.#changed = this.#changed.filter((name) => !names.includes(name));
   }
 
-  /** Asks the server for the values, because a rollback may have undone a change. */
+  /**
+   * Stores the changed settings in the client's map. We ask the server for the values, because a rollback may have
+   * undone a change.
+   */
   save(settings) {
     if (this.#local.length > 0) this.#expireLocal();
     if (this.#changed.length === 0) return;

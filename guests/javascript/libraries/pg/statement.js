@@ -3,7 +3,7 @@ import host from "pumphouse:handler/sql@1.0.0";
 
 import { defineMissing } from "./missing.js";
 
-/** The server reports a number of rows only for these. */
+/** The commands for which the server reports a number of rows. */
 const COUNTED = new Set(["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "FETCH", "MOVE", "COPY"]);
 
 export class DatabaseError extends Error {
@@ -20,7 +20,7 @@ defineMissing(
 class Field {
   constructor({ name, typeOid }) {
     this.name = name;
-    // QuickJS passes an OID as a signed number.
+    // Our engine, QuickJS, receives the type's number (its OID) as a signed integer. This makes it unsigned again.
     this.dataTypeID = typeOid >>> 0;
     this.format = "text";
   }
@@ -37,13 +37,16 @@ export function createError({ code, message, detail, hint, constraint }) {
   return Object.assign(new DatabaseError(message), fields);
 }
 
-/** "per-call", unless transactions are manual. Then it is "idle", "open" or "failed". */
+/**
+ * Returns "per-call" if the host wraps the call in one transaction. With manual transactions, it returns "idle", "open"
+ * or "failed".
+ */
 export const transactionStatus = () => host.getTransactionStatus();
 
-/** Makes the host warn if it rolls the call back. */
+/** Tells the host that the program believes it has committed. If the host then rolls the call back, it warns. */
 export const reportCommit = () => host.reportCommit();
 
-/** Blocks until the server has answered. */
+/** Runs a statement, and returns the host's result. It blocks until the server has answered. */
 export function execute(text, parameters = []) {
   try {
     return host.query(text.toWellFormed(), parameters);
@@ -56,7 +59,8 @@ export function toResult({ columns = [], rows = [], command, rowCount }, types, 
   const fields = columns.map((column) => new Field(column));
   const parsers = fields.map(({ dataTypeID }) => types.getTypeParser(dataTypeID, "text"));
   const keys = fields.map(({ name }, at) => (rowMode === "array" ? at : name));
-  // Rows start as copies of this. Otherwise, assigning a column named `__proto__` would change the row's prototype.
+  // Each row starts as a copy of this object, so that its columns already exist. Otherwise, assigning a column named
+  // `__proto__` would change the row's prototype.
   const empty = Object.fromEntries(keys.map((key) => [key, null]));
 
   function toRow(values) {
@@ -68,7 +72,7 @@ export function toResult({ columns = [], rows = [], command, rowCount }, types, 
     return row;
   }
   return {
-    // pg has only the first word of `CREATE TABLE`.
+    // pg reports only the first word of a command such as `CREATE TABLE`.
     command: command ? command.split(" ", 1)[0] : null,
     rowCount: COUNTED.has(command) ? Number(rowCount) : null,
     oid: command === "INSERT" ? 0 : null,

@@ -39,7 +39,7 @@ const TYPES = {
   NUMRANGE: [3906, 3907, asText],
 };
 
-/** Starts with the types whose arrays stay text. */
+/** The OID of each type, by its name. Listed here are the types whose arrays stay text. The loop below adds `TYPES`. */
 export const builtins = {
   ...{ CHAR: 18, TID: 27, XID: 28, CID: 29, XML: 142, PATH: 602, POLYGON: 604, CIRCLE: 718, MACADDR8: 774 },
   ...{ ACLITEM: 1033, BIT: 1560, VARBIT: 1562, REFCURSOR: 1790, TXID_SNAPSHOT: 2970, PG_LSN: 3220, TSVECTOR: 3614 },
@@ -53,7 +53,7 @@ for (const [name, [oid, arrayOid, parse]] of Object.entries(TYPES)) {
   parsers.set(oid, parse).set(arrayOid, (text) => parseArray(text, parse));
 }
 parsers.set(builtins.CIRCLE, parseCircle);
-// pg rounds the items of an array of NUMERIC, and code that was written for it expects numbers.
+// Although a single NUMERIC stays text, pg converts an array of them to numbers, and code written for pg expects that.
 parsers.set(TYPES.NUMERIC[1], (text) => parseArray(text, Number));
 
 export const arrayParser = { create: (text, parse = asText) => ({ parse: () => parseArray(text, parse) }) };
@@ -117,7 +117,7 @@ function parseArray(text, parseElement) {
 /** For example, `2024-01-31 12:30:00.123456+05:30`. Everything after the day is optional. */
 const DATE = /^(\d+)-(\d\d)-(\d\d)(?: (\d\d):(\d\d):(\d\d)(?:\.(\d+))?(?:([+-])([\d:]+))?)?( BC)?$/;
 
-/** Cuts off microseconds. A value without a time zone is in local time, as in pg. */
+/** Parses a date or timestamp, and drops its microseconds. A value without a time zone is in local time, as in pg. */
 function parseDate(text) {
   if (text.endsWith("infinity")) return text[0] === "-" ? -Infinity : Infinity;
   const found = DATE.exec(text);
@@ -147,7 +147,7 @@ function parseCircle(text) {
 /** For example, `1 year 2 mons 3 days -04:05:06.7`. Each part is optional. */
 const INTERVAL = /^(?:(\S+) years? ?)?(?:(\S+) mons? ?)?(?:(\S+) days? ?)?(?:([+-]?)(\d+):(\d\d):(\d\d)(?:\.(\d+))?)?$/;
 
-/** Has the units that aren't zero, from `years` to `milliseconds`. */
+/** A value of the type `interval`. It has a property for each unit that isn't zero, from `years` to `milliseconds`. */
 class Interval {
   constructor(text) {
     const found = INTERVAL.exec(text);

@@ -1,7 +1,8 @@
 export default {
   tested: { redis: "3.1.2" },
   patches: [
-    // Versions 2 and 3 have only callbacks. platform/node/tcp/commands.js needs a promise to see a queued command.
+    // Versions 2 and 3 use only callbacks, but the runtime finds unfinished commands by their pending promises (see
+    // platform/node/tcp/commands.js). So we add a promise for each command that waits for the connection.
     {
       file: /\/node_modules\/redis\/index\.js$/,
       find: "self.offline_queue.push(command_obj);",

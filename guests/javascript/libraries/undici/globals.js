@@ -1,4 +1,4 @@
-// Packages get the parts of undici that are also globals.
+// Replaces undici when another package imports it. It has the parts that are also globals, and the others throw.
 import { refuse } from "../../platform/node/unsupported.js";
 
 export const { File, FormData, Headers, Request, Response, fetch } = globalThis;

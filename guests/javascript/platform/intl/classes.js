@@ -12,24 +12,26 @@ const METHODS = {
   Segmenter: ["segment"],
 };
 
-/** For each instance of our classes, a function that returns FormatJS's. */
+/** Maps each instance of our classes to a function that returns the FormatJS object behind it. */
 const formats = new WeakMap();
 
 export function createClass(name) {
-  // It isn't a class, because two of them also work without `new`.
+  // This is a function and not a class, because `DateTimeFormat` and `NumberFormat` also work without `new`.
   function Format(locales, options) {
     if (!new.target) return new Format(locales, options);
 
     let format;
-    // Libraries create formats while they load. Reading files would keep them out of the snapshot, so we wait for the
-    // first use. But code also creates a format to check the name of a zone.
+    // Libraries create formats while they load. The build can't preload a library that reads files, so during the build
+    // we delay loading the data until the first use. We don't delay if the options name a time zone other than UTC,
+    // because code creates such formats to check that the zone exists.
     const mayWait = snapshot.isBuilding && (options?.timeZone ?? "UTC") === "UTC";
     if (mayWait) options = { ...options };
     formats.set(this, () => (format ??= getFormat(name, locales, options)));
     try {
       if (!mayWait) formats.get(this)();
     } catch (error) {
-      // Node throws these two. Missing data is our own error, which only a use of the format must cause.
+      // Node's constructor throws these two kinds too. Any other error means that our data is missing, and should
+      // appear only if the format is really used.
       if (error instanceof RangeError || error instanceof TypeError) throw error;
     }
   }
@@ -62,5 +64,8 @@ function call(name, format, method, values) {
   return format[method](...values);
 }
 
-/** Unicode's patterns have a narrow space before "AM". Node replaces it, but only in whole texts. */
+/**
+ * Formats a date as Node does. Unicode's patterns have a narrow space before "AM". Node replaces it with a normal one
+ * in `format`, but not in `formatToParts`.
+ */
 export const formatDate = (format, date) => format.format(date).replaceAll("\u202f", " ");

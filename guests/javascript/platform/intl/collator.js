@@ -4,7 +4,9 @@ import collation from "pumphouse:native/collation@1.0.0";
 import { throwIfBuilding } from "../../engine/snapshot.js";
 import { listLocales } from "./locales.js";
 
-/** So that a text has at most the host's 32 KiB in UTF-8. */
+/**
+ * The host compares at most 32 KiB of UTF-8. A string of this length always fits, at three bytes for each character.
+ */
 const MAX_LENGTH = 10_000;
 
 /** The values of each option, with the default first. */
@@ -14,12 +16,13 @@ const CHOICES = {
   caseFirst: [undefined, "upper", "lower", "false"],
 };
 
-/** Returns the options as the host takes them. An undefined one has the locale's default. */
+/** Returns the options as the host takes them. For an undefined option, the host uses the locale's default. */
 function readOptions(locales, options = {}) {
   const [locale = "en-US"] = listLocales(locales);
   const [, sensitivity, caseFirst] = Object.entries(CHOICES).map(([name, choices]) => {
     const value = options[name] === undefined ? choices[0] : String(options[name]);
-    // A search compares as a sort does, except for a few languages.
+    // The host only supports the usage "sort". "search" differs from it in a few languages, so we accept it only for
+    // English.
     if (choices.includes(value) || (value === "search" && locale.startsWith("en"))) return value;
     throw new RangeError(`the value "${value}" isn't supported for the option ${name}`);
   });
@@ -53,7 +56,7 @@ export function localeCompare(text, other, locales, options) {
   return compare(resolved, String(text), String(other));
 }
 
-/** It isn't a class, because it also works without `new`. */
+/** `Intl.Collator`. This is a function and not a class, because it also works without `new`. */
 export function Collator(locales, options) {
   if (!new.target) return new Collator(locales, options);
 

@@ -1,10 +1,11 @@
-// Loads the classes of FormatJS and their data from the component's files, each at its first use.
+// Loads the classes of FormatJS, the package that implements our `Intl`, and their data. Each is read from the
+// component's files at its first use.
 import { isFile, readFile } from "../../engine/files.js";
 import { decode } from "../web/text.js";
 import { DEPENDENCIES, INTL_FOLDER, findLocale } from "./layout.js";
 import { listLocales } from "./locales.js";
 
-/** Creating a format takes milliseconds, and `toLocaleString` needs one for each call. So we keep the last ones. */
+/** We cache this many formats. Creating one takes milliseconds, and every call of `toLocaleString` needs one. */
 const MAX_KEPT_FORMATS = 100;
 const formats = new Map();
 
@@ -42,7 +43,7 @@ function defineZone(zone) {
     if (!rows) {
       const data = readData(`DateTimeFormat/zones/${zone}.json`);
       rows = Object.assign(data.rows, { future: data.future });
-      // JSON has turned the first row's start into null.
+      // The first row starts at -Infinity, which JSON has turned into null.
       rows[0][0] = -Infinity;
     }
     return rows;
@@ -52,7 +53,7 @@ function defineZone(zone) {
 
 const withoutExtensions = (locale) => locale.replace(/-\w-.*/, "");
 
-/** Returns those of the locales that Node knows, whether or not the component has their data. */
+/** Returns those of the locales that FormatJS knows, even if the build has left their data out of the component. */
 export function filterKnown(name, locales) {
   loadMember(name);
   if (name === "Segmenter") return listLocales(locales);
@@ -61,13 +62,16 @@ export function filterKnown(name, locales) {
   );
 }
 
-/** Gives a class and its dependencies the data for a locale, and returns that. */
+/**
+ * Gives a class and its dependencies the data for a locale. `select` may reduce the data that the class gets. Returns
+ * the class's complete data.
+ */
 function addLocale(name, locale, select = (data) => data) {
   for (const dependency of DEPENDENCIES[name]) {
     if (!inner[dependency].availableLocales.has(locale)) addLocale(dependency, locale);
   }
 
-  // A dependency may lack a rare language, such as its rules for plurals.
+  // Fall back to English, because a dependency such as `PluralRules` may lack a rare language.
   const found = findLocale(readData(`${name}/locales.json`), locale) ?? "en";
   if (!hasFile(`${name}/${found}.js`))
     refuseLocale(locale, `name it in the handler's code, as in \`export const locales = ["${locale}"]\``);
@@ -84,7 +88,7 @@ function refuseLocale(locale, advice) {
 export function getFormat(name, locales, options) {
   const requested = listLocales(locales);
   if (options === null) throw new TypeError(`Intl.${name}: the options are null`);
-  // Options may be inherited.
+  // Copy with `for in`, because options may be inherited properties.
   const copy = {};
   for (const option in options) copy[option] = options[option];
   if (name === "DateTimeFormat" && copy.timeZone === undefined) copy.timeZone = defaultZone;
@@ -129,7 +133,10 @@ const FIELDS = {
   timeZoneName: /[zv]/,
 };
 
-/** A locale has 2,000 patterns, and FormatJS would need a second to prepare them. Few have the requested fields. */
+/**
+ * Returns a locale's data with only the date patterns that have the requested fields. A locale has 2,000 patterns, and
+ * FormatJS would need a second to prepare them all.
+ */
 function selectPatterns(data, options) {
   const wanted = Object.keys(FIELDS).filter((field) => options[field] !== undefined);
   const hasOnlyDefaults = wanted.every((field) => field === "era" || field === "timeZoneName");

@@ -17,7 +17,10 @@ for (const name of Object.keys(DEPENDENCIES)) {
   }));
 }
 
-/** Many libraries call the methods without arguments. That needs no data, so the build adds none. */
+/**
+ * Many libraries call `toLocaleString` and its relatives without arguments. The build adds no data for such calls, so
+ * we format those results ourselves.
+ */
 const isDefault = (locales, options) => locales === undefined && options === undefined;
 
 const DATE = ["weekday", "year", "month", "day"];
@@ -32,7 +35,10 @@ defineForDates("toLocaleDateString", DATE, showDay);
 defineForDates("toLocaleTimeString", TIME, showTime);
 defineForDates("toLocaleString", [...DATE, ...TIME], (date) => `${showDay(date)}, ${showTime(date)}`);
 
-/** If the options choose none of `fields`, the method shows the usual ones of them as numbers. */
+/**
+ * Defines one of `Date`'s methods for locales. If the options choose none of `fields`, the method shows the usual
+ * fields as numbers. `showDefault` handles a call without arguments.
+ */
 function defineForDates(method, fields, showDefault) {
   const usual = fields.filter((field) => !["weekday", "dayPeriod", "fractionalSecondDigits"].includes(field));
 
@@ -68,7 +74,7 @@ function showNumber(number) {
   return sign + String(thousandths / 1000n).replace(/\B(?=(\d{3})+$)/g, ",") + rest;
 }
 
-// The engine's versions don't pass their arguments on.
+// The engine's `toLocaleString` for arrays doesn't pass its arguments on to the items.
 const typedArray = Object.getPrototypeOf(Uint8Array.prototype);
 Array.prototype.toLocaleString = typedArray.toLocaleString = function (locales, options) {
   return Array.from(this, (item) => item?.toLocaleString(locales, options)).join(",");
@@ -78,7 +84,10 @@ String.prototype.localeCompare = function (other, locales, options) {
   return collator().localeCompare(this, other, locales, options);
 };
 
-/** Turkish and Azerbaijani have an i with and one without a dot. Only Greek and Lithuanian have other special rules. */
+/**
+ * Defines a method that changes case. Turkish and Azerbaijani need `changeTurkish`, because they have an i with a dot
+ * and one without. We refuse Greek and Lithuanian, the only other languages with special rules.
+ */
 function defineForCase(method, changeCase, changeTurkish) {
   String.prototype[method] = function (locales) {
     const [language] = String([locales].flat()[0]).toLowerCase().split("-");

@@ -1,6 +1,6 @@
-// What ../../build/intl.js and the runtime must agree on.
+// The layout of the data files for `Intl`. ../../build/intl.js writes them, and the runtime reads them.
 
-/** Has a folder for each class, with its code in `index.js`, the list `locales.json`, and a file for each locale. */
+/** Has a subfolder for each class, with its code in `index.js`, the list `locales.json`, and a file for each locale. */
 export const INTL_FOLDER = "/.pumphouse/intl";
 
 /** The members of `Intl` that come from FormatJS, each with the others that it uses. */

@@ -7,7 +7,7 @@ const LOCALE = /^([a-z]{2,3}|[a-z]{5,8})(-[a-z]{4})?(-[a-z]{2}|-\d{3})?((?:-[a-z
 export function listLocales(locales) {
   if (locales === undefined) return [];
 
-  // Much code passes "default". That is no language, so Node takes its default.
+  // Much code passes "default". That isn't a language, so Node ignores it and uses its default locale. We do too.
   const named = (Array.isArray(locales) ? locales : [locales]).filter((locale) => locale !== "default");
   return named.map((locale) => {
     const parts = LOCALE.exec(String(locale).toLowerCase());

@@ -1,7 +1,7 @@
 // Parses the text of a date as Node does. The language defines only the format of ISO 8601, and QuickJS reads other
 // formats differently: it would take the offset in "2026-03-29 10:00:00-0500" for the year.
 //
-// Node documents no rules for other formats, so we compared the results for random texts.
+// Node documents no rules for other formats. We derived these by comparing our results with Node's for random texts.
 
 const YEAR = String.raw`(\d{4}|\+\d{6}|-(?!0{6})\d{6})(?!\d)`;
 const MONTH = String.raw`(0[1-9]|1[0-2])(?!\d)`;
@@ -10,10 +10,12 @@ const CLOCK = String.raw`(\d\d):(\d\d)(?::(\d\d)(?:\.(\d+))?)?`;
 const ZONE = String.raw`Z|([+-])([01]\d|2[0-3]):?([0-5]\d)`;
 
 const ISO = new RegExp(`^${YEAR}(?:-${MONTH}(?:-${DAY})?)?(?:T${CLOCK}(?:${ZONE})?)?$`, "i");
-/** The start of a text that continues in another format. */
+/** Matches a date that starts as in ISO 8601, in a text that continues in another format. */
 const ISO_START = new RegExp(`^${YEAR}(?:-(?:${MONTH}(?:-(?:${DAY})?)?)?)?`);
 
-/** A number, a word, spaces, or any other character. Everything from "A" on counts as a letter. */
+/**
+ * Matches a number, a word, spaces, or any other character. Every character code from "A" upwards counts as a letter.
+ */
 const TOKEN = /\d+|[^\0-@\s]+|\s+|[^]/y;
 
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -27,7 +29,10 @@ const MAX_TIME = 8.64e15;
 
 const { UTC } = Date;
 
-/** time-zone.js replaces this function. It takes the time that the local fields would have in UTC. */
+/**
+ * `toUtc` converts a local time to UTC. Its argument is the local date and time in milliseconds, computed as if they
+ * were in UTC. time-zone.js replaces it if the variable TZ is set.
+ */
 export const localTime = { toUtc: (time) => time };
 
 const isNumber = (token) => token >= "0" && token < ":";
@@ -47,12 +52,15 @@ export function parseDate(text) {
   return toTime(+year, +month, +day, [+hour, +minute, +second, toMilliseconds(fraction)], isLocal ? undefined : offset);
 }
 
-/** `offset` is in minutes, or undefined for a local time. As in Node, the 30th of February is a day in March. */
+/**
+ * Returns the milliseconds since 1970, or NaN. `offset` is the zone's offset in minutes, or undefined for a local time.
+ * As in Node, the 30th of February is a day in March.
+ */
 function toTime(year, month, day, [hour = 0, minute = 0, second = 0, milliseconds = 0], offset) {
   const isEndOfDay = hour === 24 && minute + second + milliseconds === 0;
   if (month < 1 || month > 12 || !isDay(day) || (hour > 23 && !isEndOfDay) || minute > 59 || second > 59) return NaN;
 
-  // `UTC` would take the year 26 for 1926.
+  // `UTC` would read the year 26 as 1926. So we compute such a date 400 years later, and subtract those years.
   const midnight =
     year >= 0 && year < 100 ? UTC(year + 400, month - 1, day) - FOUR_CENTURIES : UTC(year, month - 1, day);
   const local = midnight + (hour * 60 + minute) * MINUTE + second * 1000 + milliseconds;
@@ -60,7 +68,7 @@ function toTime(year, month, day, [hour = 0, minute = 0, second = 0, millisecond
   return Math.abs(time) <= MAX_TIME ? time : NaN;
 }
 
-/** Reads formats such as "March 29, 2026 3:15 PM EST". Each `#read…` method returns whether the text may go on. */
+/** Reads formats such as "March 29, 2026 3:15 PM EST". Each `#read…` method returns false if the text is invalid. */
 class LenientParser {
   #text;
   #position = 0;
@@ -104,7 +112,7 @@ class LenientParser {
     return isDay(first) ? [third, first, second] : [first, second, third];
   }
 
-  /** Returns "" at the end. */
+  /** Returns the next token without consuming it, or "" at the end. */
   #peek() {
     TOKEN.lastIndex = this.#position;
     return TOKEN.exec(this.#text)?.[0] ?? "";
@@ -129,7 +137,7 @@ class LenientParser {
     const followsUtc = this.#zone?.hours === 0 && this.#zone.minutes === 0;
     if (isSign(token) && (followsUtc || this.#clock.length > 0)) return this.#readOffset(token === "-" ? -1 : 1);
     if (token === "(") this.#skipComment();
-    // Other punctuation only separates.
+    // Other punctuation only separates tokens. But after a number, a stray sign or ")" makes the text invalid.
     return !(this.#hasReadNumber && (isSign(token) || token === ")"));
   }
 
@@ -169,7 +177,7 @@ class LenientParser {
     return this.#date.push(number) <= 3;
   }
 
-  /** Fills the clock, so that later numbers belong to the date. */
+  /** Adds the last parts of the time, and fills the rest with zeros, so that later numbers belong to the date. */
   #endClock(...numbers) {
     this.#clock = [...this.#clock, ...numbers, 0, 0].slice(0, 4);
   }

@@ -1,8 +1,9 @@
 // Adds the parts of V8's errors that libraries rely on. engine/stack.js translates the text of `error.stack`.
 import { translatePlace } from "../../engine/stack.js";
 
-// With `Error.prepareStackTrace`, code gets the stack as objects (https://v8.dev/docs/stack-trace-api). QuickJS has
-// their function and place, but not these methods. Express reads them while it loads, for its deprecation warnings.
+// With `Error.prepareStackTrace`, code gets the stack as objects (https://v8.dev/docs/stack-trace-api). In QuickJS,
+// these call sites know their function and place, but lack V8's other methods. Express calls those while it loads, for
+// its deprecation warnings. So we get hold of the call sites' prototype here, and add the methods below.
 Error.prepareStackTrace = (_, callSites) => callSites;
 const callSite = Object.getPrototypeOf(new Error().stack[0]);
 Error.prepareStackTrace = undefined;
@@ -36,7 +37,8 @@ Object.assign(callSite, {
   },
 });
 
-// In QuickJS, an error inherits `stack`. Loggers that serialize an error's own properties would leave it out.
+// In QuickJS, `stack` is inherited, and not an error's own property. Loggers that serialize an error's own properties
+// would leave it out, so we make it one when they list them.
 const { getOwnPropertyNames } = Object;
 Object.getOwnPropertyNames = function (object) {
   if (Error.isError(object) && !Object.hasOwn(object, "stack"))

@@ -1,14 +1,18 @@
-// Sorts as Node does for the usual comparators that break the rules.
+// Makes `sort` give Node's results even for common comparators that are inconsistent.
 //
-// Much code has comparators such as `a < b ? -1 : 0`, or one that returns NaN for a missing field. The language leaves
-// their results open. For a short array, we make the same comparisons as Node, so every comparator gives its result.
+// Much code has comparators such as `a < b ? -1 : 0`, or one that returns NaN for a missing field. The language doesn't
+// define the order that they produce. For a short array, we make exactly the same comparisons as Node, so any
+// comparator gives the same order as there.
 
 const { sort, toSorted } = Array.prototype;
 
 /** From this length on, Node merges sorted parts. */
 const MIN_MERGED_LENGTH = 64;
 
-/** Finds the items at the start that are in order, or in the opposite one. Then inserts the others one by one. */
+/**
+ * Sorts as Node does for short arrays. It takes the leading items that are already in ascending or descending order,
+ * and then inserts the others one by one.
+ */
 function sortShort(items, compare) {
   if (items.length < 2) return items;
 
@@ -30,7 +34,10 @@ function sortShort(items, compare) {
   return sorted;
 }
 
-/** Node only ever asks whether a later item is less than an earlier one. So we ask the same question, and only that. */
+/**
+ * Sorts with the engine's algorithm, but calls the comparator as Node does. Node only asks whether a later item is less
+ * than an earlier one, so we ask only that question too.
+ */
 function sortLong(items, compare) {
   const compareAt = (first, second) => {
     if (first > second) return compare(items[first], items[second]) < 0 ? -1 : 1;

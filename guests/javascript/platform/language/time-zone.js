@@ -6,13 +6,13 @@ const DAY = 86_400_000;
 const FIELDS = ["FullYear", "Month", "Date", "Hours", "Minutes", "Seconds", "Milliseconds"];
 
 let timeZone;
-/** Code reads several fields of one date in a row. */
+/** The last result of `offsetAt`. We cache it, because code reads several fields of one date in a row. */
 let last = {};
 
 const zoneNameAt = (time, timeZoneName) =>
   getFormat("DateTimeFormat", "en-US", { timeZone, timeZoneName }).formatToParts(time).at(-1).value;
 
-/** In milliseconds, and positive in the east. */
+/** Returns the zone's offset from UTC at this time, in milliseconds. It is positive east of Greenwich. */
 function offsetAt(time) {
   if (!(Math.abs(time) <= 8.64e15)) return NaN;
   if (time !== last.time) {
@@ -24,7 +24,10 @@ function offsetAt(time) {
   return last.offset;
 }
 
-/** If a change of the clocks repeats or skips a local time, the offset from before the change counts. */
+/**
+ * Converts a local time to UTC. If a change of the clocks repeats or skips that time, we use the offset from before the
+ * change.
+ */
 function toUtc(local) {
   const [before, after] = [offsetAt(local - DAY), offsetAt(local + DAY)];
   const fits = (offset) => offsetAt(local - offset) === offset;
@@ -66,7 +69,7 @@ function replaceMethods(prototype) {
   }
 }
 
-/** Throws for an unknown zone, which Node would take for UTC. */
+/** Sets the local time zone. For an unknown name we throw, whereas Node would silently use UTC. */
 export function setTimeZone(name) {
   try {
     getFormat("DateTimeFormat", "en-US", { timeZone: name });

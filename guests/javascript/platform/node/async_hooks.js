@@ -64,6 +64,6 @@ export class AsyncResource {
 
 const unsupported = refuse("tracking with async_hooks", "use AsyncLocalStorage");
 
-/** Libraries create a hook while they load, and enable it when it's needed. */
+/** Libraries create a hook while they load, and enable it only when it's needed. So only `enable` throws. */
 export const createHook = () => ({ enable: unsupported, disable() {} });
 export const executionAsyncId = unsupported;

@@ -1,4 +1,5 @@
-// Buffer, from the package for browsers. It converts text with slow loops in JavaScript, so we use native functions.
+// Node's `Buffer`, from the package `buffer` for browsers. That package converts text with slow loops in JavaScript, so
+// we replace those with the engine's and the host's functions.
 import { Buffer } from "buffer";
 
 import { decode, decodeLatin1, encode } from "../web/text.js";
@@ -7,7 +8,10 @@ export { Buffer };
 
 const URL_SAFE = { alphabet: "base64url", omitPadding: true };
 
-/** The native function is strict. Node skips invalid characters, and also accepts the alphabet for URLs. */
+/**
+ * Decodes Base64 as Node does, which skips invalid characters and accepts the alphabet for URLs. The engine's function
+ * is strict, so we clean the text up if it fails.
+ */
 function fromBase64(text) {
   try {
     return Uint8Array.fromBase64(text);
@@ -22,7 +26,7 @@ function fromBase64(text) {
   }
 }
 
-/** Node stops at the first invalid pair. */
+/** Decodes hexadecimal digits as Node does, which stops at the first invalid pair. */
 function fromHex(text) {
   try {
     return Uint8Array.fromHex(text);
@@ -53,7 +57,7 @@ const DECODERS = {
 const nameOf = (encoding) => (typeof encoding === "string" && encoding !== "" ? encoding.toLowerCase() : "utf8");
 
 const NOT_ASCII = /[^\0-\x7f]/;
-/** For long text, the host is faster than the regular expression. */
+/** A shortcut for `byteLength`. For longer text, letting the host encode it is faster than this regular expression. */
 const isShortAscii = (text) => text.length <= 32 && NOT_ASCII.exec(text) === null;
 
 /** Turns this very Uint8Array into a Buffer, without copying it. */

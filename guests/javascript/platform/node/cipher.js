@@ -35,7 +35,7 @@ function checkTagLength(length, allowed = TAG_LENGTHS) {
 }
 
 export class Cipher extends Stream.Transform {
-  /** The arguments of `Aes`, with which `setAAD` starts again. */
+  /** The arguments of `new Aes`. We keep them, because `setAAD` must create that object again. */
   #settings;
   #aes;
   #isGcm;
@@ -45,7 +45,10 @@ export class Cipher extends Stream.Transform {
   #expectedTag;
   #hasData = false;
   #isFinished = false;
-  /** Converts the output to text. A character may span two parts. */
+  /**
+   * Converts the output to text. It is kept between calls, because a character's bytes may span two parts of the
+   * output.
+   */
   #decoder;
 
   constructor(isEncrypting, algorithm, key, iv, options) {

@@ -56,7 +56,7 @@ class Hash {
 }
 
 // In Node, a hash is also a stream. Few are used as one, and setting a stream up takes longer than hashing. So Hash
-// inherits the methods, but the stream's constructor runs only when one of these is first called.
+// inherits the stream's methods, but the stream's constructor runs only when one of the methods below is first called.
 Object.setPrototypeOf(Hash.prototype, Stream.Transform.prototype);
 for (const name of ["on", "once", "pipe", "write", "end", "setEncoding"]) {
   Hash.prototype[name] = function (...values) {
@@ -178,6 +178,7 @@ export const createCipheriv = (algorithm, key, iv, options) => new Cipher(true, 
 export const createDecipheriv = (algorithm, key, iv, options) =>
   new Cipher(false, algorithm, secretOf(key), iv, options);
 
-// Libraries pass these to `promisify` while they load, which would throw if they were undefined.
+// These functions must exist although they only throw. Libraries pass them to `promisify` while they load, which fails
+// for undefined.
 const unsupported = refuse("this function of node:crypto", "use a package such as @noble/hashes or @noble/curves");
 export { unsupported as generateKeyPair, unsupported as generateKeyPairSync, unsupported as diffieHellman };

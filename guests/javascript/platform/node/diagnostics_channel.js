@@ -1,6 +1,8 @@
 // node:diagnostics_channel, where libraries report what they do, and monitoring agents listen.
 
-/** Clients ask for subscribers before each command, and most handlers never have one. */
+/**
+ * A shortcut for `hasSubscribers`. Client libraries check that before each command, and most handlers never subscribe.
+ */
 let hasEverSubscribed = false;
 
 class Channel {

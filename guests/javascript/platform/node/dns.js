@@ -1,7 +1,8 @@
 // node:dns, for libraries that look up a name before they connect. The handler's own code can't import it.
 //
-// Grants name hosts, so the name must reach `connect`, and only the host resolves it. Queries therefore fail with
-// ENOTIMP, which makes nodemailer fall back to `lookup`. And `lookup` returns the name in place of an address.
+// Grants allow servers by name, so the name must reach `connect`, and only the Pumphouse host resolves it. Therefore
+// `lookup` returns the name in place of an address. Queries for records fail with ENOTIMP, which makes nodemailer fall
+// back to `lookup`.
 import { hooks } from "../../engine/hooks.js";
 import { isIP } from "./net.js";
 import { UNSUPPORTED, refuseOthers, unsupportedError } from "./unsupported.js";
@@ -17,7 +18,8 @@ function queryError(name) {
 function find(name, options) {
   const found = { address: name, family: isIP(name) || 4 };
   if (!options?.all) return found;
-  // With an empty list, nodemailer connects to the name. With an entry, it would warn that no network interface fits.
+  // For a name, we return no addresses, and nodemailer then connects to the name. If the list had an entry, nodemailer
+  // would warn that no network interface fits it.
   return isIP(name) ? [found] : [];
 }
 

@@ -3,7 +3,8 @@ import EventEmitter from "events";
 
 const { once } = EventEmitter;
 
-// The package copies the arguments in a loop, which is slow. Most events have one listener or none.
+// A faster `emit` for events with one listener or none, which are most. The package's own copies the arguments in a
+// slow loop.
 const { emit } = EventEmitter.prototype;
 EventEmitter.prototype.emit = function (name, ...values) {
   const listener = this._events?.[name];

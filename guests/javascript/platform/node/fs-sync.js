@@ -1,4 +1,4 @@
-// The functions of node:fs that return their result. fs.js derives the others from them.
+// The synchronous functions of node:fs. fs.js derives the forms with callbacks and promises from them.
 import {
   fileError,
   readAt,
@@ -76,7 +76,7 @@ export function existsSync(path) {
   }
 }
 
-/** By descriptor, a number that we make up. 0 to 2 are stdin, stdout and stderr. */
+/** Maps each file descriptor to its open file. We make the numbers up, and skip 0 to 2 (stdin, stdout and stderr). */
 const openFiles = new Map();
 let lastDescriptor = 2;
 
@@ -113,11 +113,11 @@ export function closeSync(descriptor) {
 export const fstatSync = (descriptor) => withOpenFile(descriptor, ({ file }) => toStatus(file.stat()));
 export const fsyncSync = () => {};
 
-// Files have no permissions, because only their instance can see them.
+// `chmod` only checks that the file exists. Files have no permissions, because only their instance can see them.
 export const chmodSync = (path) => void statSync(path);
 export const fchmodSync = (descriptor) => void fstatSync(descriptor);
 
-/** With null or -1, a read or write continues where the last one ended. */
+/** Whether a read or write names a position. With null or -1, it continues where the last one ended. */
 const isPosition = (position) => position != null && position >= 0;
 
 export function readSync(descriptor, buffer, offset, length, position) {
@@ -131,8 +131,8 @@ export function readSync(descriptor, buffer, offset, length, position) {
 }
 
 /**
- * After text, `rest` is a position and an encoding. After bytes, it is an offset, a length and a position, or an object
- * with them.
+ * If `data` is text, `rest` is a position and an encoding. If it is bytes, `rest` is an offset, a length and a
+ * position, or an object with those three.
  */
 export function writeSync(descriptor, data, ...rest) {
   if (typeof rest[0] === "object" && rest[0]) rest = [rest[0].offset, rest[0].length, rest[0].position];
@@ -205,7 +205,7 @@ export const unlinkSync = (path) => withFolder(resolve(path), (folder, name) => 
 export const renameSync = (from, to) =>
   withFolder(resolve(from), (folder, name) => withFolder(resolve(to), (...target) => folder.renameAt(name, ...target)));
 
-/** Files have only the time of their last change. A number is in seconds. */
+/** Sets only the time of the last change, because files have no other. `modified` is a Date, or a number of seconds. */
 export function utimesSync(path, _accessed, modified) {
   const milliseconds = modified instanceof Date ? modified.getTime() : Math.round(modified * 1000);
   const time = { seconds: BigInt(Math.floor(milliseconds / 1000)), nanoseconds: (milliseconds % 1000) * 1e6 };

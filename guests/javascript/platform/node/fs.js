@@ -6,7 +6,7 @@ import Stream from "./stream.js";
 const promises = { constants };
 const fs = { constants, promises };
 
-/** The system call that Node names in a function's errors, unless it has the function's name. */
+/** For each function, the system call that Node names in its errors. The other functions use their own names. */
 const SYSTEM_CALLS = {
   appendFile: "open",
   copyFile: "copyfile",

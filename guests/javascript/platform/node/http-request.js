@@ -1,4 +1,5 @@
-// A request of node:http and its response, as streams around an Exchange.
+// The classes for a request of node:http and its response. They are streams around an `Exchange`, which sends one
+// request through the Pumphouse host (see ../web/http/exchange.js).
 import EventEmitter from "events";
 
 import { runTasks } from "../../engine/event-loop.js";
@@ -31,7 +32,10 @@ const CONNECTION_OPTIONS = [
   "createConnection",
 ];
 
-/** A list that only excludes weak ciphers, as Stripe's does. The host has none of those. */
+/**
+ * Matches a value of `ciphers` that only excludes weak ones, as Stripe's does. We can accept it, because the host has
+ * no weak ciphers.
+ */
 const ONLY_STRONG_CIPHERS = /^(DEFAULT|HIGH)(:!(aNULL|eNULL|LOW|EXPORT|SSLv2|MD5|RC4|DES|3DES))*$/;
 
 function checkConnection({ agent, ...own }) {
@@ -53,13 +57,14 @@ function checkConnection({ agent, ...own }) {
 const connectionReset = (text) => Object.assign(new Error(text), { code: "ECONNRESET" });
 
 /**
- * There is no real socket, but clients listen to one and set its options. This one seems connected, and has no data.
+ * A stand-in for the request's socket. There is no real one, but clients listen to it and set its options. It seems
+ * connected, and never has data.
  */
 class Socket extends EventEmitter {
   connecting = false;
   writable = true;
 
-  /** Only the host knows it. */
+  /** Returns no address, because only the host knows it. */
   address() {
     return {};
   }
@@ -101,7 +106,7 @@ export class IncomingMessage extends Stream.Readable {
   }
 }
 
-/** The caller pushes the body. `close` must end the exchange. */
+/** Creates the response's stream, into which the caller pushes the body. `close` must end the exchange. */
 function createResponse(exchange, statusCode, headers, close) {
   const response = new IncomingMessage({
     highWaterMark: 64 * 1024,
@@ -125,7 +130,10 @@ const UNESCAPED = /[^!-\xff]/;
 const withoutDefaultPort = (protocol, authority) =>
   authority.toWellFormed().replace(protocol === "https:" ? /:443$/ : /:80$/, "");
 
-/** Returns undefined if the URL would mean something else. The path `.example.org` would name another host. */
+/**
+ * Joins the parts into a URL. Returns undefined if that would change their meaning: for example, the path
+ * `.example.org` would become a part of the host name.
+ */
 function joinUrl(protocol, authority, path) {
   if (path[0] !== "/" || path.indexOf("#") >= 0 || /[/?#@\\]/.test(authority)) return undefined;
   return `${protocol === "https:" ? "https" : "http"}://${authority}${path}`;
@@ -140,7 +148,7 @@ export class ClientRequest extends Stream {
   aborted = false;
   res = null;
 
-  /** By lowercase name: the value as it was given, and as checked texts. */
+  /** Maps each lowercase name to `{ value, texts }`: the value as it was given, and as a list of validated strings. */
   #headers = new Map();
   /** The server as a URL names it, such as `example.com:8080`. */
   #authority;
@@ -186,8 +194,8 @@ export class ClientRequest extends Stream {
     if (signal) this.#watchSignal(signal);
     process.nextTick(() => {
       if (!this.destroyed) this.emit("socket", this.socket);
-      // With `expect`, a client waits for permission to send the body. The server never sees that header, so we give
-      // it.
+      // With the header `expect`, a client waits for the server's permission to send the body. We never send that
+      // header, so we give the permission ourselves.
       if (!this.destroyed && this.hasHeader("expect")) this.emit("continue");
     });
   }
@@ -297,15 +305,15 @@ export class ClientRequest extends Stream {
   }
 
   /**
-   * Handlers may acknowledge as soon as we report a request as sent. Only a response proves that, because the host takes
-   * a request before it has connected.
+   * Calls back when the request has surely been sent. Handlers may acknowledge as soon as we report that. The host
+   * accepts a request before it has even connected, so only a response proves it.
    */
   #afterSent(callback) {
     if (this.#isSent) callback();
     else this.#onSent.push(callback);
   }
 
-  /** The host would drop the body of a GET without a length. */
+  /** Refuses a GET or HEAD with a body but no `content-length`, because the host would drop that body. */
   #checkBody(chunk) {
     if ((this.method === "GET" || this.method === "HEAD") && chunk.length > 0 && !this.hasHeader("content-length")) {
       throw new TypeError(
@@ -346,7 +354,7 @@ export class ClientRequest extends Stream {
   #receive(statusCode, headers) {
     this.#isSent = true;
     for (const callback of this.#onSent) callback();
-    // Code that has awaited "finish" may now add its listener for "response".
+    // Run the pending tasks first, so that code that has awaited "finish" can add its listener for "response".
     const requestScope = scope.current;
     runTasks();
     scope.current = requestScope;

@@ -10,8 +10,8 @@ const METHODS = ["DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT", "TR
 
 export function createModule(protocol) {
   /**
-   * The host keeps the connections, so an agent only holds options. Old libraries inherit with `Agent.call(this)`,
-   * which would throw for a class.
+   * The host manages the connections, so an agent only holds options. It is a function and not a class, because old
+   * libraries inherit from it with `Agent.call(this)`.
    */
   function Agent(options = {}) {
     EventEmitter.call(this);

@@ -40,7 +40,7 @@ const MODULES = {
   perf_hooks: () => refuseOthers("perf_hooks", { performance }),
   process: () => process,
   pumphouse: () => createSdk(load),
-  // The package url already brings it.
+  // The package `url` depends on punycode, so offering it costs nothing.
   punycode: () => require("punycode"),
   querystring: () => require("./querystring.js"),
   readline: () => refuseOthers("readline", require("./readline.js")),
@@ -65,19 +65,24 @@ const MODULES = {
   zlib: () => require("./zlib.js"),
 };
 
-/** The build generates the calls: see `RUNTIME_ENTRY` in build/libraries.js. */
+/** Adds a module from libraries/. The build generates the calls: see `RUNTIME_ENTRY` in build/libraries.js. */
 export const defineModule = (name, create) => void (MODULES[name] = create);
 
 /** Modules that libraries can import, but of which nothing works. */
 const EMPTY_MODULES = "cluster dgram domain http2 inspector readline/promises repl vm".split(" ");
 
-/** As in Node, a program that can't start is a result, and not an exception. Callers take their fallback from that. */
+/**
+ * Always fails. As in Node, it returns the error instead of throwing it, because callers check the result to choose
+ * their fallback.
+ */
 function spawnSync() {
   const error = unsupportedError("child_process.spawnSync", UNSUPPORTED.child_process);
   return { error, pid: 0, status: null, signal: null, output: null, stdout: null, stderr: null };
 }
 
-/** Clients limit the size of responses by the size of the heap. */
+/**
+ * Some clients limit the size of responses by the size of the heap, so we report the handler's memory limit as that.
+ */
 const getHeapStatistics = () => ({ heap_size_limit: load("os").totalmem() });
 
 const loaded = new Map();

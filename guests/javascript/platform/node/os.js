@@ -20,7 +20,7 @@ export const type = () => "Linux";
 export const uptime = () => process.uptime();
 export const freemem = () => totalmem() - process.memoryUsage().rss;
 
-/** The host gives the handler's limit in MiB. */
+/** Returns the handler's memory limit in bytes. The host reports it in MiB. */
 export function totalmem() {
   throwIfBuilding();
   return lambda.getContext().memoryLimit * 2 ** 20;
@@ -28,5 +28,8 @@ export function totalmem() {
 
 let name;
 
-/** As in containers, all instances have the same process id, and their names tell them apart. */
+/**
+ * A random name for each instance. As in containers, all instances have the same process id, so only this name can tell
+ * them apart.
+ */
 export const hostname = () => (name ??= `pumphouse-${fillRandom(new Uint8Array(6)).toHex()}`);

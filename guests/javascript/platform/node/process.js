@@ -18,8 +18,8 @@ function noteRead(name) {
 }
 
 /**
- * `process.env`. During the build, it records what libraries read: see engine/libraries.js. It can't be swapped for
- * a plain object later, because libraries keep a reference to it.
+ * `process.env`. During the build, this proxy records which variables libraries read: see engine/libraries.js. We can't
+ * swap it for a plain object later, because libraries keep a reference to it.
  */
 const env = new Proxy(variables, {
   get(_, name) {
@@ -35,7 +35,7 @@ const env = new Proxy(variables, {
     return Reflect.getOwnPropertyDescriptor(variables, name);
   },
   ownKeys() {
-    // A library that lists the variables may depend on any of them.
+    // A library that lists the variables may depend on any of them, so the build must not preload it.
     throwIfBuilding();
     return Reflect.ownKeys(variables);
   },
@@ -128,7 +128,10 @@ export const process = Object.assign(new EventEmitter(), {
   [Symbol.toStringTag]: "process",
 });
 
-/** In the last call, `process.exit()` emits "exit", and then throws an `Exit`. */
+/**
+ * Enables `process.exit()` for the last call, which the host makes before it ends the instance. The function then emits
+ * "exit", and throws an `Exit` to stop the event loop.
+ */
 export function allowExit() {
   let hasExited = false;
   process.exit = (code = 0) => {
@@ -138,6 +141,6 @@ export function allowExit() {
     }
     throw new Exit("process.exit() was called");
   };
-  // After its work, a listener may send the signal to its own process again.
+  // A listener for SIGTERM may end by sending that signal to its own process again. We treat that as an exit.
   process.kill = () => process.exit();
 }

@@ -22,7 +22,7 @@ export function stringify(fields, separator, equals, options) {
   const pairs = Object.entries(Object(fields) === fields ? fields : {}).flatMap(([name, values]) =>
     [values].flat().map((value) => encode(name) + (equals || "=") + show(value)),
   );
-  // The package `url` passes options instead of a separator.
+  // The package `url` passes an object of options as `separator`, so we accept only a string.
   return pairs.join(typeof separator === "string" && separator !== "" ? separator : "&");
 }
 

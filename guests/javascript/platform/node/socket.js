@@ -1,4 +1,4 @@
-// The class `Socket` of node:net: a stream around a connection of tcp/. tls.js extends it.
+// The class `Socket` of node:net: a stream around a `Connection` from tcp/connection.js. tls.js extends it.
 import { setTimeout } from "../../engine/timers.js";
 import { encode } from "../web/text.js";
 import { Buffer, asBuffer } from "./buffer.js";
@@ -6,14 +6,14 @@ import Stream from "./stream.js";
 import { Connection } from "./tcp/connection.js";
 import { unsupportedError } from "./unsupported.js";
 
-/** If we ignored these, the connection would silently differ from what the handler asked for. */
+/** Options that we refuse. If we ignored them, the connection would silently differ from what the handler asked for. */
 const REFUSED_OPTIONS = ["localAddress", "localPort", "lookup", "blockList", "onread", "fd"];
 
-/** The methods that a socket with TLS replaces. */
+/** The keys of the methods that `TLSSocket` overrides. */
 export const ON_OPEN = Symbol("onOpen");
 export const ON_CONNECT = Symbol("onConnect");
 
-/** `takeOver(socket, plain)` moves a connection to the socket that continues it with TLS. */
+/** `takeOver(socket, plain)` upgrades to TLS: it moves the connection from the socket `plain` to the new `socket`. */
 export let takeOver;
 
 /** Returns the options and the callback from `(options)`, `(port, host, options)` or `(path)`. */
@@ -43,14 +43,14 @@ export class Socket extends Stream.Duplex {
   /** After an upgrade to TLS, the two sockets refer to each other. Clients keep listening to the plain one. */
   #plain;
   #secure;
-  /** A write or an end that waits for the upgrade. */
+  /** A call of `_write` or `_final` that waits until the upgrade has given this socket its connection. */
   #postponed;
   #timer;
   #isReferenced = true;
 
   constructor(options) {
     const { allowHalfOpen = false, signal, highWaterMark = 64 * 1024 } = options ?? {};
-    // `_destroy` emits "close", because a socket's event has an argument.
+    // We emit "close" ourselves in `_destroy`, because a socket's event has an argument that a stream's lacks.
     super({ allowHalfOpen, highWaterMark, emitClose: false });
     checkOptions(options ?? {});
     if (signal) Stream.addAbortSignal(signal, this);
@@ -82,12 +82,13 @@ export class Socket extends Stream.Duplex {
       const move = () => {
         if (plain.destroyed) return socket.destroy(closedError());
         if (plain.pending) return plain.once("connect", move);
-        // What the client has written so far must leave without TLS.
+        // Wait until the client's earlier writes have been sent, because they must go out without TLS.
         if (plain.writableLength > 0) return plain.write("", move);
 
         const connection = plain.#connection;
         plain.#connection = undefined;
-        // An attacker could have sent this input, and the client would take it for a part of the secure stream.
+        // Discard unread input from before the upgrade. An attacker could have sent it, and the client would treat it
+        // as a part of the secure stream.
         plain._readableState.buffer.clear();
         plain._readableState.length = 0;
         socket.#attach(connection);
@@ -98,7 +99,7 @@ export class Socket extends Stream.Duplex {
 
   #attach(connection) {
     this.#connection = connection;
-    // Only the host knows the address.
+    // Only the host knows the IP address, so we report the name.
     this.remoteAddress = connection.name;
     this.remotePort = connection.port;
     connection.isReferenced = this.#isReferenced;
@@ -124,7 +125,10 @@ export class Socket extends Stream.Duplex {
     this.emit("ready");
   }
 
-  /** Bypasses the stream's buffer if `push` would only emit the bytes, because its bookkeeping is slow. */
+  /**
+   * Passes input to the reader, and returns false to pause. If `push` would only emit the bytes, we do that directly,
+   * because the stream's bookkeeping is slow.
+   */
   #deliver(bytes) {
     this.bytesRead += bytes.length;
     this.#noteActivity();
@@ -137,7 +141,7 @@ export class Socket extends Stream.Duplex {
 
   #endInput() {
     this.push(null);
-    // Emits "end" even if nothing reads.
+    // This makes the stream emit "end" even if nothing reads.
     this.read(0);
     this.#plain?.#endInput();
   }
@@ -157,7 +161,7 @@ export class Socket extends Stream.Duplex {
     this.#connection?.resume();
   }
 
-  /** Bypasses the stream's buffer if that is empty, and the write is small and has no options. */
+  /** For speed, a small write without options goes directly to the connection if the stream's buffer is empty. */
   write(chunk, encoding, done) {
     const state = this._writableState;
     const isBusy = !this.#connection || state.length > 0 || state.writing || state.corked > 0 || state.ending;
@@ -194,7 +198,8 @@ export class Socket extends Stream.Duplex {
       this.#postponed = () => this._final(done);
       return;
     }
-    // The plain socket must stay until the secure one has delivered its input, so it never finishes.
+    // After an upgrade, we end the secure socket instead, and never call `done`. The plain socket must stay open until
+    // the secure one has delivered its input.
     if (this.#secure) return void this.#secure.end();
     this.#connection?.end();
     done();

@@ -10,13 +10,16 @@ const REFUSED_OPTIONS = {
   pskCallback: "use certificates",
   isServer: "handlers can't listen",
 };
-/** These are usually workarounds for old servers, so they only cause a warning. */
+/** Options that we ignore with a warning, instead of refusing them. They are usually workarounds for old servers. */
 const IGNORED_OPTIONS = ["ciphers", "ecdhCurve", "sigalgs", "secureProtocol", "maxVersion", "ALPNProtocols"];
 
 const TRUST_ADVICE = "to trust a private authority, pass its certificate as the option `ca`";
 const ALWAYS_VERIFIED = "the host verifies the certificate and its name even if the client turns that off";
 
-/** Takes text, bytes, or a list of them. */
+/**
+ * Joins certificates or keys into one PEM text, or returns null if there are none. Each value is text, bytes, or a list
+ * of them.
+ */
 function toPem(...values) {
   const parts = values.flat().filter(Boolean);
   return parts.length > 0 ? parts.map((part) => Buffer.from(part.pem ?? part).toString()).join("\n") : null;
@@ -30,10 +33,10 @@ export function createSecureContext(options = {}) {
   if (options.minVersion === "TLSv1.3") ignored.push("minVersion");
   for (const name of ignored) warnOnce(`the option \`${name}\` has no effect; the host negotiates TLS 1.2 or 1.3`);
 
-  // MongoDB's driver passes one file as both.
+  // The set removes a duplicate, because MongoDB's driver passes the same file as both `cert` and `key`.
   const identity = toPem([...new Set([toPem(options.cert), toPem(options.key)])]);
   const certificateAuthorities = toPem(options.ca);
-  // Node would trust no server, but the host would use its default authorities.
+  // With an empty list, Node would trust no server, but the host would use its default authorities. So we refuse it.
   if (options.ca && certificateAuthorities === null)
     throw unsupportedError("an empty list in `ca`", "add a certificate, or remove the option");
   return { certificateAuthorities, identity };
@@ -52,7 +55,10 @@ export class TLSSocket extends Socket {
   authorized = false;
   authorizationError = null;
   alpnProtocol = false;
-  /** Older clients for MySQL use this, `_start`, and the events "secure" and "_tlsError". All are Node's internals. */
+  /**
+   * Older clients for MySQL use some of Node's internals: this field, `_start`, and the events "secure" and
+   * "_tlsError".
+   */
   ssl = { verifyError: () => null };
 
   #options;
@@ -69,7 +75,8 @@ export class TLSSocket extends Socket {
     if (plain instanceof Socket) {
       takeOver(this, plain);
     } else if (plain) {
-      // The package `got` does this while it loads, to find a class in `_handle`. So only using the socket throws.
+      // We don't support TLS on other streams. But the package `got` creates such a socket while it loads, just to find
+      // a class in `_handle`. So the constructor succeeds, and only using the socket throws.
       const unsupported = refuse("TLS on another stream than a socket", "connect directly");
       this._handle = { _parentWrap: { constructor: unsupported } };
       this.write = this.connect = this.on = unsupported;
@@ -102,7 +109,10 @@ export class TLSSocket extends Socket {
     this.emit("secureConnect");
   }
 
-  /** We don't have the certificate. Reading a field throws, so that code which pins one can't pass by accident. */
+  /**
+   * Returns a placeholder, because the host doesn't give us the certificate. Reading any field throws, so that code
+   * that checks for a specific certificate can't pass by accident.
+   */
   getPeerCertificate() {
     const get = refuse("reading the server's certificate", "to accept only some servers, use the option `ca`");
     const certificate = new Proxy({}, { get });

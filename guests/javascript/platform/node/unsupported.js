@@ -5,7 +5,7 @@ const ONLY_CLIENTS = "handlers can only connect to the servers of `grants.tcp`";
 const NO_THREADS = "handlers have no threads or processes, so use a package that does the work in JavaScript";
 const NO_ENGINE = "handlers don't run on Node's engine, so remove the import";
 
-/** The build refuses these if the handler's own code imports them. */
+/** Node's modules that can't work, with advice for each. The build fails if the handler's own code imports one. */
 export const UNSUPPORTED = {
   child_process: NO_THREADS,
   cluster: NO_THREADS,
@@ -31,8 +31,8 @@ export function refuse(what, advice) {
 /** Returns a module with the given members, whose other members throw when they are called. */
 export function refuseOthers(name, members = {}, advice) {
   advice ??= name === "net" || name === "tls" ? ONLY_CLIENTS : UNSUPPORTED[name];
-  // `await` and bundlers look at these to find out what an object is. With a `then`, the module would pass for a
-  // promise.
+  // `await` and bundlers read these keys to find out what an object is, so they must stay undefined. With a `then`, for
+  // example, the module would look like a promise.
   const isProbe = (key) => typeof key === "symbol" || ["then", "default", "__esModule"].includes(key);
   const get = (known, key) => {
     if (!(key in known) && !isProbe(key)) known[key] = refuse(`${name}.${key}`, advice);

@@ -8,13 +8,17 @@ const CUSTOM = Symbol.for("nodejs.util.promisify.custom");
 
 let loaded;
 
-/** Loads that package at its first use. It's large, and many libraries import its functions without calling them. */
+/**
+ * Returns the package with `inspect` and `format`. We load it at its first use, because it's large, and many libraries
+ * import those functions without calling them.
+ */
 function formatter() {
   if (loaded) return loaded;
-  // It reads all of the language's globals while it loads, and would throw because QuickJS lacks this one.
+  // The package reads all of the language's globals while it loads, and would throw because QuickJS lacks `Atomics`.
   globalThis.Atomics = {};
-  // The package finds a value's class with `getOwnPropertyDescriptor`, which it stores while it loads. It ignores
-  // getters, and the `constructor` of functions is one here: see ../../engine/async-functions.js.
+  // The package finds a value's class with `getOwnPropertyDescriptor`, and ignores getters. But our runtime has made
+  // `Function.prototype.constructor` a getter (see ../../engine/async-functions.js). The package stores the function
+  // while it loads, so we give it a version that reports a plain value.
   const describe = Object.getOwnPropertyDescriptor;
   Object.getOwnPropertyDescriptor = (object, key) =>
     object === Function.prototype && key === "constructor" ? { value: Function } : describe(object, key);
@@ -32,7 +36,7 @@ const inspect = Object.assign((...values) => formatter().inspect(...values), {
 
 function promisify(original) {
   if (typeof original !== "function") throw new TypeError("promisify() takes a function");
-  // These take their callback first, and not last.
+  // `setTimeout` and `setImmediate` take their callback first, and not last, so they need their own versions.
   if (original === setTimeout || original === setImmediate)
     return require("./timers.js")[original === setTimeout ? "setTimeout" : "setImmediate"];
 

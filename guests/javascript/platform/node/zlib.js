@@ -46,8 +46,8 @@ function createCodec(isPacking, windowBits, options, emit) {
   };
 
   function push(bytes, isLast) {
-    // A gzip file may consist of several, one after another. If one ends exactly with a chunk of input, pako takes that
-    // for the end, and would drop the rest. So we reset it.
+    // A gzip file may consist of several gzip streams in a row. If one ends exactly at the end of a chunk of input,
+    // pako considers the whole file finished, and would drop the rest. So we reset the decoder.
     const readsGzip = !isPacking && (windowBits === GZIP || windowBits === GZIP_OR_DEFLATE);
     if (codec.ended && readsGzip && bytes[0] === FIRST_BYTE_OF_GZIP)
       Object.assign(codec, new pako.Inflate({ windowBits }));
@@ -62,8 +62,8 @@ function createCodec(isPacking, windowBits, options, emit) {
       if (codec.ended) return;
       if (finishFlush !== constants.Z_SYNC_FLUSH)
         throw Object.assign(new Error("unexpected end of file"), { code: "Z_BUF_ERROR" });
-      // With Z_SYNC_FLUSH, the caller accepts incomplete input. pako still holds the output that didn't fill its
-      // buffer.
+      // With Z_SYNC_FLUSH, the caller accepts incomplete input. We emit the last output, which pako still holds because
+      // it didn't fill a buffer.
       if (codec.strm.next_out > 0 && codec.strm.avail_out > 0)
         codec.onData(codec.strm.output.subarray(0, codec.strm.next_out));
     },
@@ -71,8 +71,8 @@ function createCodec(isPacking, windowBits, options, emit) {
 }
 
 /**
- * Passes the result or the error to `done`. The last call is outside of `try`, or an error in `done` would call it
- * twice.
+ * Runs `action`, and passes its result or error to `done`. The successful call of `done` is outside of `try`.
+ * Otherwise, if `done` threw, it would be called a second time.
  */
 function attempt(action, done) {
   let result;
@@ -84,7 +84,7 @@ function attempt(action, done) {
   done(null, result);
 }
 
-/** Returns a format's function that returns, one that calls back, one that creates a stream, and that stream's class. */
+/** Returns the four exports of a format, in the order of `gzipSync`, `gzip`, `createGzip` and `Gzip`. */
 function format(isPacking, windowBits) {
   function convert(data, options) {
     const chunks = [];
@@ -133,8 +133,8 @@ export {
 export function crc32(data, checksum = 0) {
   throwIfBuilding();
   const bytes = bytesOf(data);
-  // The host's checksum is signed (`| 0`), because componentize-qjs would clamp a large unsigned one. Node's is
-  // unsigned.
+  // We pass the checksum as a signed number (`| 0`), because componentize-qjs would clamp a large unsigned one. `>>> 0`
+  // makes the result unsigned again, as in Node.
   for (let at = 0; at < bytes.length; at += MAX_NATIVE_BYTES)
     checksum = host.crc32(checksum | 0, bytes.subarray(at, at + MAX_NATIVE_BYTES));
   return checksum >>> 0;

@@ -21,7 +21,8 @@ function clone(value, copies) {
   else if (value instanceof Error)
     Object.assign(copy, { stack: value.stack }, "cause" in value && { cause: inner(value.cause) });
   else if (Array.isArray(copy) || Object.getPrototypeOf(copy) === Object.prototype) {
-    // An assignment to "__proto__" would change the prototype.
+    // We define the properties instead of assigning them, because an assignment to "__proto__" would change the
+    // prototype.
     for (const key of Object.keys(value)) {
       Object.defineProperty(copy, key, {
         value: inner(value[key]),

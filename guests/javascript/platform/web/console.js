@@ -11,7 +11,10 @@ const MAX_DEPTH = 5;
 const MAX_ITEMS = 100;
 /** A message of up to this many characters comes before the error's place, and a longer one after it. */
 const MAX_SHORT_TEXT = 300;
-/** Above the length at which the host truncates a text, and below the size at which it refuses the call. */
+/**
+ * We cut log texts to this length. It is above the length at which the host truncates them anyway, and below the size
+ * at which the host would refuse them.
+ */
 const MAX_LENGTH = 100_000;
 
 const forHost = (text) => text.slice(0, MAX_LENGTH).toWellFormed();
@@ -50,7 +53,8 @@ function describeWithoutCause(error) {
   const where = place ? ` (${place})` : "";
   let text = addAdvice(String(error.message));
   if (places[0]?.includes("node_modules/")) text = addLibraryAdvice(text);
-  // The place must stay in the first line, also when the host shortens it.
+  // The place must be in the first line, and must survive if the host truncates that line. So it precedes a long
+  // message.
   const isShort = text.length <= MAX_SHORT_TEXT && !text.includes("\n");
   return (isShort ? `${error.name}: ${text}${where}` : `${error.name}${where}: ${text}`) + stack;
 }
@@ -137,7 +141,10 @@ export const console = {
   },
 };
 
-/** Loggers create one for `process.stdout`. Other streams aren't supported. */
+/**
+ * Node's class `Console`, which loggers create for `process.stdout` or `process.stderr`. Other streams aren't
+ * supported.
+ */
 console.Console = function Console(options) {
   const stream = options?.stdout ?? options;
   if (stream !== process.stdout && stream !== process.stderr)

@@ -31,6 +31,7 @@ export class CustomEvent extends Event {
   }
 }
 
+/** `hasListeners(target)` reads a private field, so the static block of `EventTarget` defines it. */
 let hasListeners;
 
 export class EventTarget {
@@ -77,15 +78,19 @@ export class EventTarget {
   }
 }
 
+/** `abort(signal, reason)` aborts a signal and returns it. The static block of `AbortSignal` defines it. */
 let abort;
 
 export class AbortSignal extends EventTarget {
   #isAborted = false;
   #reason;
   #onAbort = null;
-  /** When a signal from `timeout` aborts. */
+  /** For a signal from `AbortSignal.timeout`, the time at which it aborts. */
   #due;
-  /** Runs only while the signal has listeners. Otherwise each finished request would leave a timer behind. */
+  /**
+   * The timer for `#due`. It exists only while the signal has listeners. Otherwise each finished request would leave a
+   * timer behind.
+   */
   #timer;
 
   static {

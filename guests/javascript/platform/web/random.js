@@ -1,4 +1,5 @@
-// Random numbers from the host. The engine's generator is seeded during the build, so it repeats in every instance.
+// Random numbers from the host. We can't use the engine's generator: it is seeded during the build, so every instance
+// would get the same numbers.
 import host from "wasi:random/random@0.2.12";
 
 import { throwIfBuilding } from "../../engine/snapshot.js";
@@ -44,8 +45,8 @@ export function randomUUID() {
 }
 
 /**
- * Formats 32 random digits. A random UUID has the version 4 in its 13th digit, and the bits 10 at the start of its
- * 17th.
+ * Formats 32 random hexadecimal digits as a UUID. The standard requires that the 13th digit is 4 (the version), and
+ * that the 17th starts with the bits `10`.
  */
 function toUuid(hex) {
   const variant = "89ab"[parseInt(hex[16], 16) & 3];

@@ -1,4 +1,5 @@
-// ReadableStream and the other web streams. They come from a package, which lacks the two for text.
+// ReadableStream and the other web streams. They come from a package, to which we add `TextDecoderStream` and
+// `TextEncoderStream`.
 import { TransformStream } from "web-streams-polyfill";
 
 export * from "web-streams-polyfill";

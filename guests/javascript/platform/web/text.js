@@ -3,12 +3,15 @@ import host from "pumphouse:native/text@1.0.0";
 
 import { snapshot, throwIfBuilding } from "../../engine/snapshot.js";
 
-/** The most that a function of `pumphouse:native` accepts. */
+/** The most bytes that one call of the host's helper functions (the interfaces in `pumphouse:native`) accepts. */
 export const MAX_NATIVE_BYTES = 256 * 1024;
-/** A string of this length always fits, because each of its units needs at most three bytes. */
+/** A string of this length always fits into `MAX_NATIVE_BYTES`, because each UTF-16 unit needs at most three bytes. */
 const MAX_CHARACTERS = 64 * 1024;
 
-/** One byte for each character. Throws if one is above U+00FF. The way through Base64 uses only native functions. */
+/**
+ * Returns one byte for each character, and throws if one is above U+00FF. The detour through Base64 avoids a slow loop
+ * in JavaScript.
+ */
 export const encodeLatin1 = (text) => Uint8Array.fromBase64(btoa(text));
 export const decodeLatin1 = (bytes) => atob(bytes.toBase64());
 
@@ -28,7 +31,7 @@ export function encode(text) {
   return concat(parts);
 }
 
-/** Invalid bytes become U+FFFD. With `isStrict`, the result is null instead. */
+/** Decodes UTF-8. Invalid bytes become U+FFFD. With `isStrict`, they make the result null instead. */
 export function decode(bytes, isStrict = false) {
   if (snapshot.isBuilding) return decodeWithoutHost(bytes);
   if (bytes.length <= MAX_NATIVE_BYTES) return host.decode(bytes, isStrict) ?? null;
@@ -41,7 +44,10 @@ export function decode(bytes, isStrict = false) {
   return parts.includes(null) ? null : parts.join("");
 }
 
-/** The reverse of the trick in `encode`. It can't replace invalid bytes, so it leaves those to an instance. */
+/**
+ * Decodes UTF-8 during the build, by reversing the trick in `encode`. It can't replace invalid bytes. For those it
+ * throws, so that each instance loads the calling library itself.
+ */
 function decodeWithoutHost(bytes) {
   try {
     return decodeURIComponent(escape(decodeLatin1(bytes)));
@@ -63,7 +69,7 @@ function characterBoundary(bytes, end) {
   return end;
 }
 
-/** A single part isn't copied. */
+/** Joins arrays of bytes. If there is only one, it is returned without a copy. */
 export function concat(parts) {
   if (parts.length === 1) return parts[0];
 
@@ -75,7 +81,7 @@ export function concat(parts) {
   return bytes;
 }
 
-/** Returns a view of the same memory. */
+/** Returns a Uint8Array that shares the memory of an ArrayBuffer or a view. */
 export function toBytes(data) {
   if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
   if (data instanceof ArrayBuffer) return new Uint8Array(data);
@@ -97,7 +103,10 @@ export class TextEncoder {
   }
 }
 
-/** Returns the text, and how many bytes at the end start a character that the next part completes. */
+/**
+ * Decodes a part of a stream. Returns `[text, count]`, where `count` bytes at the end were left over because they start
+ * a character that the next part completes. Returns null for invalid bytes if `isStrict`.
+ */
 function decodePart(encoding, bytes, isStrict, isLast) {
   if (encoding === "utf-8") {
     const end = isLast ? bytes.length : characterBoundary(bytes, bytes.length);

@@ -4,7 +4,7 @@ import host from "pumphouse:native/urls@1.0.0";
 import { throwIfBuilding } from "../../engine/snapshot.js";
 import { decode, encodeLatin1 } from "./text.js";
 
-/** In the order in which the host returns them. */
+/** The parts of a URL, in the order in which the host returns them. */
 const PARTS = [
   "href",
   "origin",
@@ -29,13 +29,13 @@ export const PATHNAME = 8;
 export const SEARCH = 9;
 export const HASH = 10;
 
-/** For a longer URL, the host would end the instance. */
+/** The host's limit for a URL. We check it first, because the host would end the instance for a longer one. */
 const MAX_BYTES = 32 * 1024;
 
 function forHost(value) {
   throwIfBuilding();
   const text = String(value).toWellFormed();
-  // A unit of a string needs at most three bytes, so short texts needn't be encoded to find out.
+  // Each UTF-16 unit needs at most three bytes in UTF-8, so we needn't encode a short text to know that it fits.
   if (text.length * 3 > MAX_BYTES && Buffer.byteLength(text) > MAX_BYTES)
     throw new RangeError("a URL may have at most 32 KiB");
   return text;
@@ -44,7 +44,7 @@ function forHost(value) {
 /** Returns the values of `PARTS`, or undefined. */
 const tryParse = (url, base) => host.parse(forHost(url), base === undefined ? null : forHost(base))?.split("\n");
 
-/** Many handlers send every request to the same URL. */
+/** The last URL that `parseUrl` has parsed, and its result. Many handlers send every request to the same URL. */
 let lastUrl, lastParts;
 
 /** Returns the values of `PARTS`. The error doesn't repeat the URL, which may contain a password. */
@@ -107,7 +107,7 @@ export class URL {
   }
 }
 
-/** Invalid escapes stay as they are. */
+/** Decodes escapes such as `%C3%A9`. Invalid escapes stay as they are. */
 export function percentDecode(text) {
   return text.includes("%")
     ? text.replace(/(?:%[\da-f]{2})+/gi, (found) => decode(encodeLatin1(unescape(found))))
@@ -213,7 +213,8 @@ export class URLSearchParams {
 
 /** Adds the methods that follow from `entries`, and the class's name. */
 export function makeIterable({ prototype }, name) {
-  // Not `this.entries`: if a subclass builds its own on `keys`, the two would call each other forever.
+  // We don't call `this.entries` below. If a subclass built its `entries` on `keys`, the two would call each other
+  // forever.
   const { entries } = prototype;
   const methods = {
     [Symbol.iterator]: entries,

@@ -1,4 +1,5 @@
-// Cloud Run functions. The message's ID says what they do, and the variable STYLE how the older one is written.
+// Cloud Run functions for tests. The message's ID chooses what the registered function does. The variable STYLE chooses
+// one of `styles` as the export `background`, which stands for a function that isn't registered.
 import net from "node:net";
 
 import { cloudEvent } from "@google-cloud/functions-framework";

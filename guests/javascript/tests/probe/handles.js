@@ -1,4 +1,4 @@
-// Uses the host's handles in all ways, for a test that finds leaks.
+// Makes requests in every way that needs handles (references to objects in the host), for a test that finds leaks.
 import fs from "node:fs";
 import http from "node:http";
 import { text } from "node:stream/consumers";
@@ -21,7 +21,7 @@ const mustFail = (promise) =>
     () => {},
   );
 
-/** Keeps some handles in use, so that a leak shows sooner. */
+/** Opens files and leaves them open. An instance has a limited number of handles, so a leak then shows sooner. */
 export function occupyHandles(count) {
   for (let opened = 0; opened < count; opened++) fs.openSync("/probe/handles.js");
 }
@@ -40,7 +40,7 @@ export async function useHandles() {
   await mustFail(fetch(at("/broken")).then((response) => response.text()));
   await mustFail(fetch("http://not-granted.invalid"));
 
-  // Nothing reads these.
+  // Nothing reads the bodies of these responses, but their handles must be freed too.
   await fetch(at("/echo"));
   await fetch(at("/unfinished"));
   await upload("/unfinished");

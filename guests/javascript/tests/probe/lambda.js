@@ -45,5 +45,6 @@ const cases = {
 
 const runCase = ({ Records: [record] }, context, callback) => cases[record.messageId](record, context, callback);
 
-// With the variable STYLE, the entry point is a Cloud Run function by mistake.
+// If the variable STYLE is set, we export a Cloud Run function instead. That imitates a user who has built one as a
+// Lambda function by mistake.
 export const handler = background ?? runCase;

@@ -1,4 +1,4 @@
-// What the packages in node_modules saw when they were loaded.
+// Collects the values that the test packages in node_modules computed while they loaded.
 import { accepts } from "@smithy/credential-provider-imds";
 import { id } from "draws-random";
 import { loadedAt } from "reads-clock";

@@ -15,7 +15,10 @@ export function sendOnly({ path, size, timeout = 20_000 }) {
 /** Returns the sizes of the bodies that have arrived at `/notes`. */
 export const readNotes = async () => (await fetch(at("/notes"))).text();
 
-/** Returns each request's error code, or else whether it has injected a header. */
+/**
+ * Tries in several ways to send a forbidden or injected header. For each request, the result has its error code, or
+ * else "injected" or "clean".
+ */
 export async function sendBadHeaders(size) {
   const body = "a".repeat(size);
   const file = Object.assign(new File([body], "a.txt"), { type: "a\nx-note:injected" });

@@ -1,4 +1,5 @@
-// Checks what ../../build/sharing.js does to the snapshot. The package has its objects there.
+// Checks what ../../build/sharing.js does to the snapshot, the memory from which every instance starts. The build loads
+// the package keeps-objects, so its objects are "old": they are in the snapshot.
 import assert from "node:assert/strict";
 
 import library from "keeps-objects";
@@ -25,7 +26,8 @@ export function checkSharing() {
   const { objects } = library;
   assert.ok(__cqjs.getMemoryUsage().objCount < objects.length, "the collector visits the snapshot");
 
-  // Half of the whole heap would be several megabytes.
+  // If the collector counted the snapshot, it would wait until the whole heap had grown by half, which is several
+  // megabytes.
   growUntilCollection();
   assert.ok(growUntilCollection() < 1_000_000, "the collector counts the snapshot");
 

@@ -1,4 +1,5 @@
-// Cases with a socket that outlives its message. They throw only if a check fails, because an error ends the instance.
+// Test cases with a socket that stays open from one message to the next. They avoid throwing ordinary errors unless a
+// check fails, because the host would then replace the instance, and its socket.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
@@ -13,7 +14,7 @@ const sleep = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mil
 
 const failLater = () => Promise.reject(new Unacceptable("left behind"));
 
-/** Like a client's command. */
+/** Imitates a client library's command: writes the text, and returns a promise that waits for its echo. */
 const send = (text) =>
   new Promise((resolve) => socket.on("data", () => received.endsWith(text) && resolve()).write(text));
 
@@ -39,7 +40,7 @@ export const socketCases = {
     await Promise.race([send(message.text()).then(String), sleep(10)]);
     return ack();
   },
-  /** Like `sendMail` with a callback. */
+  /** Imitates a mail client that uses callbacks: it waits for the server's greeting, and has no promise. */
   "socket-dialogue"(message) {
     const mail = net.connect(process.env.GREETING_PORT, "127.0.0.1").on("data", (bytes) => (received += bytes));
     mail.once("data", () => mail.write(message.text()));
@@ -51,7 +52,7 @@ export const socketCases = {
     nats.on("data", (bytes) => (received += bytes)).write(message.text());
     return ack();
   },
-  /** Like a client with a promise for its queued command. */
+  /** Imitates a client that loses its connection, and has a promise for a command that waits until it reconnects. */
   "socket-queue"() {
     const reconnected = once(socket, "close")
       .then(() => sleep(2500))
@@ -74,7 +75,10 @@ export const socketCases = {
     queueMicrotask(() => socket.write("lost"));
     throw new Unacceptable("invalid");
   },
-  /** Like a client that has queued a command. The message has its delay. */
+  /**
+   * Imitates a client that loses its connection, and sends a queued command after reconnecting. The message's body is
+   * the delay before it reconnects.
+   */
   "socket-reconnect"(message) {
     const reconnect = () => {
       connect();
@@ -83,7 +87,7 @@ export const socketCases = {
     socket.on("close", () => setTimeout(reconnect, Number(message.text()))).write("quit");
     return ack();
   },
-  /** Like a client that gives up reconnecting, and has no listener for that. */
+  /** Imitates a client that gives up reconnecting, with an error that nothing handles. */
   async "socket-leave-error"() {
     socket.on("close", () => setTimeout(failLater, 2).unref()).write("quit");
     await once(socket, "close");

@@ -1,4 +1,5 @@
-// Returns the names of the uses that should have thrown, and didn't.
+// Tries features that the runtime doesn't support. `useUnsupported` returns the names of those that didn't throw a
+// clear error.
 import assert from "node:assert/strict";
 import { createCipheriv, createHash } from "node:crypto";
 import https from "node:https";

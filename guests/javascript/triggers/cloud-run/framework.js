@@ -1,6 +1,9 @@
 // What the build and the runtime know about Google's Functions Framework. libraries/functions-framework replaces it.
 
-/** `{ handler, signature }` by name. The signatures are the values of Google's FUNCTION_SIGNATURE_TYPE. */
+/**
+ * Maps the name of each registered function to `{ handler, signature }`. A signature is a value of Google's variable
+ * FUNCTION_SIGNATURE_TYPE, such as "cloudevent".
+ */
 export const registered = new Map();
 
 export const FRAMEWORK = "@google-cloud/functions-framework";

@@ -16,13 +16,15 @@ const READS_LAMBDA_EVENT =
   "the function reads `Records` of Lambda's event, but gets Google's; build it with `--entry MODULE.FUNCTION`, " +
   'or set FUNCTION_SIGNATURE_TYPE in `grants.settings` to "event" if it handles both';
 
-/** A longer timer that a function leaves behind is probably a timeout that it hasn't cleared. */
+/**
+ * We wait for leftover timers up to this delay. A longer one is probably a timeout that the function hasn't cleared.
+ */
 const MAX_PAUSE_MILLISECONDS = 1000;
 
 /** Whether the user has set FUNCTION_SIGNATURE_TYPE. Otherwise the variable has our default. */
 let isSignatureSet;
 
-/** Call this before the modules load, because they may read the variables. */
+/** Sets the environment variables of Cloud Run. Call this before the modules load, because they may read them. */
 export function setVariables({ name, signature }) {
   const { functionName, functionVersion } = lambda.getContext();
   process.env.NODE_ENV ??= "production";
@@ -47,8 +49,9 @@ export function findFunction({ name, signature }, exported) {
 }
 
 /**
- * On Google, the deployment says what a function gets if it isn't registered. We ask instead of guessing, because a
- * function that gets the wrong event may find nothing to do, and acknowledge the message.
+ * Returns the kind of event that an unregistered function takes: "cloudevent", or the older "event". On Google, the
+ * deployment says that. If we can't tell, we throw instead of guessing, because a function that gets the wrong event
+ * may find nothing to do, and acknowledge the message.
  */
 function chooseSignature(name, handler) {
   if (isSignatureSet) {
@@ -60,7 +63,8 @@ function chooseSignature(name, handler) {
     );
   }
   if (hooks.cloudEventChecks.some((check) => check(handler))) return "cloudevent";
-  // Only the older event comes with a context. A function for CloudEvents fails if it calls that as its callback.
+  // Two parameters usually mean the older `(message, context)`. If it is really `(cloudEvent, callback)`, the function
+  // fails when it calls the context, so the mistake is noticed.
   if (handler.length >= 2) return "event";
 
   throw new TypeError(
@@ -69,7 +73,10 @@ function chooseSignature(name, handler) {
   );
 }
 
-/** `wait` runs the event loop until a promise has its value. */
+/**
+ * Calls the function with the current message, and returns the outcome. `wait` runs the event loop until a promise has
+ * its value.
+ */
 export function callFunction({ handler, signature }, wait) {
   const event = JSON.parse(events.cloudEvent());
   const values = signature === "cloudevent" ? [event] : toBackgroundEvent(event);
@@ -77,11 +84,12 @@ export function callFunction({ handler, signature }, wait) {
   let hasCalledBack, failure;
   function callback(error) {
     hasCalledBack = true;
-    // Google ignores an error after the first answer, but that could lose a message.
+    // Google ignores an error that follows the first answer. We don't, because the ack could lose the message.
     failure ||= error;
   }
 
-  // Only the number of parameters has chosen this event, and a Lambda function has the same parameters.
+  // We chose this event only because of the number of parameters, which a Lambda function has too. So we fail if the
+  // function reads Lambda's `Records`.
   if (signature === "event" && !isSignatureSet) failOnRead(values[0], "Records", READS_LAMBDA_EVENT, callback);
 
   const takesCallback = handler.length > values.length;
@@ -94,7 +102,8 @@ export function callFunction({ handler, signature }, wait) {
   } else {
     finishPublishes();
     finishPendingTimers();
-    // A client may keep its socket open forever. We wait for its commands below.
+    // Stop early if a socket is open, because a client may keep it open forever. `finishPausesAndRetries` waits for its
+    // commands.
     runUntil(() => hasRunOutOfWork() || sockets?.hasOpen());
   }
   if (failure) throw failure;
@@ -114,8 +123,9 @@ function finishPendingTimers() {
 }
 
 /**
- * Google's clients pause and retry with timers, and many functions don't await them. So this also waits for short
- * timers, and for all that follow from a request.
+ * Finishes the work that the function has left behind. Google's clients pause and retry with timers, and many functions
+ * don't await them. So besides requests, we wait for existing timers with a short delay, and for all timers that start
+ * during this wait, such as the retry of a failed request.
  */
 function finishPausesAndRetries() {
   const lastEarlierId = lastTimerId;
@@ -129,7 +139,7 @@ function finishPausesAndRetries() {
   }
 }
 
-/** Returns the message and the context. */
+/** Converts a CloudEvent to the two arguments of Google's older "background functions": the message and the context. */
 function toBackgroundEvent({ id, time, source, data: { message } }) {
   delete message.messageId;
   delete message.publishTime;

@@ -1,9 +1,10 @@
-// Guesses whether a client has a command that isn't finished. ADR 101 has the rules.
+// Guesses whether a client library, such as one for Redis, has sent a command that isn't finished. lifecycle.js makes
+// an ack wait for such commands. ADR 101 has the rules.
 import { unsettled, waitingTasks } from "../../../engine/promise.js";
 
 /**
- * We can't see a client's queue. But most clients call `new Promise` for each command, and settle that promise when the
- * command succeeds, fails or times out.
+ * Whether the current message seems to have an unfinished command. We can't see a client's queue. But most clients call
+ * `new Promise` for each command, and settle that promise when the command succeeds, fails or times out.
  */
 export function hasPendingCommands() {
   return unsettled.size > 0 && unsettled.values().some((promise) => !hasTimedOut(promise));
@@ -24,12 +25,19 @@ function hasTimedOut(promise) {
 
 const MYSQL_CLOSE_STATEMENT = 0x19;
 const MONGODB_MESSAGE = 2013;
-/** The flags `moreToCome`, of a write with `w: 0`, and `exhaustAllowed`, of the monitor that waits for changes. */
+/**
+ * The flags of a MongoDB message whose reply we must not wait for. `moreToCome` marks a write with `w: 0`, which gets
+ * none. `exhaustAllowed` marks the driver's monitor, which the server answers only much later.
+ */
 const MONGODB_NO_REPLY_FLAGS = 0x1_0002;
 
-/** Recognizes the commands that the usual servers don't answer. `bytes` is a Buffer. */
+/**
+ * Whether the server will answer these bytes (a Buffer). It is false for the few commands of MySQL and MongoDB that get
+ * no reply.
+ */
 export function needsReply(bytes) {
-  // Both protocols start with a small length. Text has no zeros.
+  // Messages of both protocols start with a little-endian length, whose fourth byte is 0 if they are small. Text
+  // protocols have no zero bytes.
   if (bytes[3] !== 0) return true;
   if (bytes.length === 9) return bytes.readUInt32LE(0) !== 5 || bytes[4] !== MYSQL_CLOSE_STATEMENT;
   if (bytes.length < 20 || bytes.readUInt32LE(12) !== MONGODB_MESSAGE) return true;

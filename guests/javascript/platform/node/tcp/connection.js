@@ -1,5 +1,5 @@
-// One of the host's TCP connections. ../net.js makes a stream of it, and lifecycle.js carries it from one
-// message to the next.
+// A TCP connection, which the Pumphouse host makes for the handler. ../socket.js wraps it in a stream, and lifecycle.js
+// looks after it between messages. "The client" is the library that uses the connection.
 import host from "pumphouse:tcp/connections@1.0.0";
 
 import { dropPollable, watch } from "../../../engine/event-loop.js";
@@ -13,7 +13,7 @@ import { noteClosed, noteInput, noteLost, noteOpened, warnOnce } from "./lifecyc
 /** The most that the host reads or writes in one call. */
 const MAX_BYTES = 64 * 1024;
 
-/** Node's codes for the host's failures. Clients decide by the code whether they try again. */
+/** Node's error codes for the host's failures. Clients use the code to decide whether to try again. */
 const CODES = {
   denied: "EACCES",
   dns: "ENOTFOUND",
@@ -29,7 +29,7 @@ const CODES = {
 export class Connection {
   /** Has `onConnect`, `onData`, `onEnd`, `onError` and `isReading`. `onData` returns false to pause. */
   listener;
-  /** Also during a handshake of TLS. */
+  /** True until the connection is established, and again during a TLS handshake. */
   isConnecting = true;
   /** Whether the client has connected or written, and the server has sent nothing since. */
   expectsInput = true;
@@ -47,7 +47,10 @@ export class Connection {
   /** Whether the server has spoken first and answers each command, as in SMTP and MySQL. */
   #hasGreeting = false;
   #needsReply = needsReply;
-  /** A client that waits for a greeting starts its timeout between these two values of `lastTimerId`. */
+  /**
+   * The values of `lastTimerId` when the connection was opened, and after `onConnect`. A client that waits for the
+   * server's greeting starts a timeout between these two moments.
+   */
   #timerIdAtOpen = lastTimerId;
   #timerIdAtConnect = Infinity;
   /** `{ bytes, done }` of the write that the host hasn't fully accepted. */
@@ -79,7 +82,11 @@ export class Connection {
     return this.isWaiting && (this.isConnecting || this.listener.isReading());
   }
 
-  /** Whether the client can't go on without the server. Clients for mail and MySQL often have no promise to show that. */
+  /**
+   * Whether the client is in a conversation that the server starts, as with SMTP and MySQL. An ack must wait for those,
+   * although their clients often have no pending promise. Before any traffic, we assume one if the current message has
+   * opened the connection, or if the client seems to have a timeout for the greeting.
+   */
   get isInDialogue() {
     if (this.#hasWritten || this.hasReceived) return this.#hasGreeting;
     return this.isOpenedByMessage || hasTimersBetween(this.#timerIdAtOpen, this.#timerIdAtConnect);
@@ -94,14 +101,20 @@ export class Connection {
     this.#watch("write", this.#onWritable);
   }
 
-  /** The next write must wait for `done`. If the connection closes first, `done` gets an error. */
+  /**
+   * Sends the bytes, and then calls `done`. The next write must wait for that. If the connection closes first, `done`
+   * gets an error.
+   */
   write(bytes, done) {
     this.#noteWrite(bytes);
     this.#output = { bytes, done };
     if (!this.isConnecting) this.#send();
   }
 
-  /** Returns how many bytes the host takes immediately. The rest needs `write`, which also reports a failure. */
+  /**
+   * Writes without waiting, and returns how many bytes the host has taken. Pass the rest to `write`, which also reports
+   * a failure.
+   */
   tryWrite(bytes) {
     this.#noteWrite(bytes);
     if (this.isConnecting) return 0;
@@ -130,7 +143,7 @@ export class Connection {
     this.#watch("read", this.#receive);
   }
 
-  /** Reports the next event without waiting, and returns whether another one may follow. */
+  /** Passes the next event to the listener, if one is ready. Returns whether another event may follow. */
   check() {
     if (!this.isConnecting) return this.#receive();
     this.#onWritable();
@@ -172,7 +185,7 @@ export class Connection {
     this.isConnecting = false;
     this.#watch("read", this.#receive);
     if (this.#hasOutputEnded) this.#handle.endOutput();
-    // The listener may refuse the server, so it comes before the output.
+    // Call the listener before sending any output, because it may refuse the server's certificate.
     this.listener.onConnect();
     this.#timerIdAtConnect = lastTimerId;
     if (!this.isConnecting) this.#send();
@@ -196,7 +209,7 @@ export class Connection {
     output.done();
   }
 
-  /** Reads once, so that a flood can't delay timers. Returns whether it got bytes. */
+  /** Reads only once, so that a server that floods us can't delay timers. Returns whether it got bytes. */
   #receive = () => {
     if (!this.#handle || this.isConnecting || this.#isPaused || this.#hasInputEnded) return false;
     scope.current = this.#scope;
@@ -236,12 +249,14 @@ export class Connection {
     if (!error.payload) throw error;
     const { kind, message } = error.payload;
     const text = kind === "certificate" ? `${message}; ${this.#certificateAdvice}` : message;
-    // Retrying can't fix these. But clients retry until the call's deadline, and the cause would appear nowhere.
+    // Log the errors that retrying can't fix. Clients retry anyway until the call's deadline, and the cause would
+    // otherwise appear nowhere.
     if (kind === "denied" || kind === "certificate") warnOnce(text);
 
     if (!this.#hasOutputEnded) noteLost(this);
     const fields = { code: CODES[kind], syscall, address: this.name, port: this.port };
-    // A write fails in its message's scope, but reconnecting isn't that message's work.
+    // A failed write gets here in the scope of the message that wrote. The listener may reconnect, which isn't that
+    // message's work, so it runs in the connection's own scope.
     const outer = scope.current;
     scope.current = this.#scope;
     this.listener.onError(Object.assign(new Error(`${syscall} ${fields.code}: ${text}`), fields));

@@ -1,4 +1,8 @@
-// What happens to connections at the start and the end of a message. ADR 101 has the reasons.
+// Looks after TCP connections at the start and the end of each message. At the start, client libraries get the input
+// that arrived while the instance was frozen. At the end, an ack waits for their unfinished commands, which could
+// otherwise be lost. ADR 101 has the reasons.
+//
+// The "last call" is one without a message, which the host makes before it ends the instance.
 //
 // The engine reaches this file through `sockets` of the event loop, so handlers without a connection never run it.
 import host from "pumphouse:background/work@1.0.0";
@@ -10,24 +14,37 @@ import { trackPromises, unsettled } from "../../../engine/promise.js";
 import { hasShortTimers, hasTimersBetween, lastTimerId } from "../../../engine/timers.js";
 import { hasPendingCommands } from "./commands.js";
 
-// A client creates the promise of its first command before it connects.
+// Track promises from now on, and not from the first connection, because a client creates the promise of its first
+// command before it connects.
 trackPromises(isOwnWork);
 
 /** How long an ack waits for a server if no command seems to depend on it. Some protocols have no replies. */
 const MAX_SILENCE_MILLISECONDS = 1000;
-/** A server may send a last message before it closes. But one that floods must not hold up the handler. */
+/**
+ * Limits the reads from one connection at the start of a call. We need several, because a server may send a last
+ * message before it closes. But a server that floods us must not hold up the handler.
+ */
 const MAX_EVENTS_BETWEEN_MESSAGES = 8;
 
 let open = [];
-/** Has `{ server, timerId }` for each broken connection that no new one has replaced. `timerId` tells when it broke. */
+/**
+ * `{ server, timerId }` for each broken connection that no new one has replaced. `timerId` is the `lastTimerId` at the
+ * time when it broke.
+ */
 let losses = [];
-/** These servers didn't answer while an ack waited. Until they send something, later acks wait only for known commands. */
+/**
+ * The servers that didn't answer while an ack waited. Until such a server sends something, later acks wait for it only
+ * if we know of a pending command.
+ */
 const silentServers = new Set();
 /** The servers that have sent something since `waitForServers` started. */
 const activeServers = new Set();
 /** Whether this message's ack has found a command that waits for a server. */
 let hasFoundCommand = false;
-/** Whether an ack has given up on a promise that no server seemed to owe. Some promises never settle. */
+/**
+ * Whether an ack has given up on a promise that didn't seem to wait for any server. Some promises never settle, so from
+ * then on, a pending promise alone doesn't delay an ack.
+ */
 let hasStrayPromises = false;
 const warnings = new Set();
 
@@ -41,7 +58,8 @@ export function noteOpened(connection) {
   setSockets(lifecycle);
   open = [...open, connection];
   const at = losses.findLastIndex(({ server }) => server === connection.server);
-  // Of several clients, we don't know which one this is. The oldest loss covers the timers of all the others.
+  // If several clients lost a connection to this server, we can't tell which has reconnected. We remove the newest
+  // loss, because `mayReconnect` for an older one also sees all later timers.
   if (at >= 0) losses.splice(at, 1);
 }
 
@@ -58,20 +76,24 @@ const hasOutput = (connection) => connection.hasOutput;
 const isActive = (connection) => connection.expectsInput || connection.isConnecting || connection.hasOutput;
 const needsServer = (connection) => connection.needsServer;
 const isWaiting = (connection) => connection.isWaiting;
-/** A client queues its commands while it waits to reconnect. We can't tell which timer is its own. */
+/**
+ * Whether the client of a lost connection may be waiting to reconnect, with commands in its queue. We can't tell which
+ * timer is the client's, so any timer that was started since the loss counts.
+ */
 const mayReconnect = ({ timerId }) => hasTimersBetween(timerId, Infinity);
 
 /** The servers that owe a reply, or to which a client is about to reconnect. */
 const listAwaitedServers = () =>
   [...open.filter(isWaiting), ...losses.filter(mayReconnect)].map(({ server }) => server);
 
-/** Whether an ack could lose a command. */
+/** Whether acknowledging now could lose a command. */
 function mustWait() {
   const waiting = open.filter(needsServer);
   if (waiting.some((connection) => connection.isInDialogue)) return true;
   if (!hasPendingCommands()) return false;
 
-  // Replies may come in parts, so input doesn't end the wait. Only the promises do.
+  // Once we have found a command, we wait until the promises settle. Input alone doesn't end the wait, because a reply
+  // may come in parts.
   if (waiting.length > 0 || losses.some(mayReconnect)) hasFoundCommand = true;
   return hasFoundCommand || hasShortTimers();
 }
@@ -98,7 +120,7 @@ function waitForServers() {
   const awaited = listAwaitedServers();
   activeServers.clear();
 
-  // After the last call, nothing could read a late reply.
+  // The last call waits longer, because nothing could read a late reply after it.
   const patience = isLastCall && open.some(needsServer) ? backgroundTimeLeft() : MAX_SILENCE_MILLISECONDS;
   if (runWithin(Math.min(remaining, patience), () => !shouldWait())) return;
 
@@ -134,7 +156,10 @@ const lifecycle = {
   /** The last call gives every server another chance. */
   startLastCall: () => silentServers.clear(),
 
-  /** A server that has never sent anything may have a protocol without replies. */
+  /**
+   * Reports the commands that never got their reply. We skip servers that have never sent anything, because their
+   * protocol may have no replies.
+   */
   endLastCall() {
     for (const { server } of open.filter((connection) => connection.needsServer && connection.hasReceived)) {
       host.reportFailure(`a command was cut off, because ${server} hadn't answered when the instance ended`);
@@ -149,7 +174,8 @@ const lifecycle = {
     for (;;) {
       if (open.some(hasOutput)) {
         const isSent = () => !open.some(hasOutput);
-        // Without an ack, the message comes again. A missed deadline would hide the handler's own answer.
+        // Without an ack, the message is retried or rejected anyway, so we wait only briefly. Missing the deadline
+        // would replace the handler's own answer with a timeout.
         if (isAck) runUntil(isSent);
         else if (!runWithin(Math.min(timeLeft(), MAX_SILENCE_MILLISECONDS), isSent)) break;
       } else if (isAck && shouldWait()) {
@@ -162,7 +188,7 @@ const lifecycle = {
     losses = losses.filter(mayReconnect);
   },
 
-  /** For another attempt to load the modules. */
+  /** Closes all connections silently, before another attempt to load the handler's modules. */
   abandon() {
     for (const connection of open) connection.abandon();
     losses = [];

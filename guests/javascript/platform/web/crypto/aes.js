@@ -13,7 +13,9 @@ export class Aes {
   #state;
   /** The number of bytes that `update` has got. */
   #length = 0;
-  /** CBC's last decrypted block so far. If no other follows, it has the padding. */
+  /**
+   * When decrypting with CBC, we hold back the latest block here. If no other block follows, it contains the padding.
+   */
   #lastBlock = EMPTY;
 
   /** `associated` is data that GCM's tag covers, but that isn't encrypted. */
@@ -58,7 +60,10 @@ export class Aes {
   }
 }
 
-/** Looks at every byte, so that its duration doesn't reveal where the padding is wrong. */
+/**
+ * Checks and removes the last block's padding. It looks at every byte, so that its duration doesn't reveal where the
+ * padding is wrong.
+ */
 function removePadding(block) {
   const count = block.at(-1);
   const wrongBits = block.reduce((bits, byte, at) => bits | (at >= BLOCK_BYTES - count ? byte ^ count : 0), 0);

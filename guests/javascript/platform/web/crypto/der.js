@@ -4,7 +4,10 @@
 // first byte is 0x80 plus the number of bytes that follow and hold the length.
 import { concat } from "../text.js";
 
-/** Tags. BITS starts with a byte that counts its unused bits, which is 0 in a key. OCTETS are plain bytes. */
+/**
+ * The tags of the types that we use. The content of BITS starts with a byte that counts its unused bits, which is 0 in
+ * a key. OCTETS are plain bytes.
+ */
 export const [INTEGER, BITS, OCTETS, IDENTIFIER, SEQUENCE] = [2, 3, 4, 6, 0x30];
 
 /** Returns the values that follow each other in `bytes`, as `{ tag, content }`. */

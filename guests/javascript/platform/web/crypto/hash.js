@@ -1,4 +1,4 @@
-// Hashes and HMACs of any length, from the host's functions for short input.
+// Computes hashes and HMACs of input of any length. The host does the work, but takes at most 256 KiB in each call.
 import host from "pumphouse:native/hashes@1.0.0";
 
 import { openResources } from "../../../engine/event-loop.js";
@@ -30,14 +30,14 @@ export class Hasher {
   /** The host's hasher. Undefined while the input is short, and null after `close`. */
   #handle;
 
-  /** With a key that isn't null, it computes an HMAC. */
+  /** `name` is a result of `hashName`. If `key` isn't null, the hasher computes an HMAC. */
   constructor(name, key) {
     if (key?.length > MAX_NATIVE_BYTES) throw new RangeError("a key may have at most 256 KiB");
     this.name = name;
     this.key = key;
   }
 
-  /** The bytes must not change afterwards. */
+  /** Adds input. We may keep the bytes without copying them, so the caller must not change them afterwards. */
   update(bytes) {
     this.#parts.push(bytes);
     if ((this.#length += bytes.length) > MAX_NATIVE_BYTES) this.#flush();

@@ -16,11 +16,11 @@ function checkInteger(name, value, min, max = 2 ** 31 - 1) {
   throw Object.assign(error, { code: "ERR_OUT_OF_RANGE" });
 }
 
-/** Appends four bytes, with the highest first. */
+/** Appends the counter as a 32-bit big-endian number. */
 export const withCounter = (bytes, counter) =>
   concat([bytes, [counter >>> 24, counter >>> 16, counter >>> 8, counter]]);
 
-/** Joins the blocks 0, 1 and so on, until they have `length` bytes. */
+/** Calls `createBlock` with 0, 1 and so on, and returns the first `length` bytes of the joined results. */
 export function joinBlocks(length, createBlock) {
   const blocks = [];
   for (let total = 0; total < length; total += blocks.at(-1).length) blocks.push(createBlock(blocks.length));

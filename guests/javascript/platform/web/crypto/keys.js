@@ -21,17 +21,23 @@ import {
   writeNumbers,
 } from "./der.js";
 
-/** Starts a point on a curve that is written as both `x` and `y`. */
+/** The first byte of an uncompressed curve point. The coordinates `x` and `y` follow it. */
 const UNCOMPRESSED = 4;
-/** The tags of the optional fields in sec1, and of the one that starts a certificate. */
+/**
+ * DER tags. `CURVE_FIELD` and `PUBLIC_KEY_FIELD` mark the optional fields of a sec1 key. `VERSION_FIELD` marks the
+ * optional first field of a certificate.
+ */
 const [CURVE_FIELD, PUBLIC_KEY_FIELD, VERSION_FIELD] = [0xa0, 0xa1, 0xa0];
 const DER_NULL = [5, 0];
 
 /** The identifiers by which DER names the algorithms, in hexadecimal. */
 const [RSA, EC] = ["2a864886f70d010101", "2a8648ce3d0201"];
-/** In the order of pkcs1. A public key has only the first two. */
+/** The numbers of an RSA key, in the order of pkcs1. A public key has only the first two. */
 const RSA_NUMBERS = ["n", "e", "d", "p", "q", "dp", "dq", "qi"];
-/** `size` is the length of a coordinate in bytes. `hash` is the only one that the host combines with the curve. */
+/**
+ * The supported curves. `size` is the length of a coordinate in bytes. `hash` is the only hash with which the host
+ * signs on that curve.
+ */
 export const CURVES = {
   __proto__: null,
   "P-256": { identifier: "2a8648ce3d030107", name: "prime256v1", size: 32, hash: "sha256" },
@@ -48,12 +54,19 @@ function unsupported(what = "this kind of key") {
 const mapValues = (object, change) =>
   Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value)]));
 
+/**
+ * `numbersOf(key)` returns a `KeyObject`'s private `#numbers`. It isn't a method, because handlers could call that. The
+ * class's static block defines it.
+ */
 export let numbersOf;
 
 export class KeyObject {
   #numbers;
 
-  /** `numbers` has `k` for a secret, `n` and so on for RSA, and `x`, `y` and `d` on a curve. */
+  /**
+   * `numbers` has `k` for a symmetric key, `n` and so on for RSA, and `x`, `y` and (if private) `d` for a key on a
+   * curve.
+   */
   constructor(numbers, curve) {
     this.#numbers = numbers;
     this.curve = curve;
@@ -95,12 +108,13 @@ export class KeyObject {
   }
 }
 
-/** This and `privateBytes` return the forms that the host takes: pkcs1 for RSA, and a point or a number on a curve. */
+/** Returns the public key as the host takes it: pkcs1 for RSA, or the uncompressed point for a curve. */
 export function publicBytes(key) {
   const { n, e, x, y } = numbersOf(key);
   return key.curve ? concat([[UNCOMPRESSED], x, y]) : writeNumbers([n, e]);
 }
 
+/** Returns the private key as the host takes it: pkcs1 for RSA, or the number `d` for a curve. */
 export function privateBytes(key) {
   const numbers = numbersOf(key);
   // The first number is the version of pkcs1, 0.
@@ -138,6 +152,7 @@ function readAlgorithm({ content }) {
   return kind.content.toHex() === RSA ? undefined : kind.content.toHex() === EC ? findCurve(curve) : unsupported();
 }
 
+/** Creates a key on a curve from its public point. For a private key, `secret` is `{ d }`, the private number. */
 export function fromPoint(point, curve, secret) {
   const { size } = CURVES[curve] ?? unsupported();
   if (point?.[0] !== UNCOMPRESSED || point.length !== 1 + 2 * size)

@@ -7,7 +7,10 @@ import { numbersOf } from "./keys.js";
 
 const digest = (hash, key, bytes) => new Hasher(hash, key).update(bytes).digest();
 
-/** RSA with the padding OAEP: RFC 8017, section 7.1.1. It uses only the public key, so its duration reveals no key. */
+/**
+ * Encrypts with RSA and the padding OAEP (RFC 8017, section 7.1.1). The code needn't run in constant time to protect
+ * the key, because it uses only the public one.
+ */
 export function encryptOaep(key, hash, label, data) {
   const { n, e } = numbersOf(key);
   const labelHash = digest(hash, null, label);

@@ -8,11 +8,14 @@ import { CURVES, privateBytes, publicBytes } from "./keys.js";
 
 const MAX_KEY_BYTES = 8 * 1024;
 
-/** Takes the same time wherever the bytes differ, so that an attacker can't guess a signature byte by byte. */
+/** Compares bytes in constant time, so that an attacker can't guess a signature byte by byte from the duration. */
 export const areEqual = (a, b) =>
   a.length === b.length && a.reduce((difference, byte, at) => difference | (byte ^ b[at]), 0) === 0;
 
-/** For larger input, the host would end the instance. This throws an error that the handler can catch. */
+/**
+ * Throws if an input has more than `max` bytes. The handler can catch this error, whereas the host would end the
+ * instance.
+ */
 export function checkSizes(max, ...inputs) {
   throwIfBuilding();
   if (inputs.some((bytes) => bytes.length > max))
@@ -40,7 +43,7 @@ export function sign(key, options, data) {
   checkSizes(MAX_NATIVE_BYTES, data);
 
   const signature = signatures.sign(algorithmFor(key, options), ...keys, data);
-  // A signature on a curve is two numbers of the same length. The host just joins them.
+  // A signature on a curve is two numbers of the same length. The host returns them joined, so we split them for DER.
   const half = signature.length / 2;
   return key.curve && options.isDer ? writeNumbers([signature.subarray(0, half), signature.subarray(half)]) : signature;
 }
@@ -55,8 +58,9 @@ export function verify(key, options, data, signature) {
 }
 
 /**
- * Returns a signature's numbers, each padded to `size` bytes. Returns undefined unless writing them again gives the
- * same bytes: our reader is lenient, and would let altered signatures pass.
+ * Converts a signature from DER to the host's form: its numbers joined, each padded to `size` bytes. Returns undefined
+ * unless encoding them again gives the same bytes. Our DER reader is lenient, and would otherwise accept altered
+ * signatures.
  */
 function fromDerSignature(signature, size) {
   try {
@@ -64,6 +68,6 @@ function fromDerSignature(signature, size) {
     if (areEqual(writeNumbers(numbers), signature))
       return concat(numbers.flatMap((bytes) => [new Uint8Array(size - bytes.length), bytes]));
   } catch {
-    // It's malformed.
+    // The signature is malformed, so we return undefined.
   }
 }

@@ -40,6 +40,7 @@ const findName = (algorithm) =>
 const hashOf = (algorithm) => hashName(nameOf(algorithm));
 const toBuffer = (bytes) => new Uint8Array(bytes).buffer;
 
+/** `keyOf(cryptoKey)` returns the private `KeyObject` inside. The class's static block defines it. */
 let keyOf;
 
 export class CryptoKey {
@@ -72,8 +73,8 @@ export class CryptoKey {
 }
 
 /**
- * Returns the KeyObject inside a CryptoKey, if it allows this use. AES only encrypts and decrypts, and no other key
- * does.
+ * Returns the KeyObject inside a CryptoKey, or throws if the key doesn't allow this use. AES keys can only encrypt and
+ * decrypt, and no other key can do either.
  */
 function checkedKey(key, algorithm, usage) {
   const { name } = key.algorithm;
@@ -119,7 +120,10 @@ function tagBytesOf({ tagLength = 128 }) {
   return tagLength / 8;
 }
 
-/** Only the counter's lowest `bits` may change. The host counts with all 128, which differs only after an overflow. */
+/**
+ * Refuses AES-CTR input that would overflow the counter's lowest `bits`. The standard lets only those bits change, but
+ * the host counts with all 128. The two agree until such an overflow.
+ */
 function checkCounter(counter, bits, dataLength) {
   if (!(bits >= 1 && bits <= 128))
     throw new DOMException("the counter's length must be from 1 to 128", "OperationError");
@@ -138,7 +142,7 @@ function derive(usage, algorithm, key, bits) {
     : pbkdf2(hash, secret, salt, algorithm.iterations, bits / 8);
 }
 
-/** In bits. For HMAC, the default is the size of the blocks that the hash works on. */
+/** Returns the length of a new key in bits. For HMAC, the default is the size of the blocks that the hash works on. */
 const keyLengthOf = (algorithm) => algorithm.length ?? (/384|512/.test(hashOf(algorithm.hash)) ? 1024 : 512);
 
 function readKey(format, data, algorithm) {

@@ -21,7 +21,7 @@ export function extractBody(body, headers) {
     if (Symbol.asyncIterator in body) return ReadableStream.from(body);
 
     if (body instanceof FormData) body = toMultipart(body);
-    // A blob's type is writable, so the constructor's check isn't enough.
+    // Check the type again, because code can change a blob's type after its constructor has checked it.
     if (body instanceof Blob) type = checkValue("content-type", body.type || "");
     else if (body instanceof URLSearchParams) type = "application/x-www-form-urlencoded;charset=UTF-8";
     else if (body.toString === Object.prototype.toString)
@@ -37,7 +37,7 @@ export const chunkToBytes = (chunk) => (typeof chunk === "string" ? encode(chunk
 
 function toText(bytes) {
   const text = decode(bytes);
-  // As the standard requires, without a byte order mark.
+  // The standard requires us to remove a byte order mark.
   return text[0] === "\ufeff" ? text.slice(1) : text;
 }
 const toJson = (bytes) => JSON.parse(toText(bytes));
@@ -50,7 +50,9 @@ let copyBody;
 let setBody;
 
 class Body {
-  /** Null, bytes, a Download or a stream. Streams are costly, so it becomes one only if somebody reads `body`. */
+  /**
+   * The content: null, bytes, a Download or a stream. Streams are costly, so we create one only if code reads `body`.
+   */
   #source = null;
   #isUsed = false;
 
@@ -81,7 +83,8 @@ class Body {
   }
 
   get bodyUsed() {
-    // The streams' package has no public way to ask whether one was read.
+    // `_disturbed` is an internal field of the package for web streams, which has no public way to ask whether a stream
+    // was read.
     return this.#isUsed || this.#source?._disturbed === true;
   }
 
@@ -182,7 +185,7 @@ export class Request extends Body {
 export const RECEIVED = Symbol("received");
 
 export class Response extends Body {
-  /** A Headers object, or the host's text. We parse that only if the handler asks for it. */
+  /** A Headers object, or the raw text from the host. We parse the text only if the handler reads `headers`. */
   #headers;
 
   constructor(body, options) {

@@ -18,7 +18,7 @@ export class Download {
   #isComplete = false;
   #failure;
   #wantsAll = false;
-  /** Continues the reader, `readAll` or the stream, when it has something to do. */
+  /** Wakes the current reader (`readAll` or the stream) when there is something new for it. */
   #wake;
 
   constructor(exchange) {
@@ -45,7 +45,7 @@ export class Download {
     this.#wake?.();
   }
 
-  /** Returns a promise for what `convert` makes of all bytes. */
+  /** Waits for the whole body, and returns a promise for `convert(bytes)`. */
   readAll(convert) {
     const promise = pending();
     this.hasReader = this.#wantsAll = true;

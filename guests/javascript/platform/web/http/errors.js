@@ -1,4 +1,4 @@
-// Turns the errors of wasi:http into Node's. Clients decide by the code whether they try again.
+// Turns the errors of wasi:http into Node's. Clients use an error's code to decide whether to try again.
 
 const INVALID_TARGET = ["ERR_INVALID_URL", "has an invalid method, host or path"];
 const ERRORS = {
@@ -38,9 +38,10 @@ const NO_SERVICE_ACCOUNT = ["EACCES", "is not granted; name a service account in
 const isForGoogleMetadata = ([name]) => name === "metadata-flavor";
 const isForbidden = ([name]) => name === "proxy-authorization" || name === "proxy-authenticate";
 
-/** The text has no path, which may contain a secret. */
+/** Returns the error for a failed request. Its text leaves out the URL's path, which may contain a secret. */
 export function networkError(reason, { method, protocol, host, headers }) {
-  // For a whole request, the host has no separate code for these headers.
+  // If the request was sent in one piece (see exchange.js), the host reports a forbidden header only as
+  // "internal-error".
   if (reason?.tag === "internal-error" && headers.some(isForbidden)) reason = { tag: "forbidden" };
 
   const detail = typeof reason?.val === "string" ? reason.val : reason?.tag;

@@ -3,8 +3,8 @@
 // A request whose body is complete and has at most MAX_WHOLE_BODY_BYTES goes to the host *whole*. That takes two calls:
 // `start` and `finish`. upload.js *streams* other requests through wasi:http, which needs many more.
 //
-// Its steps are `#send`, `#receive` for the start of the response, and `#read` for the rest of its body. If one can't
-// continue, `#when` lets the event loop call it later.
+// An exchange has three steps: `#send`, `#receive` for the start of the response, and `#read` for the rest of its body.
+// If a step must wait, `#when` lets the event loop call it later.
 import client from "pumphouse:requests/client@1.0.0";
 import types from "wasi:http/types@0.2.12";
 
@@ -23,10 +23,13 @@ const DROP = Symbol.dispose;
 /** The most that `client.start` accepts. */
 const MAX_WHOLE_BODY_BYTES = 64 * 1024;
 const EMPTY_BODY = { tag: "empty" };
-/** Timeouts are timers in the event loop, because handlers can change and clear them. */
+/**
+ * We set no timeouts in the host. They are timers in the event loop instead, because handlers can change and clear
+ * them.
+ */
 const NO_TIMEOUT = 0;
 const READ_SIZE = 64n * 1024n;
-/** The event loop then gets a turn, so that a fast download can't delay timers. */
+/** After this many reads, the event loop gets a turn, so that a fast download can't delay timers. */
 const MAX_READS_IN_A_ROW = 4;
 
 /**
@@ -40,8 +43,9 @@ const queue = new Set();
 const MAX_UNCOPIED_BYTES = 4096;
 
 /**
- * The garbage collector starts when enough memory was allocated, but doesn't count bytes from the host. Without a copy,
- * which it does count, old responses could fill the memory first.
+ * Copies large data from the host. The garbage collector starts when enough memory was allocated, but doesn't count
+ * bytes that the host has written. It does count a copy. Without one, old responses could fill the memory before any
+ * collection.
  */
 const copyForGc = (bytes) => (bytes.length > MAX_UNCOPIED_BYTES ? bytes.slice() : bytes);
 
@@ -66,7 +70,7 @@ export class Exchange {
    * is null, text, bytes or an Upload. Its `url` is undefined if no URL can express the host and the path.
    *
    * `listener` gets `onResponse(status, text for parseHeaders)`, `onData(bytes)` and `onEnd()`, or at any time
-   * `onError(error)`. If it has `onCompleteResponse(status, text, bytes)`, a response in one piece goes only there.
+   * `onError(error)`. If it has `onCompleteResponse(status, text, bytes)`, that alone gets a response in one piece.
    * `isReading()` says whether something waits for the rest of the body.
    */
   constructor(request, listener) {
@@ -92,7 +96,10 @@ export class Exchange {
     return !this.#input || (!this.#isPaused && this.#listener.isReading());
   }
 
-  /** Ends the request with its call. The listener gets its error in the next call, where it can try again. */
+  /**
+   * Aborts the request because the handler's call is ending. The listener gets the error in the next call, where it can
+   * try again.
+   */
   cutOff() {
     this.close();
     scope.current = this.#scope;
@@ -138,7 +145,8 @@ export class Exchange {
   #makeRoom() {
     this.#isCounted = false;
     unanswered--;
-    // In a microtask. Otherwise, cutting off a call's requests would start the waiting ones.
+    // Start the next request in a microtask, and not now. Otherwise, aborting all requests at the end of a call would
+    // start the waiting ones.
     if (queue.size > 0) queueMicrotask(startNext);
   }
 
@@ -186,7 +194,7 @@ export class Exchange {
   }
 
   #receive() {
-    // Both functions take the handle, even if they fail.
+    // `takeResponse` and `finish` both consume the handle, even if they fail. So `close` must not drop it again.
     const arrival = this.#arrival;
     this.#arrival = undefined;
     const { status, headers, body, rest } = this.#upload ? this.#upload.takeResponse(arrival) : client.finish(arrival);
@@ -199,7 +207,7 @@ export class Exchange {
 
     this.#input = rest;
     this.#makeRoom();
-    // The listener may close the exchange in each call.
+    // The listener may close the exchange in any of these callbacks, so we check before each.
     listener.onResponse(status, headers);
     if (body.length > 0 && !this.#isClosed) listener.onData(copyForGc(body));
     if (rest) this.#read();
@@ -244,14 +252,15 @@ function toWholeBody(body, headers) {
 
   if (body.length > MAX_WHOLE_BODY_BYTES) return undefined;
   if (typeof body !== "string") return { tag: "bytes", val: body };
-  // A unit of a string needs at most three bytes, so short texts needn't be encoded to find out.
+  // Each UTF-16 unit needs at most three bytes in UTF-8, so we needn't encode a short text to know that it fits.
   if (body.length * 3 <= MAX_WHOLE_BODY_BYTES) return { tag: "text", val: body.toWellFormed() };
   return toWholeBody(encode(body), headers);
 }
 
 /** Returns the bytes that have arrived, which may be none, or undefined at the body's end. */
 function readChunk(input) {
-  // The host reports the end of every body as an exception. Collecting its stack trace would take longer than the call.
+  // The host reports the end of every body as an exception. We turn stack traces off, because collecting one would take
+  // longer than the read itself.
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
   try {

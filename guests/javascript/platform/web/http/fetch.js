@@ -35,7 +35,10 @@ export function fetch(input, options) {
 const failure = (cause) => new TypeError(`fetch failed: ${cause.message}`, { cause });
 const isStreamed = (body) => body !== null && typeof body !== "string" && !(body instanceof Uint8Array);
 
-/** One request, and the listener of its Exchange. A redirect starts another, with the same promise. */
+/**
+ * One request of `fetch`, which is also the listener of its Exchange. A redirect starts a new `Fetch` with the same
+ * promise.
+ */
 class Fetch {
   constructor(request, promise, redirects) {
     this.request = request;
@@ -80,7 +83,7 @@ class Fetch {
 
     // These statuses are "No Content", "Reset Content" and "Not Modified".
     const hasBody = method !== "HEAD" && status !== 204 && status !== 205 && status !== 304;
-    // Searching first saves parsing the headers of most responses.
+    // We search the raw text first, so that we needn't parse the headers of most responses.
     const encoding = hasBody && headers.indexOf(ENCODING) >= 0 && receivedHeaders(headers).get(ENCODING);
     let body = completeBody;
     if (!completeBody || encoding) {
@@ -132,7 +135,8 @@ class Fetch {
       if (request.redirect === "error") throw new TypeError("fetch failed: unexpected redirect");
       if (this.redirects === MAX_REDIRECTS) throw new TypeError("fetch failed: too many redirects");
 
-      // As the standard says: 303 turns everything but HEAD into GET, 301 and 302 only POST, and 307 and 308 nothing.
+      // As the standard says, 303 turns every method but HEAD into GET. 301 and 302 do that only for POST. 307 and 308
+      // keep the method.
       const becomesGet = status === 303 ? request.method !== "HEAD" : status < 303 && request.method === "POST";
       if (becomesGet) {
         Object.assign(request, { method: "GET", body: null });

@@ -1,7 +1,10 @@
 // The global Headers, and the checks of names and values that `fetch` and `node:http` share.
 import { makeIterable } from "../url.js";
 
-/** Names that were checked, with their lowercase form. The engine's regular expressions are slow. */
+/**
+ * Maps header names that have passed the check to their lowercase form. We cache them, because the engine's regular
+ * expressions are slow.
+ */
 const knownNames = new Map();
 const MAX_KNOWN_NAMES = 500;
 
@@ -9,7 +12,7 @@ export function checkName(name) {
   let lowercase = knownNames.get(name);
   if (lowercase) return lowercase;
 
-  // Converted only once, because an object could return another text after the check.
+  // Convert the name only once. An object's `toString` could return a different text after the check.
   const text = String(name);
   if (!/^[\w!#$%&'*+.^`|~-]+$/.test(text))
     throw Object.assign(new TypeError(`invalid header name "${name}"`), { code: "ERR_INVALID_HTTP_TOKEN" });
@@ -31,7 +34,10 @@ function rememberLast(convert) {
   };
 }
 
-/** The error doesn't repeat the value, which may be a secret. */
+/**
+ * Returns a header's value as trimmed text, or throws if it is invalid. The error leaves out the value, which may be a
+ * secret.
+ */
 export const checkValue = rememberLast((name, value) => {
   const text = String(value).trim();
   if (!/^[\t -~\x80-\xff]*$/.test(text))
@@ -39,12 +45,12 @@ export const checkValue = rememberLast((name, value) => {
   return text;
 });
 
-/** Several Headers objects may share a pair, so nothing may change it. */
+/** Returns a checked `[name, value]`. Several Headers objects may share the cached pair, so nothing may change it. */
 const toPair = rememberLast((name, value) => [checkName(name), checkValue(name, value)]);
 
 /**
- * The host takes the header `host` from the URL. If the handler sets that header, it must name the same server. The
- * port is optional, because some clients omit it.
+ * Checks that a header `host` from the handler names the URL's server, because Pumphouse always takes that header from
+ * the URL. The port is optional, because some clients omit it.
  */
 export function checkHost(value, protocol, authority) {
   const [given, own] = [value.toLowerCase(), authority.toLowerCase()];

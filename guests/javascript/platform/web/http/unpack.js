@@ -3,7 +3,10 @@ import { Readable, pipeline } from "readable-stream";
 
 import { createUnzip, gzipSync } from "../../node/zlib.js";
 
-/** A piece is unpacked in one step, and can grow a thousand times. A large one could fill the instance's memory. */
+/**
+ * The most compressed input that we unpack in one step. It can grow a thousand times, so a larger piece could fill the
+ * instance's memory.
+ */
 const MAX_PIECE_BYTES = 2048;
 
 /** Returns a stream, or the download if nothing needs unpacking. */
@@ -28,6 +31,6 @@ async function* split(chunks) {
     isEmpty &&= chunk.length === 0;
     for (let at = 0; at < chunk.length; at += MAX_PIECE_BYTES) yield chunk.subarray(at, at + MAX_PIECE_BYTES);
   }
-  // Some servers name an encoding for an empty body, which isn't valid gzip.
+  // Some servers name an encoding for an empty body, which isn't valid gzip. We substitute a valid empty file.
   if (isEmpty) yield gzipSync("");
 }

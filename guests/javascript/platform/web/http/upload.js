@@ -1,4 +1,5 @@
-// A request's body that is large, or is written in parts. It sends its request with wasi:http, for exchange.js.
+// Streams a request to the host through wasi:http. exchange.js uses this for a body that is large or is written in
+// parts. Other requests go to the host "whole", in a single call.
 import outgoing from "wasi:http/outgoing-handler@0.2.12";
 import types from "wasi:http/types@0.2.12";
 
@@ -17,7 +18,7 @@ const CONNECTION_HEADERS = new Set(
 const METHODS = new Set("GET HEAD POST PUT DELETE OPTIONS PATCH".split(" "));
 
 export class Upload {
-  /** The Exchange sets this. It gets an error code of wasi:http if the body turns out to be invalid. */
+  /** The Exchange sets this callback. It gets an error code of wasi:http if the body turns out to be invalid. */
   onError;
 
   #scope = scope.current;
@@ -32,7 +33,7 @@ export class Upload {
   #body;
   #output;
   #writable;
-  // The response that is to come, the response, and its body.
+  // Handles: the future for the response, the response itself, and its body.
   #future;
   #response;
   #incomingBody;
@@ -66,7 +67,8 @@ export class Upload {
 
   /** Returns the body if the request can be sent whole. It then counts as written, and the caller must send it. */
   takeWhole(headers, maxBytes) {
-    // Clients such as axios call `end` only after their body has been written.
+    // The body is also complete once it has the declared length. Clients such as axios call `end` only after their body
+    // has been written.
     const isComplete = this.#isEnded || findHeader(headers, "content-length") === String(this.#length);
     if (!isComplete || this.#length > maxBytes) return undefined;
 
@@ -79,7 +81,7 @@ export class Upload {
     return concat(parts);
   }
 
-  /** Returns the pollable for the response's arrival. Call `flush` next. */
+  /** Starts the request, and returns the pollable for the response's arrival. Call `flush` next. */
   start({ method, protocol, host, path, headers }) {
     const hasBody = this.#length > 0 || !this.#isEnded;
     const pairs = headers.filter(([name]) => !CONNECTION_HEADERS.has(name));
@@ -119,7 +121,8 @@ export class Upload {
         if (part.length > room) unsent[0] = part.subarray(room);
       } catch (error) {
         if (!error.payload) throw error;
-        // The server has stopped reading. The response, or its error, will say why. This error may contain a handle.
+        // The server has stopped reading. The response, or its error, will say why. So we only drop the handle that
+        // this error may contain.
         error.payload.val?.[DROP]();
         return this.#closeOutput();
       }
@@ -127,11 +130,14 @@ export class Upload {
     if (this.#isEnded && this.#output) this.#closeOutput(true);
   }
 
-  /** Like `finish` of pumphouse:requests, but the pollable must be ready. */
+  /**
+   * Returns the response in the same form as `finish` of pumphouse:requests. It doesn't wait, so the pollable `arrival`
+   * must be ready.
+   */
   takeResponse(arrival) {
     arrival[DROP]();
-    // There are two results, one inside the other. The outer one fails only if we ask twice. We throw the inner error
-    // as a function of the host would.
+    // `get` returns two results, one inside the other. The outer one fails only if we ask twice. We throw the inner
+    // error in `payload`, as a function of the host would.
     const result = this.#future.get().val;
     if (result.tag === "err") throw { payload: result.val };
 
@@ -149,7 +155,8 @@ export class Upload {
     this.#incomingBody?.[DROP]();
     this.#response?.[DROP]();
     this.#future?.[DROP]();
-    // With this cycle, a large body would stay in memory until the next garbage collection.
+    // `onError` refers to the Exchange, which refers to this object. That cycle would keep a large body in memory until
+    // the next garbage collection.
     this.onError = undefined;
   }
 
