@@ -67,7 +67,7 @@ impl TopicSink {
     }
 
     async fn try_publish(&self, message: &Outgoing) -> Result<String, Error> {
-        let producer = self.client.producer().await?;
+        let producer = self.client.producer(&self.spec.role).await?;
         let result =
             with_timeout(self.client.timeouts.publish, self.send(&producer, message)).await;
         result.map_err(|error| self.client.handle_error(&producer, error))

@@ -1,9 +1,9 @@
 //! Creates librdkafka's clients for one cluster.
 //!
-//! Each client has several threads, so all sinks of a connection share one producer, and all
-//! questions about topics go through one [`Inspector`]. A client reads its password and its
-//! certificates only when it's created. So a client that is denied access gets replaced, which lets
-//! an operator rotate those secrets.
+//! Each client has several threads, so a connection has few of them: one producer for dead letters,
+//! one for all other messages, and one [`Inspector`] for questions about topics. A client reads its
+//! password and its certificates only when it's created. So a client that is denied access gets
+//! replaced, which lets an operator rotate those secrets.
 //!
 //! Most calls of the library block, even dropping a client.
 
@@ -33,7 +33,7 @@ pub(crate) use self::context::{Context, Rebalance};
 use self::error::{Error, from_kafka};
 pub(crate) use self::inspector::{Inspector, PartitionInfo};
 use crate::metadata::Commit;
-use crate::settings::{ClientSettings, GroupProtocol, Sasl};
+use crate::settings::{ClientSettings, GroupProtocol, Role, Sasl};
 
 pub(crate) type Consumer = BaseConsumer<Context>;
 
@@ -65,9 +65,6 @@ const PRODUCER: &[(&str, &str)] = &[
     // A key goes to the partition that Java's producers choose.
     ("partitioner", "murmur2_random"),
     ("linger.ms", "0"),
-    // A record may only fit into its topic because its sender compressed it. If it becomes a dead
-    // letter, it must fit too.
-    ("compression.type", "zstd"),
     // The limit applies before compression. A host with 512 MiB can still unpack a dead letter of
     // this size.
     ("message.max.bytes", "32000000"),
@@ -109,6 +106,7 @@ pub(crate) struct Client {
     pub(crate) timeouts: Timeouts,
     pub(crate) settings: ClientSettings,
     producer: Mutex<Option<Arc<SharedClient>>>,
+    dead_letter_producer: Mutex<Option<Arc<SharedClient>>>,
     /// A separate client, because an idempotent producer fails if it may not write to any topic.
     inspector: Mutex<Option<Arc<SharedClient>>>,
 }
@@ -129,6 +127,7 @@ impl Client {
             timeouts,
             settings,
             producer: Mutex::default(),
+            dead_letter_producer: Mutex::default(),
             inspector: Mutex::default(),
         }
     }
@@ -143,11 +142,19 @@ impl Client {
         result.map_err(|error| Error::unavailable(error.to_string()))?
     }
 
-    pub(crate) async fn producer(self: &Arc<Self>) -> Result<Arc<SharedClient>, Error> {
-        if let Some(producer) = self.producer.try_lock().and_then(|it| it.clone()) {
+    /// Returns the producer for topics with this role, and creates it if there is none.
+    pub(crate) async fn producer(
+        self: &Arc<Self>,
+        role: &Role,
+    ) -> Result<Arc<SharedClient>, Error> {
+        let is_for_dead_letters = *role == Role::DeadLetters;
+        let (slot, _) = self.slot_and_compression(is_for_dead_letters);
+        if let Some(producer) = slot.try_lock().and_then(|it| it.clone()) {
             return Ok(producer);
         }
-        self.run(|client| {
+
+        self.run(move |client| {
+            let (slot, compression) = client.slot_and_compression(is_for_dead_letters);
             let timeout = client.timeouts.publish.as_millis().to_string();
             let batch = BATCH_BYTES.to_string();
             // Limit the queue by the host's memory for messages. The queue can fill up in an
@@ -155,14 +162,31 @@ impl Client {
             let (min_kib, max_kib) = PRODUCER_QUEUE_KIB;
             let queue =
                 (client.message_memory.capacity() >> 10).clamp(min_kib, max_kib).to_string();
-            let limits = [
+            let settings = [
+                ("compression.type", compression),
                 ("message.timeout.ms", &*timeout),
                 ("batch.size", &batch),
                 ("queue.buffering.max.kbytes", &queue),
             ];
-            client.get_or_create(&client.producer, &[PRODUCER, &limits].concat())
+            client.get_or_create(slot, &[PRODUCER, &settings].concat())
         })
         .await
+    }
+
+    /// Returns where a producer is kept, and the compression that it uses.
+    fn slot_and_compression(
+        &self,
+        is_for_dead_letters: bool,
+    ) -> (&Mutex<Option<Arc<SharedClient>>>, &'static str) {
+        if is_for_dead_letters {
+            // A record may only fit into its topic because its sender compressed it. Its dead letter
+            // must fit too, so it gets the strongest compression.
+            (&self.dead_letter_producer, "zstd")
+        } else {
+            // Other programs read these records, and gzip is the only compression that all clients
+            // have. KafkaJS crashes on a record with zstd, and again after each restart.
+            (&self.producer, "gzip")
+        }
     }
 
     /// Returns the inspector, and creates its client if there is none. Blocks.
@@ -197,7 +221,7 @@ impl Client {
         let error = fatal.unwrap_or_else(|| producer.context.with_cause(error));
 
         if is_fatal || (has_timed_out && error.kind == ErrorKind::Denied) {
-            for slot in [&self.producer, &self.inspector] {
+            for slot in [&self.producer, &self.dead_letter_producer, &self.inspector] {
                 slot.lock().take_if(|current| Arc::ptr_eq(current, producer));
             }
         }
