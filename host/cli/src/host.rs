@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use anyhow::Result;
-use pumphouse_config::{Config, Loaded};
+use pumphouse_config::{Config, Diagnostics, Loaded};
 use pumphouse_sandbox::WorkerProgram;
 use pumphouse_telemetry::{LogSettings, init_logs};
 
@@ -26,12 +26,20 @@ pub(crate) fn is_terminal() -> bool {
 
 /// Loads the configuration and its warnings.
 pub(crate) fn load(path: &Path) -> Result<Loaded, InvalidConfig> {
-    pumphouse_config::load(path, &crate::brokers::all()).map_err(|findings| {
-        // Quote the file's lines only on a terminal. They may contain secrets, so they must not
-        // reach a log.
-        let is_terminal = std::io::stderr().is_terminal();
-        InvalidConfig(if is_terminal { findings.render(true) } else { findings.to_string() })
-    })
+    pumphouse_config::load(path, &crate::brokers::all()).map_err(|findings| describe(&findings))
+}
+
+/// Loads the configuration on a machine that may lack the host's files, such as its certificate.
+pub(crate) fn load_without_files(path: &Path) -> Result<Loaded, InvalidConfig> {
+    let loaded = pumphouse_config::load_without_files(path, &crate::brokers::all());
+    loaded.map_err(|findings| describe(&findings))
+}
+
+fn describe(findings: &Diagnostics) -> InvalidConfig {
+    // Quote the file's lines only on a terminal. They may contain secrets, so they must not
+    // reach a log.
+    let is_terminal = std::io::stderr().is_terminal();
+    InvalidConfig(if is_terminal { findings.render(true) } else { findings.to_string() })
 }
 
 /// Sets up logging as configured.

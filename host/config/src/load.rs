@@ -43,6 +43,15 @@ pub fn load(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
     })
 }
 
+/// Does the same as [`load`], but doesn't check that the files which it names exist. A program that
+/// only publishes a message needs the broker's settings, but not the host's certificate.
+///
+/// # Errors
+/// Returns all errors and warnings if there is at least one error.
+pub fn load_without_files(path: &Path, brokers: &Brokers) -> Result<Loaded, Diagnostics> {
+    parse(&read_text(path)?, path, brokers)
+}
+
 /// Warns if the file has no subscriptions. Call this after all other checks: if there is an error,
 /// that may be why no subscription was read, and the warning would mislead.
 fn check_subscriptions(config: &Config, report: &Report<'_>) {
