@@ -174,7 +174,8 @@ impl Component {
             let chunk = chunk.map_err(|error| ComponentError::Host(error.text))?;
             let Some(chunk) = chunk else { break };
 
-            let chunk = decompress(chunk).await.map_err(disk_error)?;
+            // After a damaged chunk, the digest can't match.
+            let Some(chunk) = decompress(chunk).await.map_err(disk_error)? else { break };
             hasher.update(&chunk);
             new.writer.write_all(&chunk).await.map_err(disk_error)?;
         }

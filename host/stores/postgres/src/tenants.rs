@@ -12,7 +12,7 @@ use crate::database::{Database, Result, Row};
 const SELECT_ALL: &str = "SELECT name, suspension, reset_id FROM pumphouse.tenants";
 
 const ADD: &str =
-    "INSERT INTO pumphouse.tenants VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING 1";
+    "INSERT INTO pumphouse.tenants VALUES ($1, $2, $3) ON CONFLICT (name) DO NOTHING RETURNING 1";
 
 const REPLACE_SUSPENSION: &str = "
     INSERT INTO pumphouse.tenants (name, suspension) VALUES ($1, $3)

@@ -8,7 +8,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use pumphouse_contract::ordering_key::abbreviate;
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryCount, EntryState, Filter, Group, MAX_GROUPS, Query, Stored, cause_in,
     common_cause, is_job_share,
@@ -228,8 +227,7 @@ fn read_entry(row: &Row<'_>) -> Result<Entry> {
         fault_offset: read_offset(row, "fault_offset")?,
         attempts: row.get::<Option<i64>>("attempts")?.map(to_u32),
         rejected_at: row.time("rejected_at")?,
-        // An older version of Pumphouse stored long keys whole, so abbreviate them here.
-        ordering_key: read_optional_text(row, "ordering_key")?.as_deref().map(abbreviate),
+        ordering_key: read_optional_text(row, "ordering_key")?,
         redrives: to_u32(row.get("redrives")?),
         first_error: read_optional_text(row, "first_error")?,
         redrive_error: read_optional_text(row, "redrive_error")?,

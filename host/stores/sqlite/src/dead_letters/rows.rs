@@ -2,7 +2,7 @@
 //! letter, and `messages` has a copy of its message until it is redriven or discarded.
 
 use pumphouse_contract::Message;
-use pumphouse_contract::ordering_key::{abbreviate, is_long};
+use pumphouse_contract::ordering_key::is_long;
 use pumphouse_store::dead_letters::{
     DeadLetter, Entry, EntryState, Stored, is_job_share, stored_size,
 };
@@ -142,8 +142,7 @@ pub(crate) fn read_entry(row: &Row<'_>) -> Result<Entry> {
         error: row.get(8)?,
         attempts: row.get(9)?,
         rejected_at: from_sql(row.get(10)?),
-        // An older version of Pumphouse stored long keys whole, so abbreviate them here.
-        ordering_key: row.get::<_, Option<String>>(11)?.as_deref().map(abbreviate),
+        ordering_key: row.get(11)?,
         redrives: row.get(12)?,
         first_error: row.get(13)?,
         redrive_error: row.get(14)?,

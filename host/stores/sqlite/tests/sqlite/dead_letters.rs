@@ -50,24 +50,6 @@ async fn an_index_of_another_version_is_refused_and_keeps_its_entries() {
 }
 
 #[tokio::test]
-async fn a_long_key_in_an_older_index_stays_whole_in_its_message() {
-    let folder = tempfile::tempdir().unwrap();
-    let open = || SqliteIndex::open(Some(folder.path())).unwrap();
-    let message = Message { ordering_key: Some("k".repeat(5_000)), ..letter("a", 1).message };
-    let letter = DeadLetter::new("sqs dead", message, Timestamp(1));
-    open().add(&any_lock(), None, vec![letter.clone()]).await.unwrap();
-
-    let file = rusqlite::Connection::open(folder.path().join("dead-letters.db")).unwrap();
-    // Imitate an older version, which kept a long ordering key whole in `entries`.
-    let downgrade = "
-        UPDATE entries SET ordering_key = (SELECT long_key FROM messages);
-        UPDATE messages SET long_key = NULL;";
-    file.execute_batch(downgrade).unwrap();
-
-    assert_eq!(open().get("a".into()).await.unwrap(), Some(letter));
-}
-
-#[tokio::test]
 async fn a_damaged_index_works_again_after_it_is_deleted() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("dead-letters.db");
