@@ -38,7 +38,7 @@ const LISTED: &[Group] = &[
     Group { name: "pubsub", tools: &[&PUBSUB, &GOOGLE, &POSTGRES] },
     Group { name: "rocketmq", tools: &[&ROCKETMQ, &POSTGRES] },
     Group { name: "rabbitmq", tools: &[&RABBITMQ, &POSTGRES] },
-    Group { name: "kafka", tools: &[&KAFKA, &POSTGRES] },
+    Group { name: "kafka", tools: &[&KAFKA, &POSTGRES, &REDIS_AND_SMTP] },
     Group { name: "pgmq", tools: &[&POSTGRES, &PGMQ_TOOLS] },
     Group { name: "postgres", tools: &[&POSTGRES] },
     Group { name: "python", tools: &[&PYTHON, &MOTO, &POSTGRES, &REDIS_AND_SMTP] },

@@ -55,9 +55,21 @@ pub(super) fn apply_manifests(folder: &Path) -> Result<Manifests> {
     check(&mut kubectl(&["create", "namespace", "test"]))?;
     check(&mut kubectl(&["label", "namespace", "test", policy]))?;
 
-    let mut apply = kubectl(&["apply", "--validate=strict", "--warnings-as-errors"]);
-    apply.args(["--namespace=test", "--output=json", "--kustomize"]);
-    Ok(Manifests(serde_json::from_str(&output(apply.arg(root().join("deploy/kubernetes")))?)?))
+    let apply = |kind_of_input: &str, input: &Path| {
+        let mut apply = kubectl(&["apply", "--validate=strict", "--warnings-as-errors"]);
+        output(apply.args(["--namespace=test", "--output=json", kind_of_input]).arg(input))
+    };
+    apply("--filename", &save_cron_job(&folder)?)?;
+    Ok(Manifests(serde_json::from_str(&apply("--kustomize", &root().join("deploy/kubernetes"))?)?))
+}
+
+/// Copies the `CronJob` from the guide to scheduled work into a file, and returns its path.
+fn save_cron_job(folder: &Path) -> Result<PathBuf> {
+    let guide = fs::read_to_string(root().join("docs/guides/scheduled-work.md"))?;
+    let manifest = guide.split("```").find_map(|block| block.strip_prefix("yaml\n# cronjob.yaml"));
+    let file = folder.join("cronjob.yaml");
+    fs::write(&file, manifest.context("the guide has no cronjob.yaml")?)?;
+    Ok(file)
 }
 
 /// Returns the folder of the programs.

@@ -218,13 +218,13 @@ impl Deref for PooledConnection {
     type Target = DatabaseConnection;
 
     fn deref(&self) -> &DatabaseConnection {
-        &self.parts.as_ref().expect("the pooled has a connection").0
+        &self.parts.as_ref().expect("only `drop` takes the connection").0
     }
 }
 
 #[expect(clippy::expect_used, reason = "only `drop` takes the connection")]
 impl DerefMut for PooledConnection {
     fn deref_mut(&mut self) -> &mut DatabaseConnection {
-        &mut self.parts.as_mut().expect("the pooled has a connection").0
+        &mut self.parts.as_mut().expect("only `drop` takes the connection").0
     }
 }

@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn bounds_ascend() {
-        for buckets in [&LATENCY, &SHORT_LATENCY, &MEMORY, &COUNTS] {
+        for buckets in [&LATENCY, &SHORT_LATENCY, &MEMORY, &COUNTS, &BATCH_SIZES] {
             assert!(buckets.bounds.is_sorted(), "{buckets:?}");
         }
     }

@@ -202,12 +202,18 @@ impl Redis {
         self.tls_port.number
     }
 
+    /// The path of `redis-cli`.
+    #[must_use]
+    pub fn client_program(&self) -> PathBuf {
+        self.service.installed.join("server/bin/redis-cli")
+    }
+
     /// Runs a command whose words are separated by spaces, and returns the reply. Blocks.
     ///
     /// # Errors
     /// The server doesn't answer, or refuses the command.
     pub fn run(&self, command: &str) -> Result<String, Error> {
-        let program = self.service.installed.join("server/bin/redis-cli");
+        let program = self.client_program();
         let mut client = Command::new(&program);
         client.args(["-e", "-p", &self.service.port().to_string()]).args(command.split(' '));
         let output = client.output().map_err(Error::path("running", &program))?;

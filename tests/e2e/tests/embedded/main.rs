@@ -34,7 +34,11 @@ fn main() -> std::process::ExitCode {
             guides::pages::TESTS,
             #[cfg(feature = "cloud")]
             guides::batches::TESTS,
+            #[cfg(feature = "cloud")]
+            guides::switch_over::TESTS,
             guides::consumers::TESTS,
+            #[cfg(feature = "cloud")]
+            guides::scheduled_work::TESTS,
             operate::leaks::TESTS,
             #[cfg(feature = "cloud")]
             develop::sql_compiled::TESTS,

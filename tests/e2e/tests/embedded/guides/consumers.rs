@@ -1,5 +1,5 @@
-//! Follows the guide for consumers with the projects in `tests/consumers`, and checks the
-//! connections to Redis in each language.
+//! Changes and builds the projects in `tests/consumers` as the guide for consumers says, and checks
+//! the connections to Redis in each language. `switch_over.rs` follows the guide's later steps.
 //!
 //! Each handler counts a customer's orders, with TLS. Those of the guide also send a mail.
 
@@ -32,17 +32,16 @@ dead_letter = { embedded.queue = "failed" }
 "#;
 
 fn a_consumer_with_kafkajs_keeps_its_redis_and_mail() {
-    follow_guide("javascript", "kafkajs", |terminal| terminal.run(&block_with("--entry"), "…"));
+    follow_guide("javascript", "kafkajs", build_with_entry);
 }
 
 fn a_consumer_with_pika_keeps_its_redis_and_mail() {
-    follow_guide("python", "pika", |terminal| terminal.run(&block_with("--entry"), "…"));
+    follow_guide("python", "pika", build_with_entry);
 }
 
 fn a_consumer_in_go_keeps_its_redis_and_mail() {
     follow_guide("go", "func main", |terminal| {
-        terminal.run("(cd .. && pumphouse new other --lang go) && cp -R ../other/pumphouse .", "…");
-        terminal.follow(("diff", "+import \"orders/pumphouse\"\n func main() {}\n"));
+        terminal.follow(("console", &block_with("pumphouse sdk")));
         terminal.run("rm broker.go && pumphouse build", "…");
     });
 }
@@ -60,6 +59,10 @@ fn block_with(text: &str) -> String {
     let page = read_page("docs/guides/consumers.md");
     let (_, block) = code_blocks(&page).find(|(_, block)| block.contains(text)).unwrap();
     block.to_owned()
+}
+
+fn build_with_entry(terminal: &mut Terminal<'_>) {
+    terminal.follow(("console", &block_with("--entry").replace("(12.0MiB)", "…")));
 }
 
 fn follow_guide(language: &str, text_in_diff: &str, build: fn(&mut Terminal<'_>)) {
@@ -111,8 +114,10 @@ impl Shop {
     /// Each message has one delivery, so no call may fail because of an earlier failure or a restart.
     fn check_connections(&mut self, handler_keys: &str) {
         let address = format!("localhost:{}", self.redis.tls_port());
-        let handler = block_with("grants.tcp")
-            .replace("mail.internal:587", &format!("localhost:{}", self.smtp.port()));
+        let config = block_with("grants.tcp");
+        let (handler, _) = config.split_once("[subscriptions.").unwrap();
+        let handler =
+            handler.replace("mail.internal:587", &format!("localhost:{}", self.smtp.port()));
         let without_redis = handler + handler_keys + SUBSCRIPTION;
         self.env.configure(&without_redis.replace("redis.internal:6379", &address));
         let host = self.env.spawn();

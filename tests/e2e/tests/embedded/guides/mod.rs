@@ -9,4 +9,8 @@ pub(crate) mod packages;
 pub(crate) mod pages;
 #[cfg(feature = "cloud")]
 pub(crate) mod postgres_queues;
+#[cfg(feature = "cloud")]
+pub(crate) mod scheduled_work;
+#[cfg(feature = "cloud")]
+pub(crate) mod switch_over;
 pub(crate) mod words;

@@ -62,6 +62,11 @@ impl<'a> Terminal<'a> {
         self.host.as_ref().unwrap()
     }
 
+    #[cfg(feature = "cloud")]
+    pub(crate) fn stop_host(&mut self) {
+        assert_eq!(self.host.take().unwrap().stop(), 0);
+    }
+
     pub(crate) fn follow(&mut self, (language, text): (&str, &str)) {
         match language {
             "sh" => text.lines().for_each(|command| self.run(command, "…")),
