@@ -29,12 +29,18 @@ fn three_hosts_need_nothing_but_the_applications_server() {
     psql("postgres", "postgres", "CREATE USER shop PASSWORD '…'; CREATE DATABASE shop OWNER shop");
     psql("shop", "shop", "CREATE TABLE orders (id integer, amount integer)");
 
-    let page = read_page("docs/guides/postgres-queues.md");
-    let [roles, config, deploy, grants, good_order, bad_order, repair] =
-        Vec::from_iter(code_blocks(&page)).try_into().unwrap();
-    psql("postgres", "shop", roles.1);
+    // A prebuilt handler with the same bug replaces the page's JavaScript.
+    let page = read_page("docs/guides/postgres-queues.md")
+        .replace("$ pumphouse deploy\n", "$ pumphouse deploy billing.wasm --handler billing\n")
+        .replace("Error: no currency (handler.js:6)", "missing key 'currency' …");
+    let block = |text: &str| code_blocks(&page).find(|it| it.1.contains(text)).unwrap();
+    let [deploy, repair] = ["$ pumphouse deploy", "$ pumphouse dead-letters"].map(block);
+    let [grants, good_order, bad_order] = ["GRANT USAGE", "(1, 120)", "(2, 80)"].map(block);
+    psql("postgres", "shop", block("CREATE USER pumphouse").1);
+    psql("postgres", "shop", block("CREATE DATABASE pumphouse").1);
 
-    let (host_keys, config) = config.1.strip_prefix("[host]").unwrap().split_once("\n\n").unwrap();
+    let host_keys = block("[host]").1.strip_prefix("[host]").unwrap();
+    let config = block("[pgmq]").1;
     let machines = [(); 3].map(|()| {
         let mut env = TestEnv::with_host(host_keys, config);
         // The host reads the first file, and the test the second.
@@ -66,7 +72,7 @@ fn three_hosts_need_nothing_but_the_applications_server() {
     });
     psql("shop", "shop", bad_order.1);
 
-    machines[1].deploy("billing-fixed.wasm", &guest("bench"));
+    machines[1].deploy("billing.wasm", &guest("bench"));
     Terminal::new(&machines[1]).follow(repair);
     hosts[0].wait_until(TIMEOUT, "each order once", || total("handled") == sent + 1);
     assert_eq!((total("failed"), total("rejected")), (3, 1));
