@@ -48,7 +48,8 @@ def build(project: Path, work: Path, tools_folder: Path, entry: str | None):
         "signature_type": code.signature_type,
         "own_modules": sorted(code.own_modules),
     }
-    # Libraries such as dynaconf look for settings next to the first file on the stack, which is one of the runtime's.
+    # Libraries such as dynaconf look for settings next to the first file on the call stack. That file is in the
+    # runtime's folder `engine`, so the folder must exist in an instance, although its code is already in memory.
     (files / "1/pumphouse_runtime/engine").mkdir(parents=True, exist_ok=True)
     (files / "1/pumphouse_runtime/engine/.keep").touch()
     (files / ".entry.json").write_text(json.dumps(entry_file))

@@ -51,13 +51,13 @@ def digest(*values) -> str:
 
 
 def sdk_digest() -> str:
-    """Changes with our code and our tools, so that a new release of Pumphouse doesn't reuse an older one's results."""
+    """Returns a digest of our code and our tools' versions, so that a new release doesn't reuse old build results."""
     paths = sorted(path for path in SDK.rglob("*") if path.suffix in (".py", ".txt", ".wit"))
     return digest([path.read_bytes() for path in paths])
 
 
 def read_state(path: Path) -> dict:
-    """Returns what an earlier build has stored, if it got that far."""
+    """Returns the JSON that an earlier build has stored, or an empty dict if that build didn't get so far."""
     try:
         return json.loads(path.read_text())
     except (FileNotFoundError, ValueError):

@@ -35,7 +35,7 @@ RUST_FLAGS = [
     "-Clink-self-contained=no",
     # Makes a library instead of a component. componentize-py resolves its calls to Python and the C library.
     "-Clink-args=--skip-wit-component -shared --experimental-pic --unresolved-symbols=import-dynamic",
-    # Otherwise it exports thousands of internal functions. The host refuses an instance with that many.
+    # Otherwise the module exports thousands of internal functions. The host refuses an instance with that many.
     "-Clink-args=--no-export-dynamic -Bsymbolic",
 ]
 
@@ -64,12 +64,15 @@ if [ "$CARGO_CRATE_NAME" = pyo3 ]; then RUSTC_BOOTSTRAP=1 exec "$@" "-Zcrate-att
 exec "$@"
 """
 
-#: A module is compiled again if this changes.
+#: All settings that affect a compiled module. If one of them changes, the module is compiled again.
 RECIPE = [TARGET, INTERPRETER, RUST_FLAGS, VARIABLES, C_COMPILER, ZIG_VERSION, MIN_LIBC, OLD_PYO3_WRAPPER]
 
 
 def ask_rustc(tools: Path, *arguments: str) -> str:
-    """Returns "" without Rust. Runs in `tools`, as cargo will, because rustup's toolchain depends on the folder."""
+    """Returns rustc's output, or "" if Rust isn't installed.
+
+    rustup chooses the toolchain by the current folder, so rustc runs in `tools`, below which cargo will run too.
+    """
     if not shutil.which("rustc") or not shutil.which("cargo"):
         return ""
     return subprocess.run(["rustc", *arguments], cwd=tools, capture_output=True, text=True).stdout.strip()
@@ -83,7 +86,7 @@ def installed_rust(tools: Path) -> tuple[str, bool]:
 
 
 def missing_tools(source: Path, tools: Path) -> str | None:
-    """Says what the user must install to compile this source, and how."""
+    """Returns what the user must install to compile this source, and how. Returns None if nothing is missing."""
     version, has_target = installed_rust(tools)
     add_target = f"`rustup target add {TARGET}`"
     if not version:
@@ -110,7 +113,7 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     remove(package)
     shutil.copytree(source, package)
 
-    # Otherwise cargo would fail if any folder above has a workspace.
+    # Make the package its own workspace. Otherwise cargo would fail if any folder above has a workspace.
     manifest = (package / "Cargo.toml").read_text(encoding="utf-8")
     if not re.search(r"(?m)^\[workspace\b", manifest):
         (package / "Cargo.toml").write_text(f"{manifest}\n[workspace]\n", encoding="utf-8")
@@ -119,7 +122,7 @@ def build(source: Path, folder: Path, tools: Path, has_c_code: bool) -> Path | N
     # Rust always asks the linker for a C library, so it gets an empty one.
     write_if_changed(folder / "libc.a", "!<arch>\n")
 
-    # The messages of panics contain the paths of source files, and with them the user's name.
+    # Panic messages contain the paths of source files, which would reveal the user's name. So we remap those paths.
     cargo_home = os.environ.get("CARGO_HOME") or Path.home() / ".cargo"
     paths = {"/cargo": cargo_home, "/rust": ask_rustc(tools, "--print", "sysroot"), "/build": folder}
     flags = [*RUST_FLAGS, f"-Lnative={folder}", *(f"--remap-path-prefix={path}={name}" for name, path in paths.items())]

@@ -1,7 +1,7 @@
 """Compiles the native modules of a few packages for WebAssembly, after native.py has removed those for Linux.
 
 All of a user's projects share the results. A module that we can't supply doesn't fail the build here, because the
-handler may never import it. If it does, the error says why the module is missing.
+handler may never import it. If the handler does import it, that import's error says why the module is missing.
 """
 
 from importlib.metadata import Distribution
@@ -23,7 +23,7 @@ class Unavailable(Exception):
 
 
 def inputs_digest(libraries: Path, imported: list[str], tools: Path) -> str:
-    """Changes when the handler needs other modules, or when the user installs Rust."""
+    """Returns a digest that changes when the handler needs other native modules, or when the user installs Rust."""
     is_relevant = PACKAGES.keys() & unused.installed_packages(libraries).keys()
     names = sorted(PACKAGES.keys() & unused.needed_packages(libraries, imported)) if is_relevant else []
     return digest(names, names and cargo.installed_rust(tools))
@@ -92,7 +92,7 @@ def download(name: str, version: str, lines: list[str], installer: Installer, fo
     """
     remove(folder.parent)
 
-    # A package that was copied from the project's folder has no line.
+    # A package that was copied from the project's folder has no line in the requirements, so we make one up.
     requirement = next((line for line in lines if package_name(line) == name), f"{name}=={version}")
     options = [line for line in lines if line.startswith("-")]
 

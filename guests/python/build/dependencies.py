@@ -15,7 +15,8 @@ from .installer import Installer
 from .sources import Code
 from .unused import package_name
 
-#: Files that no handler needs. The first ones contain paths of the build machine, and perhaps passwords.
+#: Files that no handler needs. The first patterns match files that contain paths of the build machine, and perhaps
+#: passwords.
 UNNEEDED = [
     "bin",
     "*.dist-info/direct_url.json",
@@ -31,7 +32,7 @@ UNNEEDED = [
 @dataclass
 class Libraries:
     folder: Path
-    #: Changes with every installation.
+    #: A digest that changes with every installation, so that snapshot.py notices when its snapshot is outdated.
     version: str
     #: An explanation for each module that was removed.
     native_modules: dict[str, str]
@@ -42,16 +43,17 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
     # instance must find them there too.
     folder, state_file = work / "files/0", work / "libraries.json"
 
-    # If both list dependencies, requirements.txt counts.
+    # If both files list dependencies, we use only requirements.txt.
     files = [name for name in ("requirements.txt", "pyproject.toml") if lists_dependencies(project / name)][:1]
-    # Copies were installed for another version of Python, so a list of dependencies is the better source.
+    # `copies` are the files of packages that were installed into the project's folder (see vendored.py). They were
+    # installed for another version of Python, so we ignore them if the project lists its dependencies.
     copies = set() if files else copies
     # The sandbox has no files of time zones, so `zoneinfo` always needs tzdata.
     provided = steps.provide(code) | {"tzdata"}
     provided = sorted(name for name in provided if f"{name.removeprefix('python-')}/__init__.py" not in copies)
 
     texts = [text for name in files for text in read_with_includes(project / name)]
-    # A step may add requirements because of the handler's imports alone.
+    # A library's step may add requirements because of the handler's imports alone. Those must be part of the digest.
     added, _ = steps.replace([], code, copies)
     copy_times = change_times(project / path for path in copies)
     inputs = digest(sdk_digest(), texts, provided, added, sql.is_imported(code), copy_times)
@@ -80,7 +82,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
         copy(project, copies, folder)
         if sql.is_imported(code):
             sql.add(folder)
-        # The steps change the code that this check searches.
+        # Must come before `steps.prepare`, which changes the code that this check searches.
         findings = patch_check.inspect(folder)
         steps.prepare(folder, code)
 
@@ -98,7 +100,7 @@ def install(project: Path, work: Path, tools: Path, code: Code, copies: set[str]
 
 
 def lists_dependencies(path: Path) -> bool:
-    """Some projects have a pyproject.toml only for the settings of their tools."""
+    """Whether the file lists dependencies. Some projects have a pyproject.toml only for their tools' settings."""
     return path.is_file() and (path.suffix == ".txt" or b"dependencies" in path.read_bytes())
 
 
@@ -113,7 +115,10 @@ def read_with_includes(path: Path, depth: int = 0) -> list[str]:
 
 
 def with_hashes(lines: list[str], texts: list[str]) -> list[str]:
-    """Adds the project's own hashes again, which resolving drops, so that installing checks them."""
+    """Adds the hashes from the project's files (`texts`) to the resolved `lines`, so that installing checks them.
+
+    Resolving has dropped those hashes.
+    """
     hashes = {}
     for line in "\n".join(texts).replace("\\\n", " ").splitlines():
         hashes.setdefault(package_name(line), []).extend(re.findall(r"--hash[= ]\S+", line.partition(" #")[0]))
@@ -128,6 +133,7 @@ def local_paths(project: Path, lines: list[str]) -> list[str]:
 
 
 def local_change_times(project: Path, paths: list[str]) -> str:
+    """Returns a digest that changes when somebody edits one of the requirements that are on this machine."""
     # A project may list itself, as `.`. Its modules are bundled from its folder anyway, so editing them needs no new
     # installation. Only those in `src` are imported from the installed copy.
     roots = [project / ("src" if (project / path).resolve() == project else path) for path in paths]
@@ -148,7 +154,7 @@ def copy(project: Path, paths: set[str], folder: Path):
 
 
 def clean(folder: Path) -> dict[str, str]:
-    """Removes what a handler can't use or doesn't need. Returns the native modules."""
+    """Removes what a handler can't use or doesn't need. Returns an explanation for each removed native module."""
     native_modules = native.remove(folder)
     for pattern in UNNEEDED:
         for path in list(folder.glob(pattern)):

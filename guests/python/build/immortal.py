@@ -1,7 +1,7 @@
 """Writes the native module `_immortal`, which ../engine/sharing.py needs.
 
-Only native code can make an object immortal, or read the memory's size. The module is so small that we write its
-WebAssembly by hand, and the build needs no compiler. In C, it would be:
+Only native code can make an object *immortal*, so that Python never changes its reference count, or read the memory's
+size. The module is so small that we write its WebAssembly by hand, and the build needs no compiler. In C, it would be:
 
     PyObject *make_immortal(PyObject *module, PyObject *object) {
         _Py_SetImmortalUntracked(object);
@@ -41,7 +41,7 @@ METH_NOARGS, METH_O = 4, 8
 
 
 def write(folder: Path):
-    """componentize-py links every file with such a name into the component."""
+    """Writes the module into `folder`. componentize-py links every file with such a name into the component."""
     (folder / f"_immortal.cpython-{PYTHON_VERSION.replace('.', '')}-wasm32-wasi.so").write_bytes(assemble())
 
 
@@ -116,18 +116,18 @@ def vector(*items) -> bytes:
 
 
 def sized(*parts) -> bytes:
-    """Puts the length in front."""
+    """Joins the parts, and puts their total length in front."""
     content = join(*parts)
     return join(number(len(content)), content)
 
 
 def number(value: int) -> bytes:
-    """LEB128 with two bytes."""
+    """Encodes a number as LEB128, WebAssembly's format for integers. Two bytes are enough for all of ours."""
     return join(0x80 | value & 0x7F, value >> 7)
 
 
 def join(*parts) -> bytes:
-    """A part is the value of one byte, bytes, or a tuple of parts."""
+    """Concatenates the parts. Each is the value of one byte, a `bytes` object, or a tuple of more parts."""
     result = b""
     for part in parts:
         match part:

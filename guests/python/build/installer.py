@@ -12,18 +12,20 @@ from libraries import ALL_LIBRARIES
 from . import PYTHON_VERSION, BuildError, native, say
 from .unused import package_name
 
-#: For WebAssembly, an installer would choose ancient or empty releases of native packages. So we ask for what Lambda
-#: would get, and remove the native code afterwards.
+#: If we asked for WebAssembly, an installer would choose ancient or empty releases of native packages. So we ask for
+#: what Lambda would get, and remove the native code afterwards.
 PLATFORM = ["--python-platform", "x86_64-manylinux_2_34"]
 
 #: The versions of Python whose wheels we try, in this order. An old release of a package has no wheel for ours. We
 #: remove the native code anyway, so a wheel for another version is just as good.
 WHEEL_VERSIONS = [PYTHON_VERSION, "3.12", "3.11", "3.9", "3.7"]
 
-#: `pip freeze` lists our own wheel. Its SDK would hide the one that matches this build.
+#: Packages that we never install. A list from `pip freeze` includes our own wheel, whose SDK would hide the SDK that
+#: matches this build.
 EXCLUDED = ["pumphouse", *(name for library in ALL_LIBRARIES for name in library.excluded_packages)]
 
-#: uv doesn't read pip's settings. Ignoring a private index could install a stranger's package with the same name.
+#: For each of pip's settings, the variable through which we pass it to uv, which doesn't read them. Ignoring a private
+#: index could install a stranger's package with the same name.
 PIP_SETTINGS = {"index-url": "UV_DEFAULT_INDEX", "extra-index-url": "UV_INDEX", "cert": "SSL_CERT_FILE"}
 
 
@@ -63,7 +65,7 @@ class Installer:
             if any(self.run(attempt, [*options, line]).returncode == 0 for attempt in attempts):
                 continue
 
-            # If the line is a URL, a password may come before the `@`.
+            # If the line is a URL, it may have a password before the `@`, so we print only the rest.
             say(f"building {line.split()[0].rpartition('@')[2]} from its source")
             if (result := self.run(install, [*options, line])).returncode != 0:
                 if (name := package_name(line)) in native.ALTERNATIVES:

@@ -1,7 +1,7 @@
 """Removes native code from installed packages, because it can't run in WebAssembly.
 
-Many packages then fall back to plain Python. We needn't know which: the others fail when the build imports them.
-compiled.py replaces the native code of a few packages.
+Many packages then fall back to plain Python. We needn't know which ones do, because a package that can't fall back
+fails when the build imports it. compiled.py replaces the native code of a few packages.
 """
 
 import re

@@ -1,7 +1,8 @@
 """Fails the build if a package lacks a patch that it needs. `Patch` in ../libraries/__init__.py has the rules.
 
-We search the installed files, because running a patch proves little. Assigning to a name that the package no longer
-uses succeeds, a module that has moved never gets its patch, and some modules are imported only in an instance.
+We search the text of the installed files, because running a patch without an error doesn't prove that it has worked.
+Assigning to a name that the package no longer uses succeeds. A patch for a module that has moved never runs. And some
+modules aren't imported during the build, but only later in an instance.
 """
 
 import re
@@ -38,7 +39,9 @@ def inspect(folder: Path, libraries: list[Library] = ALL_LIBRARIES) -> dict:
 
 
 def report(findings: dict, folder: Path, imported: list[str]):
-    """A package gets only a warning if the handler doesn't seem to use it. `imported` has top-level modules."""
+    """Fails the build for the problems that `inspect` has found, or only warns if the handler doesn't seem to use the
+    package. `imported` has the top-level modules that the handler imports.
+    """
     problems = findings["problems"]
     used = needed_packages(folder, imported) if problems else []
     if errors := [f"  {problem}" for name, problem in sorted(problems.items()) if name in used]:

@@ -1,7 +1,7 @@
 """Refuses the handler's own imports of clients that don't work in a handler.
 
-They import without an error, and fail only when they connect. A function that catches every exception would then
-acknowledge each message without doing its work.
+Such clients import without an error, and fail only when they connect. A function that catches every exception would
+then acknowledge each message without doing its work.
 """
 
 from libraries import ALL_LIBRARIES

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from . import BuildError
 
-#: `maybe_pop_list` copies each `bytes` object that goes to the host, and never frees the copy. An instance could send
-#: only as many bytes in its life as it has memory. The copy isn't needed, because the caller holds the object.
+#: `maybe_pop_list` copies each `bytes` object that goes to the host, and never frees the copy. Every byte that an
+#: instance sends would use up memory permanently. The copy isn't needed, because the caller keeps the object alive.
 LEAK = (
     # __rust_alloc(length, 1), followed by as_bytes() of the object in local 1
     rb"\x20\x00\x41\x01\x10.{5}(?=\x21\x04\x20\x03\x41\x08\x6a\x20\x01\x10)",

@@ -1,10 +1,13 @@
-"""Recognizes which event a function was written for. With the wrong one, it may find nothing to do and acknowledge."""
+"""Recognizes whether a function was written for Lambda's event or for Google's.
+
+A function that gets the wrong kind of event may find nothing to do in it, and so acknowledge every message.
+"""
 
 import ast
 
 from . import BuildError
 
-#: What only a Cloud Run function reads from its two arguments.
+#: The keys of the event and the attributes of the context that only a Cloud Run function reads.
 GOOGLE_KEYS = {"attributes", "data"}
 GOOGLE_ATTRIBUTES = {"event_id", "event_type", "resource", "timestamp"}
 
@@ -27,7 +30,7 @@ def check(module: ast.Module, name: str, is_cloud_run: bool):
         return
     if "http" in decorators(function) and "functions_framework" in ast.unparse(module):
         raise BuildError(f"{name} is an HTTP function; for messages, use `@functions_framework.cloud_event`")
-    # A decorator may convert the event.
+    # A decorator may convert the event, so the code of a decorated function doesn't show which kind it needs.
     if function.decorator_list or len(function.args.args) < 2:
         return
 
@@ -35,6 +38,7 @@ def check(module: ast.Module, name: str, is_cloud_run: bool):
     keys, attributes = set(), set()
     for node in ast.walk(function):
         match node:
+            # The function assigns something else to an argument, so we can't tell what it reads from the original.
             case ast.Name(variable, ast.Store()) if variable in (event, context):
                 return
             case ast.Attribute(ast.Name(variable), attribute) if variable == context:

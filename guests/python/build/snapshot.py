@@ -35,7 +35,8 @@ def make(work: Path, tools: Path, code: Code, libraries: Libraries):
     late_imports = [it for it in code.imports if not it.is_early and it.package in LARGE_NAMESPACES]
     imports += [replace(it, is_optional=True) for it in late_imports]
     packages = sorted({it.package for it in imports} - set(sys.stdlib_module_names) - {"pumphouse"})
-    # The name of a namespace doesn't say which of its libraries the handler imports.
+    # A namespace such as `google` contains many libraries, and its name doesn't say which of them the handler imports.
+    # So the digest gets the whole statements.
     packages += sorted({it.statement for it in imports if it.package in LARGE_NAMESPACES})
     inputs = digest(sdk_digest(), libraries.version, packages)
 
@@ -129,7 +130,10 @@ def move_atomically(source: Path, destination: Path):
 
 
 def check(imports: list[Import], failures: dict):
-    """Reports why imports have failed. Each package appears once for each reason, with its first import."""
+    """Reports why required imports have failed. Each package appears once for each reason, with its first import.
+
+    A failure is an error if it `is_final`, which means that an instance would fail too. Otherwise it is a warning.
+    """
     errors, warnings = {}, {}
     for it in imports:
         if (failure := failures.get(it.statement)) and not it.is_optional:

@@ -64,7 +64,10 @@ class Code:
 
 
 def scan(project: Path, entry: str | None, copies: set[str], own_files: list[str], tools: Path | None = None) -> Code:
-    """Without the folder for `tools`, this accepts only the syntax of the build machine's Python."""
+    """Finds the handler's function, and everything that its code imports.
+
+    Without the folder `tools`, this accepts only the syntax of the build machine's Python.
+    """
     scanner = Scanner(project, copies, own_files, tools)
     code = scanner.code = Code(*(scanner.check_entry(entry) if entry else scanner.find_entry()))
 
@@ -104,7 +107,7 @@ def check_left_out(code: Code, project: Path, libraries: Path):
 
 
 def explain_left_out(project: Path, path: str) -> str:
-    """The rules are those of `own_files` in the command's project.rs."""
+    """Says why a file isn't bundled. The rules are those of `own_files` in project.rs of `pumphouse build`."""
     folder = path.partition("/")[0]
     if (project / path).resolve() != project.resolve() / path:
         return "a build doesn't follow links; replace the link with a copy"
@@ -244,7 +247,8 @@ class Scanner:
                     self.follow(full_name, place, is_early, is_optional)
                 else:
                     statement = f"from {module} import {name}" if name else f"import {module}"
-                    # We can't tell whether it means one of these or a library, so each may fail.
+                    # If a subfolder has modules of this name, we can't tell whether the statement means one of them or
+                    # a library. So we treat all these imports as optional.
                     candidates = self.find_in_subfolders(module)
                     self.code.imports.append(Import(statement, place, is_early, is_optional or bool(candidates)))
                     for candidate in candidates:

@@ -1,4 +1,7 @@
-"""Runs the `Steps` of all folders in libraries/, in the order of the folders' names."""
+"""Runs the build steps that the folders in libraries/ define, in the order of the folders' names.
+
+`Steps` in libraries/__init__.py describes each kind of step.
+"""
 
 import ast
 import functools
@@ -9,7 +12,7 @@ import libraries
 
 @functools.cache
 def load() -> dict[str, libraries.Steps]:
-    """Runs on first use, because the steps import modules that import this one."""
+    """Returns each library's steps. We load them on first use, because they import modules that import this one."""
     return {name: module.STEPS for name, module in libraries.load("install").items()}
 
 

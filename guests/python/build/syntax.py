@@ -30,7 +30,8 @@ def parse(source: bytes, path: str, tools_folder: Path | None) -> ast.Module:
     except BuildError as error:
         raise BuildError(f"{problem}; if that is syntax from after Python {OUR_VERSION}, {error}") from None
     except libcst.ParserSyntaxError as error:
-        # Python's message is clearer, but it may be about an earlier line that is only too new.
+        # LibCST can't parse the file either. We report Python's message, which is clearer. But Python may have stopped
+        # at an earlier line that is valid and merely too new, so we add LibCST's line if it differs.
         if not problem.startswith(f"{path}:{error.raw_line}:"):
             problem += f" (if Python {PYTHON_VERSION} accepts that, the mistake is near line {error.raw_line})"
         raise BuildError(problem) from None

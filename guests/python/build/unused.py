@@ -15,7 +15,8 @@ MAX_BYTES = 60 * 1024 * 1024
 #: A later step adds each module's bytecode, which is about this many times as large as its source.
 BYTECODE_RATIO = 1.25
 
-#: Finds a tool that a package lists only for its own developers. idna does that, so requests would lead to pytest.
+#: Matches a tool that a package lists as an optional dependency, only for its own developers. idna lists pytest that
+#: way, so without this check every project that uses requests would seem to need pytest.
 OPTIONAL_TOOL = re.compile(r"(black|coverage|flake8|mypy|pip|pylint|pytest|ruff|sphinx|tox)(?!\w).*\bextra *==", re.I)
 
 #: Finds the module in an import statement that isn't indented.

@@ -12,7 +12,7 @@ COPIED_FOLDERS = [folder for library in ALL_LIBRARIES for folder in library.copi
 
 
 def find(project: Path) -> set[str]:
-    """Returns their files, relative to the project."""
+    """Returns the files of all such packages, relative to the project."""
     recorded = {path for record in project.glob("*.dist-info/RECORD") for path in recorded_files(record)}
     unlisted = [path for folder in COPIED_FOLDERS for path in project.glob(f"{folder}/**/*") if path.is_file()]
     return recorded | {path.relative_to(project).as_posix() for path in unlisted}

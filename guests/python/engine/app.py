@@ -1,4 +1,7 @@
-"""Answers the host's calls. The build imports this module, and stores the interpreter's memory as a snapshot."""
+"""Answers the host's calls: loads the handler's function, passes it the messages, and returns its outcomes.
+
+The build imports this module, and stores the interpreter's memory as a *snapshot*. Every instance starts from that.
+"""
 
 import importlib
 import json
@@ -26,6 +29,7 @@ class Handler:
 
     #: The content of `ENTRY_FILE`.
     entry = None
+    #: Adapts the handler's function, of whichever kind, so that it takes messages and returns outcomes.
     trigger = None
 
     @classmethod
@@ -39,7 +43,7 @@ class Handler:
 
     @classmethod
     def run(cls, messages: list[types.Message]) -> list[types.Outcome]:
-        """Calls the handler, and finishes the work that is under way."""
+        """Calls the handler, and then finishes the tasks and requests that it has started."""
         try:
             trigger = cls.trigger or cls.load()
             if len(messages) > 1 and trigger.why_no_batches:
@@ -68,7 +72,7 @@ class IncomingHandler(wit_world.exports.IncomingHandler):
 
 class BatchHandler(wit_world.exports.BatchHandler):
     def handle_batch(self, messages: list[types.Message]) -> list[types.Outcome]:
-        """The same for several messages. An empty batch follows `load`, and asks whether the handler takes batches."""
+        """The host calls this for a batch. After `load`, it passes an empty one to ask if the handler takes batches."""
         if messages:
             return Handler.run(messages)
         if Handler.trigger.why_no_batches:
@@ -91,7 +95,10 @@ class Loader(wit_world.exports.Loader):
 
 class LastCall(wit_world.exports.LastCall):
     def run(self, time_limit: int):
-        """The host calls this before a planned end of the instance. The limit is in milliseconds."""
+        """The host calls this before it stops the instance as planned, so that timers and exit hooks can still run.
+
+        The limit is in milliseconds.
+        """
         try:
             life_cycle.run_last_call(time_limit / 1000)
             exchange.send_unread()
@@ -150,7 +157,7 @@ def load(module: str, name: str, signature_type: str | None) -> handle.Trigger:
     if name not in OWN_FUNCTIONS or aws_lambda.needs_context(function):
         return handle.for_batches(aws_lambda.adapt(function))
     hooks.run(hooks.on_plain_handler)
-    # If `handle_batch` is the entry point, something named `handle` may be only a helper.
+    # If `handle_batch` is the entry point, we ignore a function named `handle`, because that may be only a helper.
     return handle.adapt(function if name == "handle" else None, getattr(imported, "handle_batch", None))
 
 

@@ -1,4 +1,4 @@
-"""Compiles modules to bytecode during the build. Otherwise every instance would compile those that the snapshot lacks.
+"""Compiles modules to bytecode during the build, so that instances needn't compile any that the snapshot lacks.
 
 The build script can't do this: bytecode differs between versions of Python, and the build machine may have another one.
 """
@@ -37,7 +37,7 @@ def compile_libraries(root: str):
 
 
 def compile_file(path: str) -> bytes | None:
-    # Importing has compiled some of them already.
+    # If the build has imported the module, its bytecode exists already, and only needs our header.
     if os.path.exists(cached := cache_from_source(path)):
         with open(cached, "rb") as file:
             return HEADER + file.read()[len(HEADER) :]
@@ -46,7 +46,7 @@ def compile_file(path: str) -> bytes | None:
         with open(path, "rb") as file:
             return HEADER + marshal.dumps(compile(file.read(), path, "exec", dont_inherit=True))
     except (SyntaxError, ValueError, RecursionError):
-        # Packages contain templates and files for Python 2. Importing one would report the error.
+        # Packages contain templates and files for Python 2. We skip those. If a handler imports one, it gets the error.
         return None
 
 

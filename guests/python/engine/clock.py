@@ -16,7 +16,7 @@ from . import hooks, imports
 
 #: The functions of `time` that read the clock.
 FUNCTIONS = {"clock_gettime", "clock_gettime_ns", "time", "time_ns"}
-#: These read the clock unless they get a time.
+#: These functions of `time` read the clock only if they are called without a time to convert.
 CONVERSIONS = {"asctime", "ctime", "gmtime", "localtime"}
 DATE_METHODS = {"now", "today", "utcnow"}
 
@@ -32,7 +32,7 @@ def watching():
 
 
 def on_call(caller, _offset, function, argument):
-    """`caller` is the code object that calls `function`. `argument` is the first one, or `MISSING`."""
+    """Sees every call. The code object `caller` calls `function`, whose first argument is `argument` or `MISSING`."""
     if type(function) is BuiltinFunctionType and reads_clock(function, argument):
         if not any(may_read_clock(caller) for may_read_clock in hooks.may_read_clock):
             imports.depend_on_instance()

@@ -10,13 +10,15 @@ from . import LIBRARIES, RUNTIME, STANDARD_LIBRARY, hooks, imports
 
 #: In characters. Keeps a text well below the size that one call to the host may carry.
 MAX_TEXT = 64 * 1024
-#: A text of up to this many characters comes before the error's place, and a longer one after it.
+#: An error's *place* is its file and line. An error text of up to this many characters comes before the place, and a
+#: longer one after it.
 MAX_SHORT_TEXT = 300
 MAX_FRAMES = 30
 
 #: Stack traces leave out the runtime, the generated `wit_world`, and Python's machinery for imports.
 OUR_FOLDERS = (f"{RUNTIME}/", "/world/", "<frozen importlib")
-#: Stack traces show these, but an error's place is never in them. Built-in files have names such as `<frozen os>`.
+#: Stack traces show the frames in these folders, but we never name one as an error's place, which should be in the
+#: project's own code. Built-in files have names such as `<frozen os>`.
 LIBRARY_FOLDERS = (f"{LIBRARIES}/", f"{STANDARD_LIBRARY}/", "<")
 NOT_BUNDLED = "hidden files and those in .gitignore aren't part of a handler"
 
@@ -96,8 +98,8 @@ def advice(error: BaseException, frames) -> str:
             return f"; {text}"
     # `os.environ[name]` has failed: the innermost frame is in the module `os`.
     if isinstance(error, KeyError) and frames and frames[0][0].co_filename == "<frozen os>":
-        # The host doesn't see lookups in `os.environ`. So we ask it for the missing setting, which makes it add
-        # advice on setting the value to the error.
+        # The host doesn't see lookups in `os.environ`. So we ask the host for the missing setting. It then knows the
+        # name, and extends the error with advice on how to set the value.
         pumphouse.setting(to_text(error.args[0]), None)
         return "; no setting or secret has this name"
     if isinstance(error, AttributeError) and isinstance(error.obj, (pumphouse.Message, pumphouse.Response)):

@@ -1,9 +1,11 @@
 """An event loop for tasks, timers, HTTP requests and sockets.
 
-The standard one needs a pair of sockets for threads, and does its own TLS. We keep its transports.
+asyncio's standard loop can't work here: it needs a pair of sockets through which threads wake it, and it does its own
+TLS. We still use its transports. An *exchange* is one HTTP request with its response (../platform/exchange.py).
 
-An instance has one loop for its whole life, which `asyncio.run` gets too. So a client, a lock or a task that one message
-has created still works in the next. life_cycle.py decides how long the loop runs in each call.
+An instance has one loop for its whole life, and `asyncio.run` uses that loop too. So a client, a lock or a task that
+one message has created still works for the next. The *owner* of a task is the message that has started it (owners.py).
+life_cycle.py decides how long the loop runs in each call.
 """
 
 import asyncio
@@ -30,12 +32,13 @@ class Selector(selectors.SelectSelector):
         super().__init__()
         #: For each exchange, the future that a task awaits.
         self.waiting = {}
-        #: For each of them, the owner of that task.
+        #: For each of those exchanges, the owner of the waiting task.
         self.owners = {}
 
     def select(self, timeout=None):
         if threads.deferred and threads.may_run_tasks() and timeout != 0:
-            # A task may be waiting for one of them.
+            # The functions of thread pools are deferred until somebody waits (threads.py). One of the loop's tasks may
+            # be waiting for such a function, so we run them instead of blocking.
             asyncio.get_running_loop().run_deferred()
             return []
         if self._readers or self._writers:
@@ -70,11 +73,11 @@ class EventLoop(BaseSelectorEventLoop):
 
     def close(self):
         asyncio.BaseEventLoop.close(self)
-        # Breaks a cycle, which would wait for the garbage collector.
+        # Breaks a reference cycle, so that the selector is freed without waiting for the garbage collector.
         self._selector.close()
 
     async def wait_for(self, pending: exchange.Exchange | tcp.Interest):
-        """Waits until it can continue."""
+        """Waits until the HTTP request or the TCP connection `pending` can continue."""
         future = self._selector.waiting[pending] = self.create_future()
         self._selector.owners[pending] = owners.owner.get()
         try:
@@ -83,20 +86,24 @@ class EventLoop(BaseSelectorEventLoop):
             del self._selector.waiting[pending], self._selector.owners[pending]
 
     def next_due(self) -> float | None:
-        """When the next timer is due, on the monotonic clock."""
+        """Returns when the next timer is due, on the monotonic clock, or None if there is no timer."""
         while self._scheduled and self._scheduled[0].cancelled():
             self._timer_cancelled_count -= 1
             heapq.heappop(self._scheduled)._scheduled = False
         return self._scheduled[0].when() if self._scheduled else None
 
     def run_deferred(self):
-        """Runs the tasks of thread pools, and tells them when one of the loop's own tasks could continue."""
+        """Runs the deferred functions of thread pools.
+
+        They block this loop, so threads.py needs to know when one of the loop's own tasks could continue: now (0), at
+        the next timer, or never. It uses that time to detect deadlocks.
+        """
         if threads.deferred and threads.may_run_tasks():
             is_busy = self._selector.waiting or any(it._callback != self.run_deferred for it in self._ready)
             threads.run_deferred(0 if is_busy else self.next_due() or math.inf)
 
     def add_signal_handler(self, sig, callback, *args):
-        """Only the last call sends a signal."""
+        """The only signal that ever arrives is SIGTERM, which life_cycle.py simulates before the instance stops."""
         signal.signal(sig, lambda *_: self.call_soon(callback, *args))
 
     def remove_signal_handler(self, sig):
@@ -106,7 +113,9 @@ class EventLoop(BaseSelectorEventLoop):
         """Other threads wake the loop with this, but there are none."""
 
     async def shutdown_default_executor(self, timeout=None):
-        """The standard method starts a thread to wait for tasks, but ours have finished."""
+        """Does nothing. The standard method starts a thread to wait for the executor's tasks, but ours have
+        finished.
+        """
 
     async def sock_connect(self, sock, address):
         """The standard method would report only an error's number, without the host's advice."""
@@ -141,7 +150,7 @@ class EventLoop(BaseSelectorEventLoop):
             transport.close()
             raise
 
-        # Input from before the handshake could be an attacker's.
+        # Discard the input from before the handshake. It wasn't encrypted, so an attacker could have inserted it.
         if isinstance(protocol, asyncio.StreamReaderProtocol) and protocol._stream_reader:
             protocol._stream_reader._buffer.clear()
         transport._extra["sslcontext"] = sslcontext
@@ -161,11 +170,11 @@ class EventLoop(BaseSelectorEventLoop):
 
 
 class InstanceLoop(EventLoop):
-    """Adds ways to run for a part of a call."""
+    """The instance's permanent loop. It adds the methods with which life_cycle.py runs it for a limited time."""
 
     def __init__(self):
         super().__init__()
-        #: The tasks that have ended with an exception in this call, which nothing had read by then.
+        #: The tasks that have failed in this call, and whose exception no code had read when they ended.
         self.failed_tasks = []
 
     def create_task(self, coro, **options):
@@ -174,6 +183,7 @@ class InstanceLoop(EventLoop):
         return task
 
     def _note_failure(self, task):
+        # asyncio sets this flag when a task fails, and clears it when code reads the exception.
         if task._log_traceback:
             self.failed_tasks.append(task)
 
@@ -185,6 +195,7 @@ class InstanceLoop(EventLoop):
         return bool(self._ready)
 
     def has_own_ready_work(self) -> bool:
+        """Whether a task or callback of the current message is ready to run."""
         return owners.current is not None and any(
             it.get_context().get(owners.owner) == owners.current for it in self._ready
         )
@@ -194,6 +205,7 @@ class InstanceLoop(EventLoop):
         return len(self._selector.waiting)
 
     def has_own_requests(self) -> bool:
+        """Whether a task of the current message waits for a request or a new connection."""
         return owners.current is not None and owners.current in self._selector.owners.values()
 
     def list_background_requests(self) -> list[exchange.Exchange]:
@@ -210,7 +222,7 @@ class InstanceLoop(EventLoop):
             self._selector._wake(list(self._selector.waiting))
 
     def run_until(self, is_done, end: float | None = None) -> bool:
-        """Returns false if the monotonic clock reaches `end` first."""
+        """Runs the loop until `is_done()` is true. Returns False if the monotonic clock reaches `end` first."""
         limit = None if end is None else self.call_at(end, lambda: None)
         self._run_forever_setup()
         try:
@@ -223,7 +235,10 @@ class InstanceLoop(EventLoop):
                 limit.cancel()
 
     def run_ready(self, max_rounds: int):
-        """Fires no timer, so that a busy one can't prolong this."""
+        """Runs the callbacks that are ready, and those that they schedule, for at most `max_rounds` rounds.
+
+        It fires no timers, because a timer with a short interval would keep the loop running.
+        """
         self._run_forever_setup()
         try:
             for _ in range(max_rounds):
@@ -244,20 +259,26 @@ instance_loop = InstanceLoop()
 
 
 def new_event_loop() -> EventLoop:
-    """Only a pool's task can run a second loop, while the first one waits for it."""
+    """Returns the instance's loop, or a new one if that is already running.
+
+    The second case occurs only in a thread pool's function, while the instance's loop waits for that function.
+    """
     return EventLoop() if instance_loop.is_running() else instance_loop
 
 
 def resolve(result):
-    """Runs a coroutine. Unlike `asyncio.run`, it doesn't cancel the tasks that are left. Returns other values."""
+    """Runs `result` if it is a coroutine, and returns its value. Returns any other `result` unchanged.
+
+    Unlike `asyncio.run`, this doesn't cancel the tasks that are left.
+    """
     if not asyncio.iscoroutine(result):
         return result
-    # Its exception is raised here, so it needs no callback from `create_task`.
+    # We bypass `create_task`, which would record a failure for a later report. This task's exception is raised here.
     return instance_loop.run_until_complete(asyncio.Task(result, loop=instance_loop))
 
 
 def cancel_own_tasks(loop):
-    """`asyncio.run` ends with this. The original would also cancel the tasks that earlier messages have left."""
+    """Replaces the last step of `asyncio.run`, which would also cancel the tasks that earlier messages have left."""
     tasks = [it for it in asyncio.all_tasks(loop) if it.get_context().get(owners.owner) == owners.owner.get()]
     for task in tasks:
         task.cancel()
@@ -274,7 +295,10 @@ def list_streams() -> list[tcp.Stream]:
 
 
 def read_transports():
-    """No loop runs between calls. This lets clients notice a closed connection before they use it."""
+    """Reads the input that has arrived between calls, while no loop was running.
+
+    That lets a client notice that the server has closed a connection, before the client uses it again.
+    """
     if _transports.data:
         for transport in list(_transports.values()):
             if transport.is_reading() and transport._sock.is_ready(tcp.READ):

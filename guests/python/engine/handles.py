@@ -1,8 +1,11 @@
-"""Makes the host's handles cheaper. This is only for speed: a streamed request needs about a dozen.
+"""Makes *handles* cheaper: the Python objects that refer to an object in the host, such as a request.
 
-componentize-py gives each handle a `weakref.finalize`, so that the garbage collector drops it. We can't rely on that:
-the collector would drop handles too late, and in an order that the host refuses. So exchange.py drops every handle
-itself. That makes `weakref.finalize` wasted work, so we replace it with the cheaper `Finalizer`.
+This is only for speed. A streamed HTTP request needs about a dozen handles.
+
+componentize-py gives each handle a `weakref.finalize`, so that the garbage collector *drops* it, which frees the host's
+object. We can't rely on that: the collector would drop handles too late, and in an order that the host refuses. So
+exchange.py drops every handle itself. That makes `weakref.finalize` wasted work, so we replace it with the cheaper
+`Finalizer`.
 """
 
 import functools

@@ -12,7 +12,7 @@ BY_LIBRARY: dict[str, libraries.Hooks] = {name: it.HOOKS for name, it in MODULES
 
 
 def collect_patches() -> dict[str, Callable]:
-    """Returns the function for each module."""
+    """Returns the patch function for each module's name. A name may be a pattern with `*`."""
     functions = {}
     for name, library in libraries.BY_NAME.items():
         for patch in (it for patches in library.patches.values() for it in patches if not it.is_in_install):

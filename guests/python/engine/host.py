@@ -1,4 +1,4 @@
-"""The host's services behind the module `pumphouse`, and its log."""
+"""Implements the module `pumphouse` by calling the host, and sends the records of `logging` to the host's log."""
 
 import logging
 
@@ -19,7 +19,10 @@ def has_ack(outcomes: list[pumphouse.Outcome]) -> bool:
 
 
 def answer_and_finish(function, messages: list[pumphouse.Message]) -> list[pumphouse.Outcome]:
-    """The work that is under way goes on after any answer, as in a plain worker."""
+    """Calls the handler's function, and then finishes the tasks and requests that it has started.
+
+    They go on after any outcome or exception, as they would in a worker outside of Pumphouse.
+    """
     outcomes = []
     try:
         outcomes = function(messages)
@@ -36,7 +39,7 @@ class Host:
     """Becomes `pumphouse._host` in an instance. In a project's tests, that is a `_TestHost`."""
 
     is_test = False
-    #: Counts the calls, so that a driver's connection notices when it has outlived one.
+    #: Counts the calls, so that a database driver's connection notices when a new call has begun.
     call_number = 0
     #: The call's state in `pumphouse.sql`, if it has run a statement.
     savepoints = None
@@ -56,7 +59,7 @@ class Host:
         return owners.is_own_work()
 
     def advice(self, name):
-        # The host adds the advice for a missing value.
+        # Only `_TestHost` needs to advise on a missing setting or secret. The real host adds that advice to the error.
         return ""
 
     def setting(self, name):
@@ -82,7 +85,7 @@ class Host:
             raise pumphouse.PublishError(error.value) from None
 
     def find_position(self, message) -> int:
-        # Two messages of a batch may be equal.
+        # Two messages of a batch may be equal, so we compare identities.
         for position, other in enumerate(self.messages):
             if other is message:
                 return position
@@ -151,7 +154,10 @@ def install():
 
 
 def log_as_on_lambda():
-    """There, `basicConfig` does nothing. A forgotten `level=DEBUG` would otherwise log botocore's requests."""
+    """Makes `logging.basicConfig` do nothing, as on Lambda, where the root logger already has a handler.
+
+    Otherwise a forgotten `level=DEBUG`, which was harmless on Lambda, would log botocore's requests.
+    """
     logging.basicConfig = original_basic_config
 
 

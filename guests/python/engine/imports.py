@@ -1,7 +1,9 @@
 """Decides where a library comes from: the snapshot, or its files.
 
-The snapshot's copy is fast, but it may be wrong. A library with `REGION = os.getenv("AWS_REGION")` at its top has
-stored None during the build. One that has drawn a random ID would have the same ID in all instances.
+The build imports the libraries, and stores the interpreter's memory as a *snapshot*, from which every instance starts.
+Using the snapshot's copy of a library is fast, but that copy may be wrong. A library with
+`REGION = os.getenv("AWS_REGION")` at its top has stored None during the build. One that has drawn a random ID would
+have the same ID in all instances.
 
 So the build records what each library uses (recorder.py, clock.py), and `set_aside` then moves all libraries out of
 `sys.modules`. When the handler imports one, Python asks our `Finder`. If importing the library's files would give the
@@ -37,7 +39,7 @@ class Package:
     modules: dict = field(default_factory=dict)
     #: The packages that it imported.
     dependencies: set[str] = field(default_factory=set)
-    #: The environment variables that it read. None of them was set.
+    #: The environment variables that it read. During the build, none of them was set.
     variables: set[str] = field(default_factory=set)
     #: Whether it used something that differs between instances, such as random numbers or the time.
     depends_on_instance: bool = False
@@ -119,11 +121,12 @@ def can_use_snapshot(name: str) -> bool:
 
 
 def is_changed(variable: str) -> bool:
+    """Whether the instance has this variable, with a value that means something else to libraries than none."""
     return variable in os.environ and os.environ[variable] != DEFAULTS.get(variable)
 
 
 def is_in_project(name: str) -> bool:
-    """The project's modules come first, but the snapshot was made without them."""
+    """Whether the project has a module of this name. It would hide a library, but the snapshot was made without it."""
     folders = itertools.takewhile(lambda folder: folder != STANDARD_LIBRARY, sys.path)
     spec = PathFinder.find_spec(name, list(folders))
     # A folder without `__init__.py` has no origin, and doesn't hide a library.

@@ -3,7 +3,11 @@ JavaScript and Go. ADR 118 has the reasons.
 
 1. A call starts with the background work that has become due.
 2. After the handler's answer, it finishes the work that is under way. It doesn't wait for timers.
-3. The last call waits for the timers that are due soon, and runs the exit hooks.
+3. Before an instance stops, the host makes a *last call* without a message. That call waits for the timers that are due
+   soon, and runs the exit hooks.
+
+A message's *own* work is the tasks and timers that it has started. All other work is *background work*. A *request*
+uses HTTP, and a *command* is something that a client has written to a TCP connection, such as a query.
 """
 
 import asyncio
@@ -21,16 +25,20 @@ from .event_loop import instance_loop as loop
 
 #: Limits `run_ready`, because each step may schedule another.
 MAX_READY_ROUNDS = 1000
-#: How many seconds a call waits for requests that don't decide about its ack.
+#: How many seconds a call waits for requests that needn't finish: background requests, and any request if the outcome
+#: isn't an ack.
 MAX_BACKGROUND_WAIT = 5
-#: After a background GET was cut off, calls don't wait for the next ones to that server for this many seconds.
+#: A background GET that outlasts its call is cut off, and was probably a long poll. For this many seconds afterwards,
+#: calls don't wait for background GETs to the same server.
 LONG_POLL_SECONDS = 60
-#: How many seconds a call waits for a server if it can't tell whether a reply will come. Some protocols have none.
+#: How many seconds a call waits for a server if it can't tell whether a reply will come. In some protocols, a command
+#: gets no reply.
 MAX_SILENCE = 1
-#: We stop waiting this many seconds before the deadline, because the host's error would have no advice.
+#: We stop waiting this many seconds before the deadline, so that we can raise an error with advice. The host's own
+#: error for a missed deadline has none.
 DEADLINE_MARGIN = 0.25
 
-#: What we last told the host.
+#: The time of the next timer, as we have last reported it to the host.
 _reported_due = None
 #: For each server whose background GET was cut off, when calls wait for such requests again.
 _long_poll_ends = {}
@@ -63,7 +71,8 @@ def run_ready():
 
 def finish_work(is_ack: bool):
     """Finishes the work that is under way after the handler's answer: tasks that are ready to run, requests, and the
-    commands of sockets. Before an ack, the message's own must finish. Others get a limited time.
+    commands of sockets. Before an ack, the message's own requests and commands must finish. All others get a limited
+    time.
     """
     end = None
     while True:
@@ -99,12 +108,16 @@ def wait_for_own_work():
 
 
 def has_requests() -> bool:
+    """Whether a task waits for a request or a new connection. Long polls in the background don't count."""
     count = loop.count_requests()
     return count > 0 and count > sum(map(is_long_poll, loop.list_background_requests()))
 
 
 def is_long_poll(request: exchange.Exchange) -> bool:
-    """A client that polls starts its next request immediately, so waiting for that would delay every answer."""
+    """Whether a background request is probably a long poll, for which calls don't wait.
+
+    A client that polls starts its next request immediately, so waiting for those would delay every answer.
+    """
     return request.method == "GET" and _long_poll_ends.get(request.server, 0) > time.monotonic()
 
 
@@ -116,10 +129,10 @@ def has_open_command(stream: tcp.Stream) -> bool:
 def is_reply_owed() -> bool:
     """Whether a connection may be waiting for its server, and hasn't been silent for too long."""
     for stream in event_loop.list_streams():
-        # No later call could read the reply.
+        # In the last call, we wait however long the server is silent, because no later call could read the reply.
         if _is_last_call and has_open_command(stream):
             return True
-        # A reply may arrive in parts.
+        # A reply may arrive in parts, so a task that still waits may need more input although some has arrived.
         may_need_more = tasks.may_wait_for_server(stream.writer) and (_is_last_call or tasks.is_own(stream.writer))
         if stream.expects_input or may_need_more:
             stream.silence_end = stream.silence_end or time.monotonic() + MAX_SILENCE
@@ -130,22 +143,24 @@ def is_reply_owed() -> bool:
 
 def end_call():
     """Ends what the host doesn't keep between calls. Timers and tasks stay."""
-    # The tasks get their errors in the next call.
+    # `close_all` below cuts these requests off. The tasks that wait for them get their errors in the next call.
     for request in loop.list_background_requests():
         work.report_failure(f"a request to {request.server} was cut off, because no call could wait that long for it")
         if request.method == "GET" and not is_long_poll(request):
             _long_poll_ends[request.server] = time.monotonic() + LONG_POLL_SECONDS
-    # Python itself would report a task only when nothing refers to it any more.
+    # Python itself would report a task's unread exception only when nothing refers to the task any more.
     while loop.failed_tasks:
         if (task := loop.failed_tasks.pop())._log_traceback:
             report_failure(task.exception())
     exchange.close_all()
     owners.leave_message()
     if threads.take_deadlock():
-        # The task may have been a worker loop that later messages need.
+        # A deadlock has ended a thread pool's task. That may have been a worker loop that later messages need, so we
+        # ask the host to replace this instance.
         work.retire()
 
-    # Lets the host report a loss if the instance gets no last call.
+    # Tell the host when the next timer is due. If the instance then ends without a last call, the host can report that
+    # work was lost.
     global _reported_due
     if (due := loop.next_due()) != _reported_due:
         _reported_due = due
@@ -156,13 +171,13 @@ def run_last_call(seconds: float):
     global _is_last_call
     _is_last_call = True
     run_due_work()
-    # Timers come first, because a hook may close the client that they need.
+    # Timers come first, because an exit hook may close the client that they need.
     finish_timers(seconds / 2)
 
     if callable(on_sigterm := signal.getsignal(signal.SIGTERM)):
         with contextlib.suppress(SystemExit):
             on_sigterm(signal.SIGTERM, None)
-            # It may have started a task, or have told one to end.
+            # The signal handler may have started a task, or have told one to end.
             finish_timers(time_left() / 2)
         finish_work(is_ack=False)
 
@@ -195,7 +210,7 @@ def report_failure(error: BaseException):
 
 
 def report_uncaught(_loop, context: dict):
-    """The loop's handler for errors. A plain worker would only log them, so they don't fail the call."""
+    """The loop's handler for errors. They don't fail the call, because asyncio normally only logs them."""
     is_work = "handle" in context or isinstance(context.get("future"), asyncio.Task)
     if is_work and "exception" in context and exchange.is_host_available:
         report_failure(context["exception"])

@@ -1,12 +1,14 @@
 """Says whose work is running. An instance has one event loop, so tasks and timers outlive their message.
 
-Only the current message's own work may use its transaction and its outbox. All other work is background work.
+Only the current message's own work may publish and run SQL, because the message's outcome decides whether those take
+effect. All other work is background work.
 """
 
 from contextvars import ContextVar
 
-#: The number of a message, from 1 on, or 0 for the top-level code of modules. Each task and timer inherits it. It is
-#: None if a library has started its work in an empty context, so that we can't tell.
+#: The owner of the running code: the number of a message, from 1 on, or 0 for the top-level code of modules. Each task
+#: and timer inherits the owner of the code that has created it. None means that we can't tell, because a library has
+#: started its work in an empty context.
 owner: ContextVar[int | None] = ContextVar("pumphouse_owner", default=None)
 
 #: The number of the message that is being handled. None while modules load, or only background work runs.
@@ -29,4 +31,5 @@ def leave_message():
 
 
 def is_own_work() -> bool:
+    """Whether the running code belongs to the current message. Code without a known owner counts as the message's."""
     return current is not None and owner.get() in (current, None)

@@ -1,6 +1,8 @@
 """Records what libraries use while the build imports them: variables, random numbers, open files and other libraries.
 
-Start with `recording`. The results go to `imports.packages`, and imports.py explains what they are for.
+The build stores the imported libraries in a snapshot, from which every instance starts. A library that has used
+something that differs between instances must be imported again there. imports.py decides that from our results, which
+go to `imports.packages`. Start reading at `recording`.
 """
 
 import builtins
@@ -15,7 +17,7 @@ import time
 
 from . import LIBRARIES, imports
 
-#: The monotonic clock of a new instance: see `CLOCK_START` in the host.
+#: The value of the monotonic clock when an instance starts. It must match `CLOCK_START` in the host.
 CLOCK_START_SECONDS = 7 * 24 * 60 * 60
 
 #: The generators of random numbers that libraries have created without a seed. Every instance seeds them again, or all
@@ -37,11 +39,11 @@ class Environment(type(os.environ)):
         return super().__getitem__(name)
 
     def __setitem__(self, name, value):
-        # We store nothing. The library sets the variable again when an instance imports it.
+        # We don't store the value. Instead, every instance imports the library again, which then sets the variable.
         imports.depend_on_instance()
 
     def __iter__(self):
-        # It reads all variables, so any of them could change its result.
+        # The library reads all variables, so any of them could change its result.
         imports.depend_on_instance()
         return super().__iter__()
 
@@ -104,8 +106,8 @@ class ImportWatcher:
 def calling_package() -> list[imports.Package]:
     """Returns the innermost library on the stack, if any.
 
-    `running_packages` is empty if the runtime calls a library's function, as a `preload` hook does. The function may import more
-    packages. We must record those as dependencies, or an instance would restore the library without them.
+    `running_packages` is empty if the runtime calls a library's function, as a `preload` hook does. The function may
+    import more packages. We must record those as dependencies, or an instance would restore the library without them.
     """
     frame = sys._getframe()
     while frame and not frame.f_code.co_filename.startswith(f"{LIBRARIES}/"):
@@ -137,7 +139,8 @@ def recording():
         (importlib._bootstrap, "_gcd_import", watcher.on_import_module),
         (os, "urandom", urandom),
         (random, "_urandom", urandom),
-        # If a library kept the build's time, an instance's clock could seem to run backwards.
+        # During the build, these clocks stand still at an instance's starting time. If a library kept a real reading
+        # from the build, an instance's clock could seem to run backwards.
         *((time, name, lambda: float(CLOCK_START_SECONDS)) for name in ["monotonic", "perf_counter"]),
         *((time, name, lambda: CLOCK_START_SECONDS * 10**9) for name in ["monotonic_ns", "perf_counter_ns"]),
         # componentize-py fails if the output is long. `len` discards the text, and reports all of it as written.

@@ -1,6 +1,7 @@
 """Keeps instances from writing to the snapshot.
 
-Instances share each page of the snapshot until they write to it. To change one byte, an instance needs a copy of 4 KiB.
+The snapshot is the interpreter's memory after the build has imported the libraries, and every instance starts from it.
+Instances share each of its pages until they write to that page. To change one byte, an instance needs a copy of 4 KiB.
 Python would write to most pages, for three reasons:
 
 - It changes an object's reference count at each use. So we make the objects *immortal*, as `None` is.
@@ -21,8 +22,8 @@ from _immortal import count_pages, make_immortal
 
 #: `malloc` adds a header to each block, and rounds the sum up to a multiple of `ALIGNMENT`.
 ALIGNMENT, HEADER_SIZE = 16, 4
-#: Our largest filler. Holes with room for two of them stay free: they have whole pages for new objects, and filling
-#: them would waste too much of `limits.memory`.
+#: A *filler* is a block that we allocate only to occupy a hole. Holes with room for two fillers of this maximum size
+#: stay free: they have whole pages for new objects, and filling them would waste too much of `limits.memory`.
 MAX_FILLER_SIZE = 2048
 #: A *divider* is a block that splits a large hole into *parts*.
 DIVIDER_SIZE = 8 * 1024
@@ -30,25 +31,27 @@ FIRST_PART_SIZE = 64 * 1024
 
 
 def share():
-    """Must run just before the snapshot is taken."""
+    """Prepares the memory for being shared. Must run just before the snapshot is taken."""
     # Otherwise garbage would become immortal too.
     gc.collect()
     make_all_immortal()
     gc.freeze()
 
-    # Both free small objects that would become holes later: the names in the cache of attributes, and the tuples,
-    # floats and so on that the interpreter keeps for reuse.
+    # The next two calls free small objects that would otherwise be freed in an instance, and leave new holes there: the
+    # names in the cache of attributes, and the tuples, floats and so on that the interpreter keeps for reuse.
     sys._clear_internal_caches()
     gc.collect()
 
     split_large_holes()
-    # Large sizes come first, because a block may leave a smaller hole.
+    # Large sizes come first, because a filler may leave a smaller hole next to it.
     for size in range(MAX_FILLER_SIZE, 0, -ALIGNMENT):
         fill_holes(size)
 
 
 def make_all_immortal():
-    """The collector lists only containers, and not all of them. We reach the rest through those.
+    """Makes every object immortal that we can reach.
+
+    The garbage collector lists only containers, and not all of them. We find the other objects through those it lists.
 
     We miss objects that only native code knows. They still work, but their pages may be copied.
     """
@@ -56,18 +59,18 @@ def make_all_immortal():
         unvisited = [container]
         while unvisited:
             parent = make_immortal(unvisited.pop())
-            # A string stores its hash when that is first needed.
+            # A string stores its hash when that is first needed. We compute it now, so that no instance writes it.
             if type(parent) is str:
                 hash(parent)
                 continue
 
             children = list_children(parent)
-            # The outer loop gets to the tracked ones.
+            # We skip the children that the collector tracks, because the outer loop reaches those.
             unvisited += [child for child in children if not gc.is_tracked(child) and not sys._is_immortal(child)]
 
 
 def list_children(parent) -> list:
-    """Adds what `get_referents` leaves out because it can't be part of a cycle."""
+    """Returns the objects that `parent` refers to. `gc.get_referents` leaves out some that can't be in a cycle."""
     # Not `isinstance`, which would run the code of a proxy's `__class__`.
     kind = type(parent)
     if kind is CodeType:
@@ -83,12 +86,14 @@ def split_large_holes():
     Once `malloc` has started to cut small blocks from a hole, it prefers the rest of that hole to all free blocks that
     don't fit exactly. So each message would write to a few new pages, until the hole ends.
 
-    `malloc` then continues with the smallest hole. It takes turns between equal ones, so each part is larger than the
-    previous one. That also leaves room for larger objects.
+    So we split the large holes into parts. When a part is used up, `malloc` continues with the smallest free one. It
+    would take turns between parts of equal size, and so write to all of them. That is why each part is larger than the
+    previous one, which also leaves room for larger objects.
     """
     part_size = FIRST_PART_SIZE
     start = end = None
     for block in occupy_large_holes():
+        # `id` is an object's address. A block that doesn't directly follow the previous one starts a new hole.
         if id(block) != end:
             start = id(block)
         end = id(block) + DIVIDER_SIZE
@@ -102,13 +107,14 @@ def split_large_holes():
 def occupy_large_holes() -> deque[bytes]:
     """Returns as many blocks of `DIVIDER_SIZE` as fit into the holes, hole by hole."""
     length = DIVIDER_SIZE - HEADER_SIZE - sys.getsizeof(b"")
-    # A growing list would need large blocks too.
+    # A deque, because a growing list would itself take large blocks from the holes.
     blocks = deque()
     pages = count_pages()
     while count_pages() == pages:
         blocks.append(bytes(length))
 
-    # The last adjacent blocks are in the free end of the heap. That can stay whole, because `malloc` never prefers it.
+    # The last adjacent blocks are in the free end of the heap. We needn't split that area, because `malloc` never
+    # prefers it to a hole.
     last = blocks.pop()
     while blocks and id(blocks[-1]) + DIVIDER_SIZE == id(last):
         last = blocks.pop()

@@ -1,5 +1,6 @@
-"""The two sides of the snapshot: `prepare` runs just before it is taken, and `resume` in each instance that starts from
-it.
+"""Prepares the *snapshot*: the interpreter's memory after the build has imported the handler's libraries.
+
+`prepare` runs just before the snapshot is taken, and `resume` runs in each instance that starts from it.
 """
 
 import importlib
@@ -16,10 +17,11 @@ from ..libraries import ALL_LIBRARIES
 from ..platform import crypto, sockets, system, threads, tls
 from . import BUILD, LIBRARIES, bytecode, clock, event_loop, handles, hooks, host, imports, recorder, sharing, unusable
 
-#: Modules that the standard library imports only when it first needs them. Every instance would load them from files.
+#: Modules that the standard library imports only when it first needs them. We import them into the snapshot, or every
+#: instance would load them from files.
 LATE_IMPORTS = ["_strptime", "encodings.ascii", "encodings.idna", "encodings.latin_1", "encodings.utf_8_sig"]
 
-#: The same for libraries, by the library that needs them.
+#: Libraries have such late imports too. Each pair is a library's module, and the import statements that it runs late.
 LATE_LIBRARY_IMPORTS = [pair for library in ALL_LIBRARIES for pair in library.late_imports.items()]
 LARGE_NAMESPACES = [module for library in ALL_LIBRARIES for module in library.large_namespaces]
 
@@ -38,7 +40,8 @@ def prepare():
         bytecode.export_standard_library(f"{BUILD}/python")
 
     with recorder.recording(), clock.watching():
-        # Compiling their large files takes much memory. If that comes first, the imports reuse it.
+        # Compiling the large files of namespaces such as `google` takes much memory, and WebAssembly's memory never
+        # shrinks. If we compile first, the imports reuse that memory.
         for name in LARGE_NAMESPACES:
             bytecode.compile_libraries(f"{LIBRARIES}/{name}")
         for name in LATE_IMPORTS:
@@ -95,7 +98,8 @@ def try_import(statement: str, is_required: bool = False) -> dict | None:
     """
     imports.missed_modules.clear()
     try:
-        # The handler may expect an optional import to fail. Our `try` keeps unusable.py from giving it placeholders.
+        # The handler may expect an optional import to fail. unusable.py would replace the unusable modules below that
+        # import with placeholders, so that it succeeds. It doesn't do that inside a `try`, so we add one.
         exec(statement if is_required else f"try: {statement}\nexcept ImportError: raise", {})
         return None
     except BaseException as error:
@@ -103,7 +107,8 @@ def try_import(statement: str, is_required: bool = False) -> dict | None:
         is_final = text is not None or isinstance(error, (ImportError, SyntaxError))
 
         package = statement.split()[1].partition(".")[0]
-        # An instance may import the package successfully. It would then lack the submodules that have loaded now.
+        # Forget the submodules that loaded before the package failed. An instance may import the package successfully,
+        # but Python wouldn't attach submodules that are already in `sys.modules` to the new package.
         if package not in sys.modules:
             for name in [name for name in sys.modules if name.startswith(f"{package}.")]:
                 del sys.modules[name]

@@ -48,7 +48,8 @@ class Placeholder:
 
     def __getattr__(self, member):
         name, caller = f"{self.__name}.{member}", sys._getframe(1)
-        # `hasattr` and `getattr` are calls, and must find nothing.
+        # Only code that names the member directly, as in `fcntl.A`, gets another placeholder. `hasattr` and `getattr`
+        # test for a feature, so they must find nothing. The caller's current instruction tells the two apart.
         is_named = dis.opname[caller.f_code.co_code[caller.f_lasti]] in ("LOAD_ATTR", "LOAD_METHOD", "IMPORT_FROM")
         if is_named and can_defer(caller):
             return Placeholder(name, self.__reason)
@@ -99,13 +100,14 @@ def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
         module = original_import(name, globals, locals, fromlist)
     except (ImportError, AttributeError) as error:
         reason = explain(error, imports.missed_modules[first_miss:])
-        # We can't know which names `*` stands for.
+        # `from name import *` gets no placeholder, because we can't know which names it would define.
         placeholder = None if "*" in (fromlist or ()) else defer(name, reason, globals)
         if placeholder is None:
             raise
         return placeholder if fromlist else top_level_package(name, placeholder)
 
-    # As in `from os import fork`. Without a placeholder, Python raises its usual error.
+    # A standard module may exist here but lack a member, as in `from os import fork`. Such members get placeholders. If
+    # the rules don't allow one, Python raises its usual error.
     if name.partition(".")[0] in sys.stdlib_module_names:
         missing = [member for member in fromlist or () if member != "*" and not hasattr(module, member)]
         reason = f"Python for WebAssembly has no {name}"
@@ -144,7 +146,7 @@ def can_defer(frame) -> bool:
     if frame.f_code.co_flags & CO_OPTIMIZED:  # only functions have this flag
         return False
     while frame:
-        # These two only pass an error on, or report it.
+        # A `try` in our runtime or in importlib doesn't count, because it only passes the error on, or reports it.
         if not frame.f_code.co_filename.startswith((f"{RUNTIME}/", "<frozen importlib")) and is_guarded(frame):
             return False
         frame = frame.f_back
@@ -164,7 +166,10 @@ def is_guarded(frame) -> bool:
 
 
 def explain(error: BaseException, missed_modules: list[str]) -> str | None:
-    """Returns why an import can never work here, or None. `missed_modules` are the native ones that it has tried."""
+    """Returns why an import can never work here, or None.
+
+    `missed_modules` are the native modules that the import has looked for, but that the build has removed.
+    """
     if isinstance(error, AttributeError):
         error = error.__cause__
     if isinstance(error, UnusableError):

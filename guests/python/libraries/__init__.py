@@ -8,7 +8,8 @@
     NAME/overlay/      files that install.py copies among the installed packages
     NAME/*_test.py     tests in plain Python. tests/libraries, at the repository's root, tests it in a handler.
 
-dotenv/ is a short example. The program embeds only the source files of a folder: see host/build/build.rs.
+dotenv/ is a short example. The program `pumphouse` embeds only the source files of these folders: see
+host/build/build.rs.
 
 Every build and every snapshot loads all folders, whether or not the handler uses their library. So these files must not
 import the library at their top, and a step or hook must do nothing if its library is absent.
@@ -25,7 +26,7 @@ class RustModule:
     """A native module that maturin builds. build/compiled.py compiles it for WebAssembly.
 
     Before you add one, check whether its import draws random numbers: they end up in the snapshot, so all instances
-    share them. The existing ones only seed their hash tables that way.
+    share them. The modules that we list today use random numbers only to seed their hash tables.
     """
 
     module: str
@@ -62,7 +63,11 @@ class Patch:
 
 @dataclass(kw_only=True)
 class Library:
-    """A *package* is a name on PyPI, in lowercase and with hyphens. A *module* is a name in an import statement."""
+    """Facts about one library, which the build and the runtime read.
+
+    A *package* is a name on PyPI, in lowercase and with hyphens. A *module* is a name in an import statement. The
+    *snapshot* is the interpreter's memory after the build has imported the libraries. Every instance starts from it.
+    """
 
     #: For each package, the newest version that we have tested. A package with a needed patch must have one.
     tested: dict[str, str] = field(default_factory=dict)
@@ -71,7 +76,8 @@ class Library:
 
     # Advice
 
-    #: Top-level modules that import, but can't work. The build refuses each with a text that follows its name.
+    #: Top-level modules that can be imported, but can't work. The build's error is the module's name and then this
+    #: text.
     refused: dict[str, str] = field(default_factory=dict)
     #: Parts of a refused module that do work.
     allowed_modules: Sequence[str] = ()
@@ -98,9 +104,11 @@ class Library:
     large_namespaces: Sequence[str] = ()
     #: For a module, the import statements that it runs only when it first needs them. The snapshot gets those too.
     late_imports: dict[str, list[str]] = field(default_factory=dict)
-    #: Modules that read the clock or random numbers at import, although instances may share the result.
+    #: Modules that read the clock or random numbers at import, but whose result all instances may share. Any other
+    #: module that does so makes each instance import its library again.
     harmless_modules: Sequence[str] = ()
-    #: Variables that the library reads at import, each with the value that means the same as none.
+    #: Variables that the library reads at import, each with the value that has the same effect as leaving it unset. An
+    #: instance with that value can still use the snapshot's copy of the library.
     variable_defaults: dict[str, str] = field(default_factory=dict)
 
     # Sockets
@@ -111,7 +119,9 @@ class Library:
 
 @dataclass(kw_only=True)
 class Steps:
-    """The build calls these in this order. `code` is the `Code` of build/sources.py."""
+    """Functions that a library adds to the build, which calls them in this order. `code` is build/sources.py's
+    `Code`.
+    """
 
     #: `(node) -> names`: searches each syntax node of the handler's code. `Hooks.preload` gets the names.
     find_names: Callable | None = None
@@ -126,7 +136,7 @@ class Steps:
 
 @dataclass(kw_only=True)
 class Hooks:
-    """The runtime calls these. engine/hooks.py collects them."""
+    """Functions that a library adds to the runtime. engine/hooks.py collects them."""
 
     # During the build
 

@@ -37,7 +37,7 @@ class Connection:
     #: Whether we have a request's head, and expect more of its body.
     is_sending = False
 
-    #: Once it is set, every later write or read raises it.
+    #: The error that has broken the connection. Every later write or read raises it.
     _error = None
     #: The start of a head, or of a line between chunks, whose end the library hasn't written yet.
     _unparsed = b""
@@ -94,7 +94,8 @@ class Connection:
     __del__ = close
 
     def _fail(self, error: OSError):
-        # Libraries ignore errors while sending, and expect to see them again when they read.
+        # We keep the error, because libraries ignore errors while they send, and expect to see them again when they
+        # read.
         self.close()
         self._error = error
         raise error
@@ -120,8 +121,8 @@ class Connection:
             if self._bytes_to_send < 0:
                 raise OSError(errno.EINVAL, "the request's body is longer than its Content-Length")
 
-        # A request with a body doesn't start before the body's first bytes, so that they can leave with the head. There
-        # is no exchange if the response has already ended. The rest of the body isn't needed then.
+        # A request with a body starts only with the body's first bytes, so that those can be sent together with the
+        # head. If the response has already ended, `exchange` is None, and we drop the rest of the body.
         if self.exchange and (data or not self.is_sending):
             self.exchange.send(data, is_last=not self.is_sending)
             self._is_ready_to_start = True
@@ -201,7 +202,7 @@ class Connection:
         return b"".join(pieces)
 
     def _receive(self) -> bool:
-        """Returns whether the response has advanced."""
+        """Moves the next part of the response into `received`. Returns False if none has arrived."""
         if not self._has_response_head:
             head = self.exchange.read_head()
             if head is not None:

@@ -1,6 +1,7 @@
 """The host's AES and key derivation. Python has `hashlib.pbkdf2_hmac` and `scrypt` only with OpenSSL, so we add them.
 
-The host does short steps. The loops are here, so that the handler's limits apply to them.
+Each call to the host does only a short step. The loops are here in the sandbox, so that the handler's limits on time
+and memory apply to them.
 """
 
 import hashlib
@@ -28,7 +29,7 @@ def call(function, *arguments):
 
 
 def checked(name: str, data, max_bytes: int = MAX_BYTES) -> bytes:
-    """Accepts anything like bytes. For longer data, the host would end the instance."""
+    """Converts anything like bytes to `bytes`. Raises if it is too long, because the host would end the instance."""
     data = memoryview(data).tobytes()
     if len(data) > max_bytes:
         raise ValueError(f"in a handler, {name} may have at most {max_bytes} bytes")

@@ -1,4 +1,4 @@
-"""An exchange is one request and its response.
+"""Sends HTTP requests through the host, for connection.py and fetch.py. An *exchange* is a request and its response.
 
 A request whose body is complete and has at most `MAX_WHOLE_BODY` bytes goes to the host *whole*, in one call of
 `pumphouse:requests`. Other requests are *streamed* through `wasi:http`, which needs about thirty calls.
@@ -9,9 +9,9 @@ the caller uses `wait` and tries again.
 Some handlers send a request and don't want its response. Two rules keep such a request from getting lost:
 
 - Such a handler sets a tiny read timeout, ignores the error, and assumes that the request was sent. So the timer must
-  not start before that is true. Only the host knows that moment, so the host runs the timer. It needs the timeout when
-  the request starts, but we learn it only when the library reads. So we hold a request back until then, if it is
-  *short*: its body is complete, and has at most `MAX_SHORT_BODY` bytes.
+  not start before the request really was sent. Only the host knows that moment, so the host runs the timer. The host
+  needs the timeout when the request starts, but we learn the timeout only when the library reads. So we hold a *short*
+  request back until the library reads. Short means that the body is complete, and has at most `MAX_SHORT_BODY` bytes.
 - A library may never read. Its request is then *unread*, and may still be held back. We send it when the library closes
   the connection or waits for another request, and at the latest before the call ends. If that fails, the call fails.
 """
@@ -39,7 +39,8 @@ MAX_SHORT_BODY = 16 * 1024
 #: How many seconds an unread request waits for an error, such as the reset of a connection that the host has reused.
 UNREAD_TIMEOUT = 0.25
 
-#: `wasi:http` refuses these. `client.start` would silently drop most of them, so we refuse them in every request.
+#: `wasi:http` refuses these headers in a streamed request. In a whole request, `client.start` would silently drop most
+#: of them. To be consistent, we refuse them in every request.
 FORBIDDEN_HEADERS = frozenset(
     ["connection", "host", "http2-settings", "keep-alive", "transfer-encoding", "upgrade"]
     + ["proxy-authenticate", "proxy-authorization", "proxy-connection"]
@@ -63,8 +64,8 @@ _open: set["Exchange"] = set()
 
 
 class Exchange:
-    # Handles, each None until it exists.
-    #: The pollable of a whole request, until its response arrives.
+    # The next attributes are *handles*, which refer to objects in the host. Each is None until its object exists.
+    #: For a whole request, the handle to wait on until its response arrives.
     _pending = None
     #: The body of a streamed request, and the stream that writes it. None again after the body's end.
     _request_body = _output = None
@@ -83,7 +84,7 @@ class Exchange:
     _is_ready = False
     #: Whether the library has written all of the request, but hasn't asked for the response.
     _is_unread = False
-    #: In seconds. Set if the host measures the time until the response.
+    #: The seconds to wait for the response, if the host runs that timer. Otherwise None.
     _first_byte_timeout = None
 
     def __init__(self, method, scheme, authority, path, headers, length, connect_timeout=None):
@@ -128,7 +129,8 @@ class Exchange:
         """Like `flush`, but holds two kinds of request back.
 
         A short request waits so that `start_read` can still give it a timeout. A request that announces at most
-        `MAX_WHOLE_BODY` bytes waits for all of them, so that it is sent whole. Libraries write files in pieces.
+        `MAX_WHOLE_BODY` bytes waits for all of them, so that it is sent whole. That matters because libraries write
+        even small files in pieces.
         """
         is_collecting = not self._is_body_complete and self._length <= MAX_WHOLE_BODY and self._can_start()
         is_accepted = is_collecting or self._is_short_and_unstarted() or self.flush()
@@ -142,7 +144,9 @@ class Exchange:
         return self._can_start() and self._is_body_complete and self._length <= MAX_SHORT_BODY
 
     def start_read(self, timeout: float | None) -> float | None:
-        """Notes that the library wants the response. Returns the seconds for `wait`, or None if the host measures them."""
+        """Notes that the library wants the response. Returns the timeout for `wait`, or None if the host runs the
+        timer.
+        """
         self._is_unread = False
         if timeout and self._is_short_and_unstarted():
             self._first_byte_timeout = timeout
@@ -202,7 +206,7 @@ class Exchange:
         )
 
     def _start_streamed(self, body: bytes):
-        # The host drops `te` only from whole requests.
+        # The host drops the header `te` from whole requests, but not from streamed ones. So we drop it here.
         headers = [(name, value.encode("latin-1")) for name, value in self._headers if name != "te"]
         try:
             fields = http.Fields.from_list(headers)
@@ -355,6 +359,7 @@ def wait(exchanges: list[Exchange], seconds: float | None) -> list[Exchange]:
 
 
 def start_unread():
+    """Starts the unread requests that we are still holding back."""
     # A handler may write several requests before it reads a response. If we still held the others back, they would run
     # one after another. We copy `_open`, because the garbage collector may close a `Connection` while we iterate.
     for other in [other for other in _open.copy() if other._is_unread and not other._is_started]:

@@ -18,7 +18,7 @@ URL = re.compile(r"(https?)://([\w.:\[\]-]+)([/?][^\x00-\x20#]*)?(?:#.*)?", re.A
 #: Doesn't repeat the URL, because it may contain a password.
 INVALID_URL = "invalid URL; expected one like https://api.example.com/path, without spaces or a user name"
 
-#: A server may announce more bytes than Python can count.
+#: Limits the buffer that we reserve for a body. A server's Content-Length may be too large for Python to allocate.
 MAX_RESERVED_BYTES = 2**30
 
 
@@ -43,7 +43,7 @@ def send(method, url, headers, body, timeout) -> Response:
     headers.pop("content-length", None)
     if body:
         headers["content-length"] = len(body)
-    # Values are sent as UTF-8.
+    # Values are sent as UTF-8. `Exchange` wants one character for each byte, which decoding as Latin-1 gives.
     fields = [(to_text(name), to_text(value).encode().decode("latin-1")) for name, value in headers.items()]
 
     deadline = None if timeout is None else time.monotonic() + timeout
@@ -68,7 +68,8 @@ def read_body(exchange: Exchange, fields: list[tuple[str, bytes]], deadline: flo
     if not length.isdigit():
         return b"".join(pieces)
 
-    # Joining needs twice the body's size, and so may a growing buffer. `BytesIO` fills and returns this one in place.
+    # Joining the pieces needs memory for twice the body's size, and so may a growing buffer. So we reserve the
+    # announced size once. `BytesIO` fills that buffer in place, and returns it without a copy.
     buffer = io.BytesIO(bytes(min(int(length), MAX_RESERVED_BYTES)))
     buffer.writelines(pieces)
     buffer.truncate()

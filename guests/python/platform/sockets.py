@@ -33,7 +33,7 @@ def refuse(*_args, **_kwargs):
 
 
 class Socket:
-    #: A connected socket has one of these.
+    #: A connected socket has either a `Connection`, for an HTTP client, or a TCP `Stream`.
     connection = stream = None
     #: Set by `start_tls`.
     context = server_hostname = None
@@ -225,7 +225,7 @@ class Socket:
         return self.timeout != 0
 
     def setsockopt(self, level, option, value, _length=None):
-        """Options such as TCP_NODELAY are the host's business."""
+        """Only remembers the value for `getsockopt`. The host sets the real options, such as TCP_NODELAY."""
         self._options[level, option] = value
 
     def getsockopt(self, level, option, _length=None):
@@ -256,7 +256,7 @@ class Socket:
         return None
 
     def pending(self):
-        """Decrypted bytes wait in the host, where `select` sees them."""
+        """Reports that no decrypted bytes are buffered here. They wait in the host, where `select` sees them."""
         return 0
 
     def unwrap(self):
@@ -266,18 +266,21 @@ class Socket:
 
 
 def error_number(function, *args) -> int:
+    """Calls the function, and returns 0 or the `errno` of its error, as `connect_ex` does."""
     try:
         function(*args)
         return 0
     except OSError as error:
-        # As mere numbers, our own refusals would lose their advice, and look like a closed port.
+        # We raise these errors anyway. As mere numbers they would lose their advice, and look like a closed port.
         if error.errno in (errno.EACCES, errno.ENOTSUP) or isinstance(error, (socket.gaierror, tls.SSLError)):
             raise
         return error.errno or errno.EAGAIN
 
 
 def peek(file: socket.SocketIO, _size: int) -> bytes:
-    """Without this method, `readline` reads single bytes from the unbuffered file that botocore uses."""
+    """Becomes `SocketIO.peek`. Without it, `readline` reads single bytes from the unbuffered file that botocore
+    uses.
+    """
     connection = file._sock and file._sock.connection
     return connection.received if connection else b""
 
@@ -309,11 +312,12 @@ def find_socket(file) -> Socket | None:
 
 
 def filter_ready(files, direction) -> list:
-    """As on other systems, files and closed sockets are always ready."""
+    """Returns the items that are ready in this direction. Real files and closed sockets always are, as on Linux."""
     return [file for file in files if (sock := find_socket(file)) is None or sock.is_ready(direction)]
 
 
 def list_interests(files, direction) -> list:
+    """Returns the objects that `exchange.wait` must wait on for these sockets."""
     interests = []
     for sock in filter(None, map(find_socket, files)):
         if sock.stream:

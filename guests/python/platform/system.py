@@ -17,10 +17,10 @@ import time
 from ..engine import imports
 from ..engine.recorder import CLOCK_START_SECONDS
 
-#: The same as in JavaScript.
+#: The home folder, unless the variable HOME is set. Handlers in JavaScript have the same one.
 HOME = "/"
 
-#: The C library accepts every locale's name, but behaves the same in all.
+#: The C library accepts any locale's name, but always behaves as in the locale C. We refuse all names but these.
 AVAILABLE_LOCALES = {"", "C", "C.UTF-8", "C.utf8", "C.utf-8", "POSIX"}
 
 #: Its groups are the flags, the width and the letter. `E` and `O` choose a locale's other digits, which we never have.
@@ -34,7 +34,8 @@ NUMBER_LETTERS = set("CdegGHIjklmMsSuUVwWyY")
 original_expanduser, original_setlocale = posixpath.expanduser, _locale.setlocale
 original_strftime, original_uname, original_open = time.strftime, os.uname, io.open
 
-#: As in containers, all instances have the same process id, and their names tell them apart. `resume` chooses it.
+#: The name that `gethostname` returns. As in containers, all instances have the same process id, so libraries need this
+#: name to tell them apart. `resume` chooses a random one for each instance.
 host_name = "pumphouse"
 
 
@@ -44,8 +45,8 @@ def gethostname() -> str:
 
 
 def uname():
-    # Many libraries call this while they are imported, to learn the system and not the name. Unlike `gethostname`, it
-    # doesn't keep them out of the snapshot.
+    # Many libraries call this while the build imports them, to learn the operating system and not the host's name. So
+    # unlike `gethostname`, it doesn't make every instance import those libraries again.
     system, _name, *rest = original_uname()
     return os.uname_result((system, host_name, *rest))
 
@@ -105,7 +106,10 @@ def process_time() -> float:
 
 
 class AppendingFile(io.FileIO):
-    """With `O_APPEND`, the C library would also move to the end before it reads."""
+    """A file for the mode "a+", which moves to the end before each write instead of using `O_APPEND`.
+
+    With that flag, the C library would also move to the end before each read.
+    """
 
     def __init__(self, file, closefd: bool, opener):
         open_descriptor = opener or (lambda path, flags: os.open(path, flags, 0o666))
@@ -130,7 +134,8 @@ def open_file(file, mode="r", buffering=-1, encoding=None, errors=None, newline=
 
 
 def install():
-    # Like the original, it must not become a method if a class keeps it.
+    # `staticmethod` keeps the function from getting a `self` if a class stores it as an attribute. The built-in `open`
+    # doesn't get one either.
     builtins.open = io.open = staticmethod(open_file)
     time.process_time, time.process_time_ns = process_time, lambda: int(process_time() * 1e9)
     os.times = lambda: os.times_result((process_time(), 0.0, 0.0, 0.0, time.monotonic()))

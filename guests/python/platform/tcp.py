@@ -1,7 +1,7 @@
 """A TCP connection of the host, with the timeouts and exceptions of a socket. It stays open between calls.
 
 Timeouts are in seconds. None waits forever, and 0 raises `BlockingIOError` instead of waiting. Nothing is buffered
-here, so no old input remains when TLS starts.
+here, so no unencrypted input can be left over when TLS starts.
 """
 
 import asyncio
@@ -45,9 +45,10 @@ class Stream:
     _is_unverified = False
     #: Whether the client has connected or written, and the server has sent nothing since.
     expects_input = True
-    #: When calls stop waiting for such input, on the monotonic clock. The first call that waits sets it.
+    #: The time, on the monotonic clock, after which the end of a call no longer waits for that input.
+    #: engine/life_cycle.py sets it when it first waits.
     silence_end = None
-    #: The asyncio task that has connected or written last, if it was one.
+    #: The asyncio task that has connected or written last, or None if that happened outside of a task.
     writer = None
 
     def __init__(self, host: str, port: int):
@@ -55,7 +56,8 @@ class Stream:
         global _open_streams
         if not 0 <= port <= 65535:
             raise OverflowError("port must be 0-65535")
-        # Some handlers create a client for each message, and never close it. The collector may otherwise run too late.
+        # Some handlers create a client for each message, and never close it. Collecting garbage closes their streams.
+        # Left to itself, the collector may run only after the host's limit on connections is reached.
         if _open_streams >= MANY_STREAMS:
             gc.collect()
 
@@ -74,7 +76,8 @@ class Stream:
         self._is_unverified = context.verify_mode == tls.CERT_NONE or not context.check_hostname
 
         authorities = context.authorities or None
-        # In Python, loading authorities adds to the default ones. In the host, it replaces them.
+        # In Python, loading certificate authorities adds to the default ones, but in the host it replaces them. So we
+        # append the host's default ones.
         if authorities and context.has_default_authorities:
             authorities += "".join(map(tls.DER_cert_to_PEM_cert, connections.get_certificate_authorities()))
         name = normalize(server_name) if server_name else None
@@ -164,7 +167,7 @@ class Stream:
 
 
 class Interest:
-    """One direction of a stream, in the form that `exchange.wait` accepts."""
+    """Something to wait for: a stream becoming readable or writable. It has the methods that `exchange.wait` needs."""
 
     def __init__(self, stream: Stream, direction: Direction):
         self._stream, self._direction = stream, direction
@@ -180,5 +183,5 @@ class Interest:
 
 
 def to_deadline(timeout: float | None) -> float | None:
-    """None and 0 keep their meaning."""
+    """Returns the time at which a timeout ends. None (wait forever) and 0 (don't wait) stay as they are."""
     return time.monotonic() + timeout if timeout else timeout

@@ -3,8 +3,9 @@
 Code that uses a `ThreadPoolExecutor`, as boto3 does for transfers, still works. Its tasks are *deferred*: they run one
 after another, when the caller waits or returns. Pub/Sub's publisher gets a `DeferredThread`, which runs then too.
 
-A deferred task runs on top of the code that waits, so that code can't continue until the task has ended. If the task
-needs it to continue, the call fails. Other uses of threads raise an error that says what to do.
+A deferred task is called by the code that waits, on the same stack. That code is then *suspended*: it can't continue
+until the task has ended. If the task in turn waits for the suspended code, that is a deadlock, and the call fails.
+Other uses of threads raise an error that says what to do.
 """
 
 import _threading_local
@@ -24,15 +25,17 @@ DEADLOCK = "deadlock: this waits for another thread, but a handler has only one"
 
 #: The functions of the tasks and threads that have been started, but haven't run.
 deferred = deque()
-#: False while the running code may hold a lock which a deferred function needs.
+#: Whether the running code may *yield*, which means running deferred functions when it merely sleeps or polls. False
+#: while that code may hold a lock which a deferred function needs.
 may_yield = True
 
-#: For each wait below the running task, a function that returns when that wait could end, on the monotonic clock.
-#: That is 0 if it could end now.
+#: An entry for each piece of suspended code on the stack. The entry is a function that returns when that code would
+#: continue if there were threads, on the monotonic clock. It returns 0 if the code could continue now.
 _suspended = []
 #: The executor of each task that has started, but hasn't ended.
 _running = []
-#: A task's deadlock. Its future may never be read, so `raise_deadlock` fails the call with it.
+#: The error of a task that has run into a deadlock. The task's future may never be read, so `raise_deadlock` fails the
+#: call with this error.
 _deadlock = None
 
 original_sleep = time.sleep
@@ -44,7 +47,8 @@ class DeferredFuture(Future):
     would_end = -math.inf
 
     def result(self, timeout=None):
-        # The task runs to its end while we wait. The caller must still learn that it took too long.
+        # `exception` runs the task to its end, whatever the timeout. If a thread would have needed longer than the
+        # timeout, the caller must still get a `TimeoutError`.
         end = math.inf if timeout is None else time.monotonic() + timeout
         self.exception(timeout)
         if self.would_end > end:
@@ -52,7 +56,7 @@ class DeferredFuture(Future):
         return super().result()
 
     def done(self):
-        # The caller may ask in a loop.
+        # The caller may call `done` in a loop, which would never end unless we let the deferred tasks run.
         if not super().done():
             yield_to_deferred()
         return super().done()
@@ -95,6 +99,7 @@ class Task:
 
     @contextlib.contextmanager
     def _timed(self):
+        """Sets the future's `would_end` to when the task would have ended if it had started when it was submitted."""
         delay = time.monotonic() - self._submitted
         try:
             yield
@@ -109,7 +114,8 @@ def submit(self, function, /, *args, **kwargs):
 
     task = Task(self, function, args, kwargs)
     if _suspended:
-        # One task submits another. In a download, each has a part of the file, and those must not pile up.
+        # A task submits another, which we run immediately. In a download, each submitted task has a part of the file,
+        # and deferring them would pile those parts up in memory.
         with suspended(lambda: 0):
             task()
     else:
@@ -121,7 +127,7 @@ def shutdown(self, wait=True, *, cancel_futures=False):
     """Replaces `ThreadPoolExecutor.shutdown`."""
     futures = [task.future for task in deferred if getattr(task, "executor", None) is self]
     if cancel_futures:
-        # With threads, the first ones would have started.
+        # With threads, the first `max_workers` tasks would have started, and couldn't be cancelled any more.
         for future in futures[self._max_workers :]:
             future.cancel()
     for future in futures:
@@ -146,14 +152,15 @@ def start(_thread):
 
 
 class DeferredThread(threading.Thread):
-    """Only for a function that ends without waiting for other threads."""
+    """A thread whose function is deferred. Use it only for a function that ends without waiting for other threads."""
 
     def start(self):
         defer(self.run)
 
 
 def defer(function):
-    # A task that waits for its own thread must not have to run all other tasks first.
+    # A thread that a running task starts goes to the front of the queue. If the task waits for that thread, it then
+    # needn't run all other tasks first.
     (deferred.appendleft if _suspended else deferred.append)(function)
     if loop := asyncio._get_running_loop():
         loop.call_soon(loop.run_deferred)
@@ -178,11 +185,15 @@ def run_deferred(end: float = math.inf):
 
 
 def may_run_tasks() -> bool:
-    """A task that merely pauses runs no other task. They would pile up on the stack, and ignore `max_workers`."""
+    """Whether code that sleeps or polls may run the deferred tasks of executors.
+
+    Inside another task that isn't allowed, because the tasks would pile up on the stack, and exceed `max_workers`.
+    """
     return may_yield and not _running
 
 
 def yield_to_deferred(seconds: float = 0):
+    """Runs deferred functions while the caller pauses for `seconds`. Inside a task, it runs only deferred threads."""
     if not deferred or not may_yield:
         return
     if may_run_tasks():
@@ -218,7 +229,8 @@ def wait_for_deferred(condition, end: float) -> bool:
     condition._waiters.append(waiter)
     state = condition._release_save()
     try:
-        # Workers often end with a timeout on an empty queue. Each would then be a deadlock for the next.
+        # If this wait is inside a task, we record no time at which it ends. Workers often wait with a timeout on an
+        # empty queue. Each runs the next worker here, whose own wait would otherwise count as a deadlock (see `wait`).
         end = math.inf if _running else end
         with suspended(lambda: end if waiter.locked() else 0):
             while waiter.locked() and (function := next(filter(has_free_worker, deferred), None)):
@@ -232,7 +244,7 @@ def wait_for_deferred(condition, end: float) -> bool:
 
 
 def has_free_worker(function) -> bool:
-    """A task may wait while it runs, but the others must still respect their executor's `max_workers`."""
+    """Whether a deferred function may start. A task may not if its executor already runs `max_workers` tasks."""
     return not isinstance(function, Task) or _running.count(function.executor) < function.executor._max_workers
 
 
@@ -243,7 +255,8 @@ def wait(condition, timeout=None):
     if deferred and wait_for_deferred(condition, end):
         return True
 
-    # With threads, the code below this task would continue before the timeout, and might end the wait.
+    # No deferred function has notified the condition. Without a timeout, the wait would never end. With one, it is a
+    # deadlock if suspended code would continue before the timeout: with threads, that code might notify us in time.
     if timeout is None or (timeout > 0 and any(find_end() < end for find_end in _suspended)):
         error = RuntimeError(DEADLOCK)
         if _suspended:
@@ -269,10 +282,12 @@ def install():
     ThreadPoolExecutor.shutdown = shutdown
     threading.Thread.start = start
     threading.Condition.wait = wait
-    # Like the original, it must not become a method if a class keeps it.
+    # `staticmethod` keeps the function from getting a `self` if a class stores it as an attribute. The built-in `sleep`
+    # doesn't get one either.
     time.sleep = staticmethod(sleep)
-    # The native `local` would have the same values in a task as in its caller. With this one, each pool is a thread.
+    # The native `threading.local` would have the same values in a task as in its caller. We use the one in plain
+    # Python, and make each executor count as one thread.
     _threading_local.current_thread = lambda: _running[-1] if _running else threading.main_thread()
     threading.local = _threading_local.local
-    # The native class doesn't wait in a `Condition`.
+    # The native `SimpleQueue` doesn't wait in a `Condition`, so it would never run the deferred functions.
     queue.SimpleQueue = queue._PySimpleQueue

@@ -13,7 +13,7 @@ import types
 
 from ..engine import LIBRARIES
 
-#: The operator's setting for more authorities.
+#: The key in the host's configuration with which the operator adds certificate authorities.
 CA_FILE = "host.http.ca_file"
 
 # urllib3 warns or fails at import unless these name a recent OpenSSL.
@@ -44,7 +44,8 @@ class VerifyFlags(enum.IntFlag):
     VERIFY_X509_PARTIAL_CHAIN = 0x80000
 
 
-# Plain numbers, because libraries combine them for each connection, which is slow with flags.
+# The module's `VERIFY_…` constants are plain numbers. Libraries combine them for each connection, and that is slow with
+# `IntFlag`.
 globals().update({name: flag.value for name, flag in VerifyFlags.__members__.items()})
 
 
@@ -88,8 +89,9 @@ class SSLContext:
     verify_flags = 0
     verify_mode = CERT_REQUIRED
 
-    #: What the client has loaded, in PEM. The identity is its own certificate and key.
+    #: The certificate authorities that the client has loaded, in PEM.
     authorities = ""
+    #: The client's own certificate and key in PEM, if it has loaded them.
     identity = None
     has_default_authorities = False
 

@@ -1,6 +1,6 @@
 """Run in guests/python: python3 -B -m unittest tests.compiled_test
 
-tests/libraries compiles real modules. These tests cover the cases in which the build doesn't.
+The tests in tests/libraries compile real native modules. These cover the cases in which the build compiles nothing.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Tests what needs no server. tests/libraries has the rest.
+"""Tests the parts of the package `pumphouse` that need no server. The tests in tests/libraries cover the rest.
 
 Run in guests/python: python3 -B -m unittest tests.sdk_test
 """
@@ -170,7 +170,8 @@ class Transactions(unittest.TestCase):
 
     def run_random_call(self, generator: random.Random):
         host, expected = self.start_call(), set()
-        # For each connection, the numbers of its transaction, and those after each of its savepoints.
+        # Each INSERT adds the number of its step. For each connection, we keep sets of its uncommitted numbers: first
+        # those from the start of its transaction, and then those after each of its savepoints.
         pending = {sql.connect(): [set()] for _ in range(generator.randint(1, 3))}
 
         for n in range(60):
@@ -179,6 +180,7 @@ class Transactions(unittest.TestCase):
             step = generator.choice(steps + ["RELEASE a", "ROLLBACK TO a"] * (len(scopes) > 1))
             undone = {"ROLLBACK": set().union(*scopes), "ROLLBACK TO a": scopes[-1]}.get(step, set())
 
+            # The rollback must be refused if it would also undo a later insert of another connection.
             if undone and max(expected - undone, default=-1) > min(undone):
                 self.assertRaisesRegex(sql.NotSupportedError, "another connection", db.execute, step)
                 self.assertIsNotNone(host.savepoints.error)

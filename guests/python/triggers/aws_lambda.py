@@ -61,14 +61,19 @@ def adapt(function):
 
 
 def to_outcome(result, ids: list[str]) -> Outcome | list[Outcome]:
-    """Lambda treats almost any result as success. We also check that the work has run, because an ack is final."""
+    """Turns the function's result into an outcome for all messages, or a list with one for each of the `ids`.
+
+    Lambda treats almost any result as success. We also check that the function's code has really run, because an ack
+    can't be undone.
+    """
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):
         return to_outcome(event_loop.resolve(result), ids)
     if isinstance(result, (types.GeneratorType, types.AsyncGeneratorType)):
         raise TypeError("the function contains `yield`, so its code didn't run")
-    # A report of failures may already be JSON. If we didn't look into it, we would acknowledge a failed message.
+    # The function may return its `batchItemFailures` as a JSON string. If we didn't parse that, we would acknowledge a
+    # failed message.
     if isinstance(result, (str, bytes)) and "batchItemFailures" in str(result):
         result = json.loads(result)
     if result is not None:
@@ -92,7 +97,8 @@ def to_outcome(result, ids: list[str]) -> Outcome | list[Outcome]:
 def check_convertible(value):
     """`json.dumps` calls this for a value that it can't convert. Raises unless Lambda accepts the value's type.
 
-    Such a value may be an error that was returned, or work that hasn't run. It must not count as success.
+    Such a value may be an exception that the function has returned instead of raising it, or a coroutine that hasn't
+    run. It must not count as success.
     """
     if not isinstance(value, (bytes, decimal.Decimal)):
         raise TypeError(f"the function's result must be JSON, but it has a value of the type {type(value).__name__}")

@@ -13,7 +13,8 @@ from pumphouse import Ack, Defer, Outcome, Reject
 
 from ..engine import event_loop
 
-#: The signature type of each decorated function, by its name.
+#: For each decorated function's name, its *signature type*, which is Google's term for the arguments that it takes:
+#: "cloudevent" or "http". A function without a decorator usually has the type "event", and takes `(event, context)`.
 signature_types: dict[str, str] = {}
 
 
@@ -105,7 +106,7 @@ def to_event_and_context(event: dict) -> tuple:
 
 
 def to_outcome(result) -> Outcome:
-    """Google ignores the result. We check that the work has run, because an ack is final."""
+    """Google ignores a function's result. We check that its code has really run, because an ack can't be undone."""
     if isinstance(result, (Ack, Defer, Reject)):
         return result
     if isinstance(result, types.CoroutineType):

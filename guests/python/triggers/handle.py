@@ -14,7 +14,7 @@ class Trigger:
 
     #: Takes a list of messages, and returns a list with an outcome for each.
     call: Callable
-    #: Why the function takes only single messages, and what to do about it.
+    #: Why the function takes only single messages, and what to do about it. None if it takes batches.
     why_no_batches: str | None = None
 
 
@@ -34,7 +34,7 @@ def for_batches(handle_batch: Callable) -> Trigger:
 
 
 def adapt(handle: Callable | None, handle_batch: Callable | None) -> Trigger:
-    """A module has at least one of the two functions. If it has both, `handle` gets the messages that run alone."""
+    """A module has at least one of the two functions. If it has both, `handle` gets the calls with one message."""
     if not handle:
         return for_batches(handle_batch)
 

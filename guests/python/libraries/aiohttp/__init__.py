@@ -9,8 +9,9 @@ LIBRARY = Library(
             Patch(
                 "patch_aiohttp",
                 ["aiohttp.connector"],
-                # Other libraries often install it without using it, so a miss must not stop the build. A request then
-                # fails with a clear error, which asks for `grants.tcp`.
+                # Other libraries often install aiohttp without using it, so a version that the patch doesn't fit must
+                # not stop the build. Without the patch, a request fails with a clear error, which asks for
+                # `grants.tcp`.
                 is_optional=True,
             )
         ]

@@ -94,7 +94,8 @@ def patch_aiohttp(module):
         if connector._get_fingerprint(request):
             raise unsupported("a handler can't see the server's certificate, so it can't check a fingerprint")
 
-        # A resolver may guard against forged addresses. The host resolves names, and would silently bypass it.
+        # A custom resolver may be a security check that blocks certain addresses. The host resolves names itself, and
+        # would silently bypass that check, so we refuse the request.
         resolvers = type(connector._resolver).resolve, type(connector)._resolve_host
         if not all(resolve.__module__.startswith("aiohttp.") for resolve in resolvers):
             raise unsupported("the host resolves names, so a resolver can't work; `grants.http` limits the servers")
@@ -110,7 +111,11 @@ def patch_aiohttp(module):
             context.wrap_socket(secure, server_hostname=getattr(request, "server_hostname", None) or connection.host)
 
         def convert_error(error: OSError) -> Exception | None:
-            """The host connects only when it sends a request. aiohttp would blame the request for such an error."""
+            """Returns aiohttp's exception for a failure to connect, or None for any other error.
+
+            The host connects only when it sends a request. So such a failure arrives late, and aiohttp would report it
+            as a failure of the request.
+            """
             if isinstance(error, tls.SSLCertVerificationError):
                 return module.ClientConnectorCertificateError(request.connection_key, error)
             if getattr(error, "is_unsent", False):

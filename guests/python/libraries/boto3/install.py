@@ -38,7 +38,10 @@ def provide(code: Code) -> set[str]:
 
 
 def compress_descriptions(folder: Path, _code: Code):
-    """Older releases of botocore can read compressed descriptions, but come with 80 MB of plain ones."""
+    """Compresses botocore's descriptions of the AWS services, if this release can read compressed ones.
+
+    Some older releases can, but still come with 80 MB of plain JSON.
+    """
     loaders = folder / "botocore/loaders.py"
     if loaders.exists() and b".json.gz" in loaders.read_bytes():
         for path in list(folder.glob("botocore/data/*/*/service-2.json")):

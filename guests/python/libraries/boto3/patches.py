@@ -11,7 +11,7 @@ MODELS = ["service-2", "endpoint-rule-set-1", "paginators-1", "waiters-2", "reso
 
 
 def preload(services: list[str]):
-    """`services` are the names that install.py has found in the handler's code, such as "s3"."""
+    """Loads the descriptions of `services`: the names, such as "s3", that install.py found in the handler's code."""
     if "botocore" not in sys.modules:
         return
 
@@ -46,7 +46,8 @@ def prepare_session(botocore):
     prepared, handlers = [get_session()], list(botocore.handlers.BUILTIN_HANDLERS)
 
     def get_prepared_session(env_vars=None):
-        # A session applies these hooks when it is created. Ours would lack any that were registered after the build.
+        # A session applies botocore's event handlers and initializers when it is created. The prepared session would
+        # lack any that were registered after the build, so we use it only if there are no new ones.
         is_same = env_vars is None and botocore.handlers.BUILTIN_HANDLERS == handlers and not botocore._INITIALIZERS
         return prepared.pop() if prepared and is_same else get_session(env_vars)
 

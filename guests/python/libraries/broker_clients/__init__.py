@@ -1,4 +1,7 @@
-"""Clients of brokers can't work even with a socket, because an idle instance reads nothing and answers no heartbeat."""
+"""Refuses the clients of brokers.
+
+They can't work even with a socket, because an idle instance reads nothing and answers no heartbeat.
+"""
 
 from .. import Library
 

@@ -15,7 +15,7 @@ def prepare(libraries: Path, _code: Code):
 
 
 def remove_oauth(package: Path):
-    """The registry's client imports authlib for OAuth, and that needs the native code of cryptography."""
+    """Removes the Schema Registry client's import of authlib, which needs the native code of cryptography."""
     for file in package.glob("schema_registry/**/schema_registry_client.py"):
         code = file.read_text(encoding="utf-8")
         pattern = r"from authlib\S* import (\w*OAuth2Client)"

@@ -1,7 +1,8 @@
 """cryptography can't work without its native code. We replace two parts of it with code that calls the host.
 
-install.py replaces its modules for hashes, AES, Fernet and key derivation. Importing any other still fails, so that
-libraries take their fallbacks. redirect.py gives only PyJWT and google-auth a stand-in for its signatures.
+First, install.py replaces its modules for hashes, AES, Fernet and key derivation. Importing any other module still
+fails, so libraries use the code that they have for when cryptography is missing. Second, redirect.py gives PyJWT and
+google-auth, and no other library, a replacement for its signatures.
 """
 
 from .. import Library

@@ -8,7 +8,11 @@ STAND_IN = Path(__file__).parent / "overlay/_crypto"
 
 
 def use_host_signatures(libraries: Path, package: str):
-    """Makes a package import our stand-in instead. No other library sees it, so those still take their fallbacks."""
+    """Makes a package import our stand-in instead of cryptography.
+
+    No other library sees the stand-in, so the others still use the code that they have for when cryptography is
+    missing.
+    """
     folder, name = libraries / package.replace(".", "/"), package.encode()
     shutil.copytree(STAND_IN, folder / "_crypto", dirs_exist_ok=True)
     for path in folder.glob("*.py"):

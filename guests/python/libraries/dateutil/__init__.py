@@ -1,4 +1,7 @@
-"""python-dateutil reads the year at import. Its patches let it stay in the snapshot anyway."""
+"""python-dateutil reads the current year at import.
+
+That would normally make every instance import it again. With patches.py, instances can use the build's copy.
+"""
 
 from .. import Library
 

@@ -5,7 +5,8 @@ from .. import Hooks
 def is_default_date_parser(caller) -> bool:
     """Whether dateutil is creating its default parser, which reads the current year.
 
-    boto3 depends on dateutil, so counting this would make every instance import boto3 from its files. We ignore it, and
+    A library that reads the clock during the build is normally imported again in every instance, and so are the
+    libraries that depend on it. That would include boto3, which is slow to import. So we allow this one reading, and
     `resume` corrects the year.
     """
     dateutil = imports.packages.get("dateutil")

@@ -7,8 +7,9 @@ import os
 
 
 def patch_dotenv(main):
-    """Patches the module `dotenv.main`. A generated file wouldn't do: its parser would change values that contain
-    `${…}`.
+    """Patches the module `dotenv.main`.
+
+    We can't generate a `.env` file instead, because dotenv's parser would change values that contain `${…}`.
     """
     read_values = main.DotEnv.dict
 

@@ -1,6 +1,6 @@
 """Lets Elastic APM send its events without a thread.
 
-It ignores that its thread doesn't start, and would wait ten seconds after each message.
+A handler can't start threads. The agent ignores that error, and would wait ten seconds after each message.
 """
 
 import os
@@ -13,19 +13,20 @@ def patch_elastic_transport(base):
 
     def queue_and_send(transport, event_type, data, flush=False):
         queue(transport, event_type, data, flush)
-        # Spans wait for their transaction, but must not fill the queue: it would drop our "close".
+        # We send every event immediately, except spans, which go with their transaction. We also send if many spans are
+        # waiting, because a full queue would drop the "close" event below.
         if event_type != "span" or transport._event_queue.qsize() >= MAX_WAITING_SPANS:
             # The thread's function sends what is in the queue, and returns when it finds "close".
             queue(transport, "close", None)
             transport._process_queue()
 
     base.Transport.queue = queue_and_send
-    # The agent reports this with each request. A handler has no parent process.
+    # The agent reports the parent's process id with each request, but a handler has no parent process.
     os.getppid = lambda: 0
 
 
 def patch_elastic_options(disttracing):
-    """The original is a union from `ctypes`, and every trace needs it."""
+    """Replaces `TracingOptions`, which every trace needs. The original uses `ctypes`, which doesn't exist here."""
 
     class TracingOptions:
         def __init__(self, recorded=False, asByte=0):

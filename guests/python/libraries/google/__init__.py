@@ -2,7 +2,8 @@
 
 from .. import Library, Patch
 
-#: It changes the generated clients of all packages. The build checks only those that list it.
+#: Makes a generated client use REST instead of gRPC. At run time, the patch applies to every package with a matching
+#: module. The build checks that it fits only for the packages that list it below.
 USE_REST = Patch(
     "patch_generated_client",
     ["google.*.services.*.client"],
@@ -57,7 +58,8 @@ LIBRARY = Library(
         ],
         "google-cloud-secret-manager": [USE_REST],
     },
-    # Google advises importing its libraries inside of functions, but loading them from files is slow.
+    # Google advises importing its libraries inside of functions. Loading them from files is slow, so the build imports
+    # even those into its snapshot.
     large_namespaces=["google"],
     late_imports={
         "google.auth": [
@@ -67,9 +69,11 @@ LIBRARY = Library(
         ],
         "google.cloud.storage": ["import google_crc32c"],
     },
-    # It reads the date for a warning. Without this entry, all of Google's libraries would load from their files.
+    # This module reads the date at import, but only for a warning. Without this entry, every instance would import all
+    # of Google's libraries again instead of using the build's snapshot.
     harmless_modules=["google.api_core._python_version_support"],
-    # The grant for Google sets these.
+    # These are the values that google-auth would use anyway. `grants.google_service_account` sets GCE_METADATA_HOST to
+    # its value here, and that must not make every instance import google-auth again.
     variable_defaults={
         "GCE_METADATA_HOST": "metadata.google.internal",
         "GCE_METADATA_IP": "169.254.169.254",

@@ -19,7 +19,7 @@ REMOVED_IMPORTS = {
     b"from pkg_resources import": b"from google._removed import",
 }
 
-#: A raw string that is alone on the first lines of a block.
+#: Matches a docstring of the generated code: a raw string that is the first statement of a block.
 DOCSTRING = re.compile(rb'(:\n +)r"""((?:[^"]|"(?!""))*)"""(?=\n)')
 
 
@@ -36,7 +36,7 @@ def prepare(libraries: Path, _code: Code):
 
 
 def redirect_removed_modules(libraries: Path):
-    """Lets older releases import our replacements. No other library sees those."""
+    """Makes Google's older releases import google/_removed.py in place of standard modules that no longer exist."""
     shutil.copytree(OVERLAY / "google", libraries / "google", dirs_exist_ok=True)
     for path in libraries.glob("google*/**/*.py"):
         code = original = path.read_bytes()
@@ -47,7 +47,7 @@ def redirect_removed_modules(libraries: Path):
 
 
 def remove_generated_docstrings(libraries: Path):
-    """They are a large part of a generated client. Line numbers stay the same."""
+    """Empties the docstrings, which are a large part of a generated client. Line numbers stay the same."""
     for pattern in ("google/**/services/**/*.py", "google/**/types/*.py"):
         for path in libraries.glob(pattern):
             path.write_bytes(DOCSTRING.sub(lambda it: it[1] + b'""' + b"\n" * it[2].count(b"\n"), path.read_bytes()))

@@ -20,7 +20,10 @@ def refuse_grpc(name: str):
 
 
 def patch_generated_client(module):
-    """Gives a client its REST transport, also if it asks for gRPC. Older releases have none, and keep their channel."""
+    """Gives a client its REST transport, even if it asks for gRPC.
+
+    Older releases have no REST transport. They keep their gRPC channel, which ../grpc replaces.
+    """
     for name, value in vars(module).items():
         if name.endswith("ClientMeta") and "rest" in value._transport_registry:
             transports = value._transport_registry
@@ -32,7 +35,10 @@ def patch_generated_client(module):
 
 
 def accept_channels(rest_transport: type, grpc_transport: type) -> type:
-    """Firestore passes its address and credentials as a channel, and so do clients that use an emulator."""
+    """Returns a REST transport that also accepts a gRPC channel, and takes its address and credentials from that.
+
+    Firestore's client passes a channel, and so do clients that use an emulator.
+    """
 
     class RestTransport(rest_transport):
         create_channel = grpc_transport.create_channel
@@ -54,7 +60,7 @@ def error_from_response(response) -> Exception:
 
     try:
         body = response.json()
-        # A stream arrives as a list.
+        # Over REST, a streamed response is a JSON list, and its last item has the error.
         error = (body[-1] if isinstance(body, list) else body)["error"]
         kind = exceptions.exception_class_for_grpc_status(grpc.StatusCode[error["status"]])
     except (LookupError, TypeError, ValueError):
@@ -67,12 +73,13 @@ def error_from_response(response) -> Exception:
 
 
 def patch_firestore(base_client):
-    """Firestore names its gRPC transport directly."""
+    """Makes Firestore's client use REST. It names the gRPC transport directly, and so bypasses our general patch."""
     client_class = base_client.BaseClient
     create_api = client_class._firestore_api_helper
 
     def create_rest_api(self, transport, api_class, module):
         if "Async" not in transport.__name__:
+            # `patch_generated_client` has registered the REST transport under this name.
             transport = api_class.get_transport_class("grpc")
         return create_api(self, transport, api_class, module)
 
@@ -82,12 +89,15 @@ def patch_firestore(base_client):
         return (grpc.aio if "Async" in transport.__name__ else grpc).insecure_channel(self._emulator_host)
 
     client_class._firestore_api_helper = create_rest_api
-    # Older releases would use TLS.
+    # Older releases would connect to the emulator with TLS, which it doesn't have.
     client_class._emulator_channel = emulator_channel
 
 
 def patch_rest_streams(rest_streaming):
-    """The original reads one byte at a time, and fails on the newline after the answer of Firestore's emulator."""
+    """Makes streamed responses read larger chunks, and ignore blank text outside of the JSON.
+
+    The original reads one byte at a time, and fails on the newline after the answer of Firestore's emulator.
+    """
     iterator = rest_streaming.ResponseIterator
     initialize, process = iterator.__init__, iterator._process_chunk
 
@@ -103,12 +113,15 @@ def patch_rest_streams(rest_streaming):
 
 
 def patch_metadata(metadata):
-    """The grant sets this variable. Without the grant, the library would look for the server for several seconds."""
+    """Tells google-auth whether there is a metadata server, which it would otherwise look for for several seconds.
+
+    There is one if the handler has `grants.google_service_account`, which sets this variable.
+    """
     metadata.ping = lambda *_arguments, **_options: "GCE_METADATA_HOST" in os.environ
 
 
 def prefer_http(client):
-    """Logging and Datastore have handwritten code for HTTP."""
+    """Makes the client of Logging or Datastore use its handwritten code for HTTP instead of gRPC."""
     client._USE_GRPC = False
 
 

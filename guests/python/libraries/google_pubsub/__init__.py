@@ -18,6 +18,7 @@ LIBRARY = Library(
             Patch("patch_subscriber", ["google.cloud.pubsub_v1.subscriber.client"], find=["def subscribe("]),
         ]
     },
-    # They draw a UUID as a unique marker. Without this entry, all of Google's libraries would load from their files.
+    # These modules draw a UUID at import, but only as a marker that instances may share. Without this entry, every
+    # instance would import all of Google's libraries again instead of using the build's snapshot.
     harmless_modules=["google.cloud.pubsub_v1.futures", "google.cloud.pubsub_v1.subscriber._protocol.helper_threads"],
 )

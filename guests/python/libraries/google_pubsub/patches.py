@@ -1,7 +1,7 @@
 """Lets Pub/Sub's publisher send its batches without threads.
 
-Its threads are deferred (platform/threads.py), so a batch leaves when it is full, when the handler waits, or when the
-call ends.
+We *defer* its threads: their functions run later, on the only thread (platform/threads.py). So a batch is sent when it
+is full, when the handler waits, or when the call ends.
 """
 
 import contextlib
@@ -23,7 +23,10 @@ destinations = set()
 
 
 def call_and_flush(answer, function, messages) -> list[pumphouse.Outcome]:
-    """Sends what the call has left. A failed publish that the handler hasn't checked prevents the ack."""
+    """Calls the handler, and then sends the remaining batches.
+
+    If a publish has failed and the handler hasn't checked its future, an ack turns into an error.
+    """
     try:
         outcomes = answer(function, messages)
     finally:
@@ -40,7 +43,8 @@ def flush() -> list[BaseException]:
         threads.run_deferred()
         return [error for future in list(unread) if (error := future.exception())]
     finally:
-        # A failure pauses its ordering key. Every retry of the message in this instance would then fail too.
+        # After a failed publish, the client pauses its ordering key. We resume the key, or every retry of the message
+        # in this instance would fail too.
         for client, topic, key in destinations:
             if key:
                 with contextlib.suppress(RuntimeError):  # it isn't paused
@@ -65,10 +69,11 @@ def patch_client(module):
     publish = module.Client.publish
 
     def publish_and_track(self, topic, data, *arguments, **options):
-        # One thread is the timer. Others have full batches, which would pile up in memory.
+        # One deferred thread is the client's timer. Any others are there to send full batches, so we run them now.
+        # Otherwise the batches would pile up in memory.
         if len(threads.deferred) > 1:
             threads.yield_to_deferred()
-        # Without a timer, the last batch would never leave.
+        # With an infinite latency, the client starts no timer, and the last batch would never be sent.
         if self.batch_settings.max_latency == float("inf"):
             self.batch_settings = self.batch_settings._replace(max_latency=0)
 
@@ -88,7 +93,10 @@ def patch_batch(module):
     commit = module.Batch._commit
 
     def commit_or_fail(self):
-        """The original expects only gRPC's errors. After one of `requests`, its futures would never finish."""
+        """Fails the batch's futures after any error.
+
+        The original catches only gRPC's errors. After an error of `requests`, the futures would never finish.
+        """
         try:
             commit(self)
         except Exception as error:
@@ -105,7 +113,7 @@ def patch_batch(module):
 def patch_futures(module):
     class Future(module.Future):
         def done(self):
-            # The handler may ask in a loop.
+            # The handler may call `done` in a loop, which would never end unless we let the deferred threads run.
             if not super().done():
                 threads.yield_to_deferred()
             return super().done()
@@ -128,7 +136,8 @@ def patch_futures(module):
                     unread[self] = None
                     logging.exception("callback of a publish failed")
 
-            # Older releases call `done` here and in `set_exception`, while the client holds its lock.
+            # Older releases call `done` here and in `set_exception`, while the client holds its lock. `done` must not
+            # run the deferred threads then, because they need that lock too.
             with threads.yielding(False):
                 super().add_done_callback(call)
 

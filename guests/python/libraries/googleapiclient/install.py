@@ -6,12 +6,14 @@ from build.sources import Code
 
 from .. import Steps
 
-#: Documentation in an API's description. Each key has a separate line there.
+#: Matches the documentation in the JSON file that describes an API. Each key has a separate line in those files.
 DESCRIPTION = re.compile(rb'"description": ".*"(?=,?\n)')
 
 
 def compress_descriptions(libraries: Path, _code: Code):
-    """The descriptions of the APIs wouldn't fit into a component. patches.py reads the compressed ones."""
+    """Compresses the JSON files that describe the APIs, or they wouldn't fit into a component. patches.py reads
+    them.
+    """
     for path in list(libraries.glob("googleapiclient/discovery_cache/documents/*.json")):
         text = DESCRIPTION.sub(b'"description": ""', path.read_bytes())
         path.with_suffix(".json.gz").write_bytes(gzip.compress(text, compresslevel=6, mtime=0))

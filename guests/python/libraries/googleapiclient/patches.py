@@ -1,5 +1,5 @@
 def patch_discovery_cache(cache):
-    """install.py has compressed the descriptions of the APIs."""
+    """Makes the client read the descriptions of the APIs from the files that install.py has compressed."""
     import gzip
 
     def read_description(name: str, version: str) -> str | None:
@@ -13,5 +13,7 @@ def patch_discovery_cache(cache):
 
 
 def skip_schema_documentation(schema):
-    """Each call such as `service.spreadsheets()` would write megabytes of examples into docstrings."""
+    """Skips the examples for docstrings. Each call such as `service.spreadsheets()` would generate megabytes of
+    them.
+    """
     schema.Schemas.prettyPrintByName = schema.Schemas.prettyPrintSchema = lambda _self, _schema: ""

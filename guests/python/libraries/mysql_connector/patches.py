@@ -8,7 +8,8 @@ def patch_connector_network(network):
     switch_to_ssl = network.MySQLSocket.switch_to_ssl
 
     def switch_or_advise(self, *args, **kwargs):
-        # The connector takes the number 1 for AF_UNIX, but in WASI that is AF_INET.
+        # The connector assumes that family 1 is a Unix socket, but in WASI 1 is AF_INET. We change the number, so that
+        # the connector treats the socket as TCP.
         self.sock.family = socket.AF_INET6
         try:
             switch_to_ssl(self, *args, **kwargs)
@@ -21,5 +22,5 @@ def patch_connector_network(network):
 
 
 def patch_connector_utils(utils):
-    """The original starts a program."""
+    """Replaces the lookup of the Linux distribution, which would start a program. A handler can't do that."""
     utils.linux_distribution = lambda: ("", "", "")

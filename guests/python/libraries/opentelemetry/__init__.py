@@ -4,6 +4,7 @@ from .. import Library
 
 LIBRARY = Library(
     tested={"opentelemetry-api": "1.46.2"},
-    # It draws UUIDs as unique markers. Without this entry, all of Google's libraries would load from their files.
+    # This module draws UUIDs at import, but only as markers that instances may share. Without this entry, every
+    # instance would import all of Google's libraries again instead of using the build's snapshot.
     harmless_modules=["opentelemetry.context"],
 )

@@ -2,7 +2,10 @@ from .. import Hooks
 
 
 def first_child(error: BaseException) -> BaseException | None:
-    """The batch processor has its own kind of exception group: a list of (type, error, traceback)."""
+    """Returns the first error inside an exception of Powertools' batch processor, or None for other exceptions.
+
+    The processor has its own kind of exception group, with a list of (type, error, traceback).
+    """
     match vars(error).get("child_exceptions"):
         case [(_, BaseException() as child, _), *_]:
             return child

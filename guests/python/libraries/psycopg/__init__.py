@@ -20,7 +20,8 @@ LIBRARY = Library(
             )
         ],
     },
-    # install.py replaces this native code. An old release has no wheel for our Python, and would stop the build.
+    # These packages have only psycopg's native code, which install.py replaces. If a project pinned an old release of
+    # one, that would have no wheel for our Python, and would stop the build.
     excluded_packages=["psycopg-binary", "psycopg-c"],
     # Many Lambda functions contain a build of psycopg2 that was copied by hand.
     copied_folders=["psycopg2"],

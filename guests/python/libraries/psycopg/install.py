@@ -1,8 +1,8 @@
 """Adds the psycopg drivers to the libraries, but only for handlers that may use them.
 
-The drivers are the real packages. The files in overlay/ replace their native code, and send statements through
-`pumphouse.sql`. They depend on the packages' private names, so we install the releases that we test, whatever the
-project asks for.
+The drivers are the real packages from PyPI. The files in overlay/ replace their native code, and send statements
+through `pumphouse.sql`. Those files depend on the packages' private names, so we install the releases that we test,
+whatever the project asks for.
 """
 
 import re
@@ -40,7 +40,7 @@ def with_drivers(lines: list[str], code: Code, copies: set[str]) -> list[str]:
     names = {*map(package_name, lines), *imported, *map(package_of, copies)}
     drivers = {driver for name in names for driver in REPLACED.get(name, [])}
     if not drivers and "sqlalchemy" in names:
-        # It chooses one by a URL, which we may never see.
+        # SQLAlchemy chooses its driver by the database's URL, which the build may never see. So we install both.
         drivers = {"psycopg", "psycopg2"}
     return [line for line in lines if package_name(line) not in REPLACED] + sorted(DRIVERS[it] for it in drivers)
 

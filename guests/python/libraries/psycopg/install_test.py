@@ -12,7 +12,7 @@ HANDLER = "def lambda_handler(event, context):\n    "
 
 
 def install(lines: list[str], body: str = "pass", files: tuple[str, ...] = ()) -> tuple[list[str], set[str]]:
-    """Returns what a project installs, and which of its copies it keeps."""
+    """Returns the requirements that a project installs, and the files that it keeps of packages in its own folder."""
     with tempfile.TemporaryDirectory() as folder:
         project = Path(folder)
         (project / "app.py").write_text(HANDLER + body)

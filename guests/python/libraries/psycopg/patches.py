@@ -1,6 +1,6 @@
 """Changes that psycopg 3 and its pool need. install.py has replaced the drivers' native code.
 
-That file also fixes the drivers' versions, so the private names here can't change under us.
+install.py also pins the drivers' versions, so the private names that we use here can't change unnoticed.
 """
 
 
@@ -8,7 +8,8 @@ def patch_psycopg(psycopg):
     patch_connecting(psycopg)
     patch_values(psycopg)
 
-    # The host prepares statements itself, and `PGconn` has no methods for that.
+    # Stop psycopg from preparing statements, by giving all cursors the method of `ClientCursor`, which never does. The
+    # host prepares statements itself, and our `PGconn` has no methods for that.
     psycopg._cursor_base.BaseCursor._get_prepared = psycopg.ClientCursor._get_prepared
 
     def refuse(name: str):
@@ -23,7 +24,7 @@ def patch_psycopg(psycopg):
 
 
 def patch_connecting(psycopg):
-    """Otherwise psycopg would look up the server's address, and wait for a socket."""
+    """Makes psycopg connect without looking up the server's address or waiting for a socket."""
 
     def attempts(parameters):
         return [parameters]
@@ -53,7 +54,8 @@ def patch_values(psycopg):
     get_dumper, text_format = psycopg.adapt.Transformer.get_dumper, psycopg.adapt.PyFormat.TEXT
     psycopg.adapt.Transformer.get_dumper = lambda self, value, format: get_dumper(self, value, text_format)
 
-    # The original methods rely on libpq to know the session's `standard_conforming_strings`.
+    # Quote values with our own function, which is safe with any `standard_conforming_strings`. The original methods
+    # rely on libpq to know the session's value of that setting.
     def quote(dumper, value):
         text = dumper.dump(value)
         return b"NULL" if text is None else psycopg.pq.Escaping().escape_literal(text)
@@ -65,9 +67,10 @@ def patch_pool(psycopg_pool):
     """Makes `ConnectionPool` work without threads. It connects when a connection is first needed."""
 
     def start_empty(pool):
-        # A pool is often created while the handler is imported, when its `configure` function can't run statements.
+        # Start without connections. A pool is often created while the handler is imported, and its `configure` function
+        # can't run statements at that time.
         pool._nconns = 0
-        # Retries run immediately, so there must be few.
+        # `schedule_task` below ignores delays, so the pool must not keep retrying a failed connection.
         pool.reconnect_timeout = 0
 
     kind = psycopg_pool.ConnectionPool

@@ -2,7 +2,8 @@
 
 from .. import Library, Patch, RustModule
 
-#: An exported lock file also pins these, and their old releases would conflict with a newer pydantic.
+#: pydantic's dependencies, for the advice to upgrade it. An exported lock file pins these too, and their old releases
+#: would conflict with a newer pydantic.
 DEPENDENCIES = "annotated-types, pydantic-core, typing-extensions and typing-inspection"
 
 LIBRARY = Library(

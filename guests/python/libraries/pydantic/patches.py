@@ -12,7 +12,7 @@ CLASS_INTERNALS = {"__classdictcell__", "__firstlineno__", "__static_attributes_
 
 
 def patch_pydantic(pydantic):
-    # In pydantic 1, `pydantic.v1` only repeats the package's public names.
+    # Skip pydantic 2. Also skip the `pydantic.v1` inside pydantic 1, which only repeats the package's public names.
     if not str(pydantic.VERSION).startswith("1.") or not hasattr(pydantic, "main"):
         return
 

@@ -1,7 +1,8 @@
 """Lets pymongo work without its threads.
 
-Its *monitors* would check each server regularly. We run them only while an operation waits for a suitable server. That
-also happens after a failover, because pymongo forgets what it knew about a server that has failed.
+pymongo's *monitors* are threads that would check each server regularly. We run their checks only while an operation
+waits for a suitable server. That is enough to notice a failover: pymongo forgets what it knew about a server that has
+failed, so the next operation has to wait.
 """
 
 import contextvars
@@ -11,10 +12,10 @@ import weakref
 
 from ...platform import threads, tls
 
-#: The threads that aren't monitors. We run their functions before an operation, if they are due.
+#: The names of pymongo's threads that aren't monitors. We run their functions before an operation, if they are due.
 HOUSEKEEPING = ("pymongo_kill_cursors_thread", "pymongo_events_thread")
 
-#: When each of their executors is due.
+#: For each `PeriodicExecutor` that would have started such a thread, when its function is due.
 _due = weakref.WeakKeyDictionary()
 
 
@@ -30,10 +31,11 @@ def patch_executor(periodic_executor):
 def run_housekeeping():
     for executor, due in list(_due.items()):
         if due <= time.monotonic() and not executor._stopped:
-            # Its function may start an operation too, which must not run it again.
+            # The function may start an operation itself, which must not run the function again.
             _due[executor] = float("inf")
             try:
-                # Like a thread, it doesn't see the operation's timeout.
+                # pymongo keeps an operation's timeout in a context variable. An empty context hides that from the
+                # function, as a thread would.
                 contextvars.Context().run(executor._target)
             finally:
                 _due[executor] = time.monotonic() + executor._interval
@@ -51,7 +53,7 @@ class ServerChecker:
         pass
 
     def wait(self, seconds: float):
-        """Checks only one server, because the others may be down and not needed."""
+        """Checks the server whose turn is next. We check only one, because the others may be down and not needed."""
         servers = self._topology._servers
         if not servers:
             threads.original_sleep(seconds)
@@ -59,7 +61,7 @@ class ServerChecker:
 
         address = min(servers, key=lambda address: self._next_check.get(address, 0))
         monitor = servers[address]._monitor
-        # `time.sleep` would run the tasks of thread pools, which may need the lock.
+        # Our patched `time.sleep` would run the tasks of thread pools, which may need the topology's lock that we hold.
         threads.original_sleep(max(self._next_check.get(address, 0) - time.monotonic(), 0))
         self._topology._lock.release()
         try:
@@ -69,7 +71,8 @@ class ServerChecker:
             self._topology._lock.acquire()
         self._next_check[address] = time.monotonic() + seconds
 
-        # pymongo would keep trying for 30 s. The call's deadline would come first, and hide the advice.
+        # If every server lacks a grant or a trusted certificate, fail now. pymongo would keep trying for 30 s, so the
+        # call would end at its deadline, without the advice in these errors.
         errors = [str(server.description.error) for server in servers.values()]
         if errors and all("grants.tcp" in error or tls.CA_FILE in error for error in errors):
             raise sys.modules["pymongo.errors"].ServerSelectionTimeoutError("; ".join(errors))
@@ -84,7 +87,8 @@ def patch_topology(module):
         run_housekeeping()
         servers = select_servers(topology, *args, **kwargs)
         for server in servers:
-            # By default, a pool assumes that a connection from the last second is still open.
+            # Make the pool check a connection before every use. By default, it assumes that one that was used in the
+            # last second is still open.
             server.pool._check_interval_seconds = 0
         return servers
 
@@ -93,7 +97,7 @@ def patch_topology(module):
 
 def patch_client(pymongo):
     def refuse(*_args, **_kwargs):
-        # Its monitors are tasks, which would run only during calls.
+        # The asynchronous client's monitors are asyncio tasks, which would run only during calls.
         raise pymongo.errors.ConfigurationError("a handler can't use AsyncMongoClient; use MongoClient")
 
     if hasattr(pymongo, "AsyncMongoClient"):

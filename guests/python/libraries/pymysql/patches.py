@@ -7,7 +7,8 @@ from ...platform import tls
 
 SHA1_BYTES = 20
 
-#: MySQL's clients use TLS whenever the server offers it, and MySQL's generated certificate has no server's name.
+#: Added to a certificate error. That error is common: MySQL's clients use TLS whenever the server offers it, and the
+#: certificate that MySQL generates doesn't name the server, so the host can't verify it.
 TLS_ADVICE = "; to connect without TLS, pass `ssl_disabled=True`"
 
 
@@ -25,7 +26,11 @@ def patch_pymysql(connections):
 
 
 def patch_auth(auth):
-    """Without TLS, MySQL 8 wants the password encrypted. PyMySQL uses the native package cryptography for that."""
+    """Encrypts the password in plain Python.
+
+    Without TLS, MySQL 8 wants the password encrypted with RSA. PyMySQL would use the native package cryptography for
+    that.
+    """
 
     def sha1(data: bytes) -> bytes:
         return auth.hashlib.sha1(data).digest()
@@ -59,7 +64,10 @@ def read_public_key(pem: bytes) -> list[int]:
 
 
 def split_der(data: bytes) -> list[bytes]:
-    """Returns the content of each element. Importing ../cryptography's der.py would add to every snapshot."""
+    """Returns the content of each element in DER, the binary format of keys.
+
+    ../cryptography has a fuller reader. But every handler loads this file, so importing that would enlarge them all.
+    """
     contents = []
     while data:
         start, length = 2, data[1]

@@ -4,7 +4,8 @@ from .. import Library, Patch
 
 LIBRARY = Library(
     tested={"requests": "2.34.2"},
-    # They aren't optional, because they would fail without these names.
+    # The patches are only for speed, but the build must still check them: each would raise an error if the package
+    # lacked the names in its `find`.
     patches={
         "requests": [
             Patch("find_authorities_once", ["requests.adapters"], find=["def cert_verify(", "DEFAULT_CA_BUNDLE_PATH"]),

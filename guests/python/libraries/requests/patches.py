@@ -63,7 +63,7 @@ def skip_empty_query(models):
 
 
 def find_authorities_once(adapters):
-    """For each request, requests checks that its file of certificate authorities still exists."""
+    """Skips a check that `requests` makes for each request: that its file of certificate authorities still exists."""
     configure = adapters.HTTPAdapter.cert_verify
 
     def cert_verify(self, conn, url, verify, cert):

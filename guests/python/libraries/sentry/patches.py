@@ -1,4 +1,7 @@
-"""Lets Sentry send its events without a thread. It ignores that its thread doesn't start, and would send nothing."""
+"""Lets Sentry send its events without a thread.
+
+A handler can't start threads. Sentry ignores that error, and would send nothing.
+"""
 
 import logging
 
@@ -17,7 +20,10 @@ def patch_sentry(worker):
 
 
 def patch_sentry_lambda(module):
-    """The integration would look for Lambda's runtime to patch it, and silently do nothing here."""
+    """Makes Sentry's `AwsLambdaIntegration` work through the hooks below.
+
+    The original looks for Lambda's runtime in order to patch it, and would silently do nothing here.
+    """
     integration = module.AwsLambdaIntegration
     initialize = integration.__init__
 
@@ -44,7 +50,7 @@ def call_lambda(function, event, context):
 
 
 def report_failed_import():
-    """Sends the exception that is being handled."""
+    """Sends Sentry the exception from importing the handler. The runtime calls this inside its `except` block."""
     if sentry_lambda:
         sentry_lambda._wrap_init_error(lambda: None)()
 

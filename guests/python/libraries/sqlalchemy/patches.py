@@ -5,7 +5,10 @@ from importlib.util import find_spec
 
 
 def patch_default_driver(postgresql):
-    """Since SQLAlchemy 2.1, `postgresql://` means psycopg 3. Older programs expect psycopg2, and list only that."""
+    """Makes `postgresql://` mean psycopg2 if psycopg 3 isn't installed.
+
+    Since SQLAlchemy 2.1, such a URL means psycopg 3. Older programs expect psycopg2, and list only that driver.
+    """
     if not find_spec("psycopg"):
         postgresql.dialect = postgresql.base.dialect = postgresql.psycopg2.dialect
 
@@ -22,7 +25,8 @@ def patch_dialects(common):
         #: The connection string's parts, once the engine has connected.
         _parameters = {}
         _backslash_escapes = False  # the host sets standard_conforming_strings
-        # The drivers would have to ask for hstore's OID. SQLAlchemy's type `HSTORE` works without them.
+        # To convert hstore values, the drivers would have to ask the server for that type's OID. SQLAlchemy's own type
+        # `HSTORE` converts them without the drivers' help.
         _has_native_hstore = False
         use_native_hstore = property(lambda self: False, lambda self, value: None)
 
@@ -72,7 +76,7 @@ def session_of(dbapi_connection):
 def keep_abandoned_changes(dbapi_connection, record, _state):
     """Keeps SQLAlchemy's pool from rolling back a connection that nobody has closed.
 
-    It does that when the garbage collector finds the connection. So chance would decide whether the changes last.
+    The pool does that when the garbage collector finds the connection. So chance would decide whether the changes last.
     """
     # `fairy_ref` is the pool's weak reference to the object that it lent out. It is dead if that was collected.
     if record is not None and record.fairy_ref is not None and record.fairy_ref() is None:

@@ -76,7 +76,8 @@ def _is_too_deep(document: bytes) -> bool:
     steps_and_quotes = document.translate(_BRACKETS_TO_STEPS, _OTHER_BYTES).replace(b'""', b"")
     steps = b"".join(steps_and_quotes.split(b'"')[::2])
 
-    # Removing a step out that is followed by a step in, as in `},{`, keeps the greatest depth and leaves less to add.
+    # Only for speed: a closing bracket directly before an opening one, as in `},{`, doesn't affect the greatest depth.
+    # Removing such pairs leaves fewer steps to add up.
     for _ in range(3):
         steps = steps.replace(b"\xff\x01", b"")
 
@@ -148,7 +149,7 @@ def answer_batch(handle_batch: Callable, messages: Sequence[Message]) -> list[Ou
     exception means that it has failed, and so does a single Reject. Pumphouse then passes it each message alone.
     """
     try:
-        # Outcomes are matched by their positions, so the handler must not sort the messages.
+        # Outcomes are matched to messages by position. We pass a tuple, so that the handler can't sort the messages.
         result = handle_batch(tuple(messages))
         if asyncio.iscoroutine(result):
             result = asyncio.run(result)
@@ -167,7 +168,11 @@ def answer_batch(handle_batch: Callable, messages: Sequence[Message]) -> list[Ou
 
 
 def _for_all(outcome: Outcome, count: int) -> list[Outcome]:
-    """One rejection for several messages is usually meant for one of them. If the call fails, each runs alone."""
+    """Repeats one outcome for all messages of a batch, but raises instead of rejecting several.
+
+    One rejection for several messages is usually meant for only one of them. If the call fails, Pumphouse passes each
+    message to the handler alone.
+    """
     if isinstance(outcome, Reject) and count > 1:
         raise RuntimeError(f"the whole batch was rejected: {outcome.description}")
     return [outcome] * count
@@ -199,8 +204,8 @@ def setting(name: str, default: Any = _REQUIRED) -> str:
 def hold(milliseconds: float) -> None:
     """Asks the subscription to start no calls for this long, at most 10 minutes. The hold begins when `handle` returns.
 
-    Then return Defer(). The handler gets the message again after the hold, and that doesn't count towards
-    `max_deliveries`. In tests, appends the time to `holds_for_test`.
+    After calling this, return Defer(). The handler gets the message again after the hold, and that doesn't count
+    towards `max_deliveries`. In tests, appends the time to `holds_for_test`.
     """
     if not isinstance(milliseconds, (int, float)) or not milliseconds >= 0:
         raise TypeError(f"hold() takes a number of milliseconds, 0 or more, not {milliseconds!r}")
@@ -243,13 +248,14 @@ def publish(
     ordering_key: str | None = None,
     delay: timedelta | float | None = None,
 ) -> None:
-    """Publishes a message to a destination of `grants.publish`. It leaves only if the handler answers Ack().
+    """Publishes a message to a destination of `grants.publish`. It is sent only if the handler answers Ack().
 
     A dict or list is sent as JSON. `delay` is a timedelta or a number of milliseconds. Without an `ordering_key`, the
-    message gets that of the current one. Raises PublishError. In tests, appends the message to `published_for_test`.
+    new message gets the key of the message that is being handled. Raises PublishError. In tests, appends the message to
+    `published_for_test`.
 
     In a batch, `caused_by` must be the message that has caused the new one, or its record in a Lambda event. The new
-    message leaves only if that one is acknowledged.
+    message is sent only if that cause is acknowledged.
     """
     if isinstance(body, (dict, list)):
         body = _json.dumps(body, separators=(",", ":"), allow_nan=False)

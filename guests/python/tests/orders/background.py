@@ -1,4 +1,7 @@
-"""Work that goes on after the answer. The message's body names an action."""
+"""Starts work that goes on after the handler's answer. The message's body names one of the functions here.
+
+The functions report their progress with `note`, which posts a text to the test's server.
+"""
 
 import asyncio
 import atexit

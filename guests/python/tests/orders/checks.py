@@ -1,4 +1,6 @@
-"""What only a handler does, so that there is no real runtime to compare with. Each function checks its own result.
+"""Checks behaviour that only a handler has, so that a test can't compare it with CPython.
+
+A test sends a message that names one of these functions (see probe.py), and the function asserts its own result.
 
 Code that must behave as in CPython belongs in tests/runtimes/cases.
 """
@@ -84,15 +86,18 @@ def sharing():
     import gc
     import sys
 
+    # Objects from the snapshot must be immortal, so that instances don't write to their pages (engine/sharing.py).
     [(key, pair)] = sample_plain.UNTRACKED.items()
     for old in (sample_plain, key, pair, *pair, sample_plain.constant.__code__, sample_plain.constant()):
         assert sys._is_immortal(old), old
 
+    # New objects must not move into the holes that the library has left in the heap. `id` is an object's address.
     blocks = [bytes(sample_plain.BLOCK_LENGTH) for _ in range(1000)]
     reused = sample_plain.HOLES.intersection(map(id, blocks))
     assert len(reused) < 10, len(reused)
 
-    # A new cycle lives exactly as long as an old object refers to it.
+    # The garbage collector must still work: a new cycle lives exactly as long as an object of the snapshot refers to
+    # it.
     def cycle():
         pass
 
@@ -106,6 +111,7 @@ def sharing():
 
 
 def large_holes():
+    """Checks that engine/sharing.py has split the large hole that sample_plain.py left in the snapshot's heap."""
     size = sample_plain.LARGE_HOLE_SIZE
     middle = sample_plain.LARGE_HOLE + size // 2
 
@@ -120,6 +126,7 @@ def large_holes():
 
 
 def clock():
+    """Libraries that read the clock at import must have been imported by this instance, and not by the build."""
     instance_started = time.time() - time.process_time()
     assert min(sample_date.IMPORTED, sample_time.IMPORTED) > instance_started - 1
 
@@ -226,7 +233,8 @@ def threads():
         assert isinstance(executor.submit(int, "x").exception(), ValueError)
     assert asyncio.run(asyncio.to_thread(asyncio.run, asyncio.sleep(0, "done"))) == "done"
 
-    # With threads, the task would get the second item. Its future is never read, so the call must fail.
+    # With real threads, the task would get the second item. Here it runs inside the second `put`, and waits for an item
+    # that `put` can't add yet. Nothing reads the task's future, so the deadlock must be recorded to fail the call.
     items = queue.Queue(maxsize=1)
     ThreadPoolExecutor().submit(lambda: [items.get(timeout=60) for _ in range(2)])
     items.put(1)
@@ -250,6 +258,7 @@ def write_request(method, path, body=None, headers=None):
 
 
 def unread_requests():
+    """Requests whose responses nobody reads must be sent, whether their connection is closed, dropped or kept."""
     global kept
 
     write_request("POST", "/note", b"closed").close()
@@ -283,6 +292,7 @@ def connect_timeout():
 
 
 def body_sizes():
+    """Checks bodies around 64 KiB. Only a larger one may be streamed through `wasi:http`."""
     from wit_world.imports import outgoing_handler
 
     url = f"http://{os.environ['SERVER']}/echo"
@@ -384,7 +394,7 @@ def socket_errors():
     import smtplib
     import socket
 
-    # The grant for HTTP doesn't count.
+    # The handler has `grants.http` for this server, but that must not allow plain TCP connections to it.
     host, port = os.environ["SERVER"].split(":")
     for connect in (
         smtplib.SMTP,
@@ -430,7 +440,8 @@ def handles_are_returned():
         lambda: asyncio.run(asyncio.sleep(0.001)),
     ]
 
-    # An instance has 1,024 handles, and a timer needs two. With few left, a leak shows after a few requests.
+    # An instance may have 1,024 handles to the host's objects, and a timer needs two. We use up most of them, so that a
+    # leak of handles fails after a few requests.
     with ExitStack() as undo:
         for _ in range(500):
             undo.enter_context(subscribe_duration(0))

@@ -1,4 +1,7 @@
-"""Exercises the library for tests. The message's ID says how."""
+"""Exercises the SDK and the runtime for tests. The message's ID selects the action.
+
+Tests use the comments `place: NAME` to find the line that an error must name.
+"""
 
 import asyncio
 import os

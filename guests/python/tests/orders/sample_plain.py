@@ -1,4 +1,4 @@
-"""A library for tests that can stay in the snapshot."""
+"""A library for tests that reads no variable and no date at import, so instances can use the snapshot's copy."""
 
 import os
 import random
@@ -21,11 +21,13 @@ BLOCKS = [bytes(BLOCK_LENGTH) for _ in range(400)]
 HOLES = {id(block) for block in BLOCKS[::2]}
 del BLOCKS[::2]
 
-# The build clears this cache just before the snapshot, so no other objects move into the hole that this block leaves.
+# Leaves one large hole in the heap. The build clears this cache just before the snapshot, which frees the block so late
+# that no other objects move into its place.
 LARGE_HOLE_SIZE = 2 << 20
 sys.path_importer_cache["/hole"] = bytes(LARGE_HOLE_SIZE)
 LARGE_HOLE = id(sys.path_importer_cache["/hole"])
-# Shrinks in place, and separates the hole from the free end of the heap.
+# This block lands after the large one, and `clear` shrinks it in place. The rest that stays keeps the hole from merging
+# with the free end of the heap.
 AFTER_LARGE_HOLE = bytearray(LARGE_HOLE_SIZE)
 AFTER_LARGE_HOLE.clear()
 

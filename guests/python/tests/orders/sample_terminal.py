@@ -1,3 +1,3 @@
-"""A library that sample_unusable.py imports with a guard."""
+"""A library that sample_unusable.py imports inside `try`, so its import of `fcntl` must really fail."""
 
 import fcntl

@@ -18,7 +18,10 @@ def version() -> str:
 
 
 def __getattr__(name: str):
-    """The package imports constants for its enums, and classes that it extends."""
+    """Makes up any other name that the package imports: a number for a constant of its enums, or else a class.
+
+    The package can extend such a class, but creating an object of it raises.
+    """
     if name.startswith("__"):
         raise AttributeError(name)
     if name.isupper():

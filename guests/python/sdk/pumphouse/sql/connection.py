@@ -1,8 +1,10 @@
-"""Connections. They hold nothing of the host, so they are free to create, and work in any later call.
+"""Connections to the handler's database.
+
+A `Connection` has no resources in the host, so creating one costs nothing, and it still works in later calls.
 
 The host has the real connection, with one transaction for the whole call. So BEGIN, COMMIT and ROLLBACK must not reach
-the server. A connection recognizes them, and savepoints.py imitates their effect. With manual transactions, they do reach
-the server, through manual.py.
+the server. A connection recognizes them, and savepoints.py imitates their effect. Only with
+`grants.database.transactions = "manual"` do they reach the server, through manual.py.
 """
 
 import json
@@ -26,8 +28,8 @@ log = logging.getLogger("pumphouse.sql")
 #: A plain name, or one in double quotes.
 _NAME = r'(?:\w+|"(?:[^"]|"")+")'
 
-#: The statements that we don't send, because they control a transaction. Other forms reach the host, which refuses those
-#: that would end the real one.
+#: The statements that we don't send, because they control a transaction. A form that this pattern doesn't match reaches
+#: the host, which refuses it if it would end the call's real transaction.
 CONTROL = re.compile(
     rf"""{SPACE} (?:
         (?P<begin> BEGIN (?:\s+WORK|\s+TRANSACTION)? | START\s+TRANSACTION ) (?P<modes>\s+\w[\w\s,]*)?
@@ -121,7 +123,10 @@ class Connection:
                 raise
 
     def _undo_after_error(self, undo: Callable):
-        """Only logs if undoing fails, so that the caller sees the original error. The host can't commit the call then."""
+        """Runs `undo`, and only logs if that fails, so that the caller sees the original error.
+
+        That is safe, because the host can't commit the call's transaction after a failed rollback.
+        """
         try:
             undo()
         except Error as error:
@@ -129,7 +134,7 @@ class Connection:
                 log.warning("rollback failed: %s", error)
 
     def _abandon(self):
-        """Leaves the open transaction to the end of the call."""
+        """Forgets the open transaction without ending it, so that the end of the call decides about its changes."""
         self._transaction = None
 
     def _check_open(self):
@@ -154,7 +159,8 @@ class Connection:
             if not (transaction := self._open_transaction()):
                 transaction = self._transaction = manual.Transaction(self.autocommit)
             elif match and match["commit"] and not match["chain"]:
-                # psycopg commits this way. The host would fail it after any failed statement, even if nothing is lost.
+                # psycopg commits by sending COMMIT as a statement. After any failed statement, the host would answer
+                # that with an error. `commit` raises only if changes are lost.
                 self.commit()
                 return None
             return transaction.run(statement, parameters)

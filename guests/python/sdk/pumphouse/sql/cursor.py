@@ -1,4 +1,4 @@
-"""Cursors. The host returns all rows of a statement together."""
+"""Cursors, which run statements and return their rows. The host delivers all rows of a statement together."""
 
 from collections.abc import Callable, Iterable
 from itertools import islice

@@ -64,7 +64,7 @@ class NotSupportedError(DatabaseError):
     """The database or Pumphouse doesn't support this."""
 
 
-#: By SQLSTATE, or by its first two characters.
+#: The exception class for each SQLSTATE, or for its first two characters.
 _CLASSES = {
     "0A": NotSupportedError,
     "22": DataError,

@@ -1,7 +1,7 @@
 """Real transactions, for `grants.database.transactions = "manual"`.
 
-All connections share the call's one connection to the server. So while one has a transaction, the others raise an error:
-their statements would become a part of it.
+All `Connection` objects share the call's one real connection to the server. So while one of them has a transaction, the
+others raise an error, because their statements would become a part of that transaction.
 """
 
 import weakref
@@ -29,16 +29,21 @@ def is_server_in_transaction() -> bool:
 
 
 class Transaction:
-    """Has the same methods as the class in savepoints.py. The server knows whether it is open or has failed."""
+    """A real transaction, with the same methods as `Transaction` in savepoints.py.
 
-    #: A weak reference to the newest one. Only that can be open.
+    It doesn't track whether it is open or has failed, because the host reports that.
+    """
+
+    #: A weak reference to the newest transaction, which is the only one that can be open.
     newest: Callable[[], "Transaction | None"]
-    #: Whether the newest one has changes. It is in the class, so that it outlasts a dropped connection.
+    #: Whether the newest transaction has changed data. It is a class attribute, so that we still know after the handler
+    #: has dropped that transaction's connection.
     has_changes = False
 
     def __init__(self, autocommit: bool = False):
         if is_server_in_transaction():
-            # A reader that nobody has closed would otherwise block all connections for the rest of the call.
+            # Another transaction is open. We roll it back if it has only read, and the handler has dropped its
+            # connection. Otherwise that forgotten reader would block all connections for the rest of the call.
             if Transaction.newest() is not None or Transaction.has_changes:
                 raise errors.NotSupportedError(BUSY)
             query("ROLLBACK")
@@ -60,7 +65,8 @@ class Transaction:
         try:
             query("COMMIT")
         except errors.InFailedSqlTransaction:
-            # The server has rolled back. PostgreSQL's own drivers never report that, so we do only if changes are lost.
+            # An earlier statement has failed, so the server has rolled back instead. The usual drivers never report
+            # that, and programs don't expect an error. So we raise one only if changes are lost.
             if self.has_changes:
                 raise errors.InFailedSqlTransaction(FAILED_COMMIT) from None
 

@@ -72,7 +72,10 @@ def number_placeholders(statement: str) -> tuple[str, tuple]:
 
 
 def check_text(text: str) -> str:
-    """Strings from JSON can contain lone surrogates, which the host doesn't accept."""
+    """Returns a plain `str`, or raises if it isn't valid Unicode, because the host wouldn't accept it.
+
+    A string from JSON can contain a lone surrogate, which is half of a character in UTF-16.
+    """
     try:
         if not text.isascii():
             text.encode()
@@ -86,7 +89,8 @@ def encode(value: Any) -> Parameter:
         case None:
             return types.UNKNOWN, None
         case str():
-            # Like a quoted literal, it then also fits an enum, a date or any other type.
+            # We let the server infer the type. Like a quoted literal, a string then also fits an enum, a date or any
+            # other type.
             return types.UNKNOWN, check_text(value)
         case bool():
             return types.BOOL, "t" if value else "f"

@@ -1,7 +1,8 @@
 """Builds the transactions of all connections from savepoints in the call's one real transaction.
 
-A statement runs in a segment: the work between one savepoint and the next. Each segment belongs to one transaction, so we
-know what a rollback would undo. Only opening a segment and rolling back cost a round trip; a commit costs none.
+Each `Connection` believes that it has its own transaction. Its statements run in *segments*: a segment is the work
+between one savepoint and the next. Each segment belongs to one connection's transaction, so we know whose work a
+rollback would undo. Only opening a segment and rolling back cost a round trip; a commit costs none.
 
     the handler        the server
     a.execute(first)   SAVEPOINT pumphouse_0, first     a segment of a's transaction
@@ -25,10 +26,11 @@ from .parameters import Parameter
 from .settings import ROLES, parse_change
 from .types import TEXT
 
-#: The server holds a lock for each open savepoint. So we release this many together when no rollback needs them.
+#: The server holds a lock for each open savepoint, so they must not pile up. To save round trips, we wait until this
+#: many can be joined, and release them with one statement.
 RELEASE_BATCH = 32
 
-#: The words by which a `SELECT` changes or locks rows. We can't see what a function does.
+#: The words by which a `SELECT` changes or locks something. We miss changes that a function in the database makes.
 CHANGE = re.compile(r"\b(?:INSERT|UPDATE|DELETE|INTO|CREATE|SHARE|PG_\w*ADVISORY\w*|PG_NOTIFY|SET_CONFIG)\b", re.I)
 
 CONFLICT = (
@@ -43,7 +45,8 @@ FAILED_COMMIT = (
 
 @dataclass
 class Segment:
-    #: None if it is empty after a rollback. The next statement can then use it.
+    #: The transaction whose statements are in the segment. None if a rollback has emptied the segment, in which case
+    #: the next statement of any transaction can use it.
     owner: Optional["Transaction"]
     #: Later segments have higher numbers. Unlike an index in `segments`, it stays valid when segments are joined or
     #: undone.
@@ -55,7 +58,7 @@ class Savepoints:
     """The savepoints of one call. The host forgets this object when the call ends."""
 
     def __init__(self):
-        #: A savepoint's name is its index here.
+        #: The segment at index 0 begins at the savepoint `pumphouse_0`, and so on.
         self.segments: list[Segment] = []
         self.next_number = 0
         #: Set if a rollback was impossible. The call must not be committed then.
@@ -64,7 +67,8 @@ class Savepoints:
     def enter(self, owner: "Transaction", min_number: int) -> Segment:
         """Returns the segment for the owner's next statement, after opening a new one if necessary.
 
-        One below `min_number` won't do: it began before a savepoint that the handler has named, and may roll back to.
+        A segment with a number below `min_number` won't do. It began before a savepoint that the handler has named, so
+        a rollback to that savepoint would undo too much.
         """
         last = self.segments[-1] if self.segments else None
         if last and last.owner is owner and last.number >= min_number:
@@ -92,8 +96,8 @@ class Savepoints:
 
     def roll_back(self, owner: "Transaction", min_number: int):
         """Undoes the owner's segments from this number on."""
-        # Searches backwards for the earliest segment to undo. One that only read needs no undoing, so we leave it if
-        # another transaction's segment follows. Otherwise a mere reader would cause a conflict.
+        # Searches backwards for the earliest segment to undo. A segment that has only read needs no undoing, so we
+        # leave it if another transaction's segment follows. Otherwise a mere reader would cause a conflict.
         start, has_seen_other = None, False
         for index, segment in reversed(list(enumerate(self.segments))):
             if segment.number < min_number:
@@ -147,7 +151,8 @@ class Transaction:
     def scope_of(self, segment: Segment) -> tuple | None:
         """Returns a value that is equal for segments that can only be undone together.
 
-        It is this transaction, with the count of its named savepoints before the segment. After its end, it is None.
+        The value is this transaction, and the count of its named savepoints before the segment. Once the transaction
+        has ended, it can undo nothing, and the value is None.
         """
         return None if self.has_ended else (self, sum(number <= segment.number for _, number in self.named))
 
@@ -162,7 +167,8 @@ class Transaction:
             self.replaced_settings.setdefault(change.name, value)
             return result
 
-        # This outlasts the transaction, even after `SET LOCAL`.
+        # A plain `SET` outlasts the transaction, even after a `SET LOCAL` of the same setting. So `commit` must not
+        # restore the old value.
         result = self.send(statement, parameters)
         for name in (self.replaced_settings.keys() - ROLES) if change.name == "all" else [change.name]:
             self.replaced_settings.pop(name, None)
@@ -181,7 +187,11 @@ class Transaction:
         return result
 
     def commit(self):
-        """PostgreSQL would silently roll back a failed transaction. We do so only if that loses no changes."""
+        """Pretends to commit. The changes really last only if the call's transaction is committed.
+
+        If a statement has failed, PostgreSQL would silently roll back. We roll back too, but raise if that loses
+        changes.
+        """
         if self.has_failed:
             had_changes = self.has_changes
             self.roll_back()
@@ -189,7 +199,8 @@ class Transaction:
                 raise errors.InFailedSqlTransaction(FAILED_COMMIT)
             return
 
-        # In reverse, because a role may have allowed the later changes.
+        # Undo each `SET LOCAL`, as a real commit would. We go in reverse, because an earlier `SET LOCAL ROLE` may be
+        # what permits changing the later settings.
         for name, value in reversed(self.replaced_settings.items()):
             self.send("SELECT set_config($1, $2, true)", [(TEXT, name), (TEXT, value)])
         if self.has_changes:

@@ -1,7 +1,8 @@
 """Recognizes the statements that change a setting, such as `search_path`.
 
-All connections share the call's one session, and by default its one transaction. So the server can't end a setting when
-the program expects it.
+All connections share the call's one session on the server, and by default its one transaction. So a setting can last
+longer than the program expects: `SET LOCAL`, for example, would last until the call ends. savepoints.py and the psycopg
+drivers track the changes in order to correct that.
 """
 
 import re
@@ -40,10 +41,10 @@ ALIASES = {
 
 #: The only values that we accept for these settings.
 ALLOWED_VALUES = {
-    # With others, the server would read our text differently.
+    # With other values, the server would read our text differently.
     "client_encoding": r"UTF-?8|UNICODE",
     "standard_conforming_strings": r"ON|TRUE",
-    # Others would silently have no effect, because the call's transaction has already begun.
+    # Other values would silently have no effect, because the call's transaction has already begun.
     "characteristics": r"AS\s+TRANSACTION\s+(?:ISOLATION\s+LEVEL\s+READ\s+COMMITTED|READ\s+WRITE)\s*$",
     "default_transaction_isolation": r"READ COMMITTED",
     "default_transaction_read_only": r"OFF|FALSE",
@@ -59,7 +60,10 @@ class Change(NamedTuple):
 
 
 def parse_change(statement: str, parameters: list[Parameter]) -> Change | None:
-    """Returns None for other statements. We see `set_config` only if the statement does nothing else."""
+    """Returns the change that a statement makes to a setting, or None if it makes none.
+
+    We recognize `set_config` only if the statement does nothing else.
+    """
     if match := SET.match(statement):
         name, value = name_in(match), match["value"].strip().upper()
         is_reset = bool(match["reset"]) or value == "DEFAULT" or (name, value) == ("role", "NONE")
@@ -76,8 +80,8 @@ def check_allowed(statement: str, is_manual: bool):
     match = SET.match(statement)
     if not match or match["reset"] or (setting := name_in(match)) not in ALLOWED_VALUES:
         return
-    # These work with real transactions. `characteristics` stays refused: it changes several settings under one name, so
-    # we couldn't repeat them all in the next call.
+    # The `default_transaction_…` settings work with manual transactions. `SET SESSION CHARACTERISTICS` stays refused:
+    # it changes several settings under one name, so we couldn't repeat them all in the next call.
     if setting.startswith("default_transaction_") and is_manual:
         return
     if not re.match(rf"'?(?:{ALLOWED_VALUES[setting]}|DEFAULT)\b", match["value"], re.IGNORECASE):

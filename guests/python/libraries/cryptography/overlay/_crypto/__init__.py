@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from .keys import *
 from .loading import *
 
-# The libraries import these as modules.
+# The libraries import these names as submodules of cryptography. This one module serves as all of them.
 backends = ec = exceptions = hashes = padding = serialization = x509 = sys.modules[__name__]
 
 

@@ -56,7 +56,7 @@ def read_integers(data: bytes, count: int) -> list[int]:
     """The inverse of `encode_integers`."""
     [sequence] = read(data, SEQUENCE)
     numbers = [int.from_bytes(content, "big") for content in read(sequence, *[INTEGER] * count)]
-    # Refuses negative numbers, and needless zeros.
+    # Encoding the numbers again gives other bytes if one was negative, or had needless leading zeros.
     if encode_integers(*numbers) != data:
         raise ValueError(MALFORMED)
     return numbers

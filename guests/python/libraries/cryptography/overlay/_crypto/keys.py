@@ -1,8 +1,8 @@
 """Keys with the names and methods that they have in the package cryptography.
 
-The host answers "invalid" if it can't check a signature. That would be a wrong result for a valid token, so these
-classes raise `UnsupportedAlgorithm` first. They raise it only when a key is used: one such key in a published set must
-not make the others unusable.
+The host signs and verifies. It answers "invalid" also if it doesn't support a key or an algorithm. That would be a
+wrong result for a valid token, so these classes check first, and raise `UnsupportedAlgorithm`. They raise it when a key
+is used, and not when it is loaded: one unsupported key in a published set must not make the others unusable.
 """
 
 from dataclasses import dataclass
@@ -12,13 +12,13 @@ from wit_world.imports import signatures
 
 from . import der
 
-# The error with which each library refuses a token.
+# The build copies this package into PyJWT and into google-auth. Each copy refuses a token with its library's own error.
 if __name__.startswith("jwt."):
     from jwt.exceptions import DecodeError
 else:
     DecodeError = ValueError
 
-#: The host ends an instance that passes more.
+#: The most data that one call to the host may have. The host ends an instance that passes more.
 MAX_DATA_BYTES = 256 * 1024
 TOO_LARGE = f"a handler can't sign or verify a token of more than {MAX_DATA_BYTES // 1024} KiB"
 
@@ -46,7 +46,7 @@ def _sign(algorithm: str, private_key: bytes, public_key: bytes, data: bytes) ->
 
 
 def _verify(algorithm: str, public_key: bytes, data: bytes, signature: bytes):
-    # Anybody can send such a token, so `except InvalidTokenError` must catch the error.
+    # Anybody can send an oversized token, so we raise an error that the handler's `except InvalidTokenError` catches.
     if len(data) > MAX_DATA_BYTES:
         raise DecodeError(TOO_LARGE)
     if len(signature) > MAX_DATA_BYTES:
@@ -111,7 +111,7 @@ class RSAPublicKey:
         _verify(self._algorithm(padding, algorithm), key, data, signature)
 
     def _algorithm(self, padding, hash) -> str:
-        """Returns the host's name for it."""
+        """Returns the host's name for RSA with this padding and hash, such as "RS256"."""
         if not MIN_RSA_BITS <= self.key_size <= MAX_RSA_BITS:
             raise UnsupportedAlgorithm(f"a handler can't use an RSA key of {self.key_size} bits; use 2048 to 4096")
         if self._numbers.e.bit_length() > MAX_EXPONENT_BITS:
@@ -152,7 +152,7 @@ class EllipticCurve:
         return b"".join(number.to_bytes((self.key_size + 7) // 8, "big") for number in numbers)
 
     def _algorithm(self, hash_bits: int) -> str:
-        """Returns the host's name for it. The host takes the curve from that name, so the key must have that curve."""
+        """Returns the host's name for ECDSA with this hash. That name implies a curve, so this curve must match."""
         if (self.name, hash_bits) not in [("secp256r1", 256), ("secp384r1", 384)]:
             raise UnsupportedAlgorithm(f"a handler can't use the curve {self.name} with SHA-{hash_bits}; {SUPPORTED}")
         return f"ES{hash_bits}"
@@ -223,7 +223,8 @@ class EllipticCurvePrivateKey:
         return self._numbers
 
     def public_key(self):
-        # PyJWT also verifies with a private key. Signing makes the host check that its public part belongs to it.
+        # PyJWT can also verify with a private key, by taking its public part from here. We sign something first,
+        # because that makes the host check that the public part belongs to the private one.
         self._sign(b"", self.key_size)
         return self._public_key
 

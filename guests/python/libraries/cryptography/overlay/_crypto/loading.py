@@ -60,9 +60,10 @@ def load_pem_private_key(data: bytes, password=None, backend=None):
 
 
 def load_der_public_key(data: bytes, backend=None):
-    """PyJWT calls this and the next function only to refuse a public key as the secret of an HMAC.
+    """Raises ValueError unless the data looks like a public key. It doesn't load the key.
 
-    Anybody could sign with such a secret. So they must recognize keys of every algorithm, and only check the shape.
+    PyJWT calls this and the next function only to refuse a public key as the secret of an HMAC, because anybody could
+    sign with such a secret. So both functions must recognize keys of every algorithm, and check only the structure.
     """
     if _shape(data) not in ([SEQUENCE, BIT_STRING], [INTEGER, INTEGER]):
         raise ValueError("found no public key in DER")
@@ -90,14 +91,15 @@ def _blocks(data: bytes) -> list[tuple[bytes, bytes]]:
 def _decode(body: bytes) -> bytes:
     text = b"".join(body.split())
     data = base64.b64decode(text)
-    # `b64decode` skips what it doesn't know. An empty line would make the text before it a header.
+    # `b64decode` skips invalid characters, so we check that encoding gives the same text again. We also refuse an empty
+    # line, because in PEM that would turn the text before it into headers.
     if base64.b64encode(data) != text or re.search(rb"\n\n|\r\n\r\n", body.lstrip()):
         raise ValueError(MALFORMED)
     return data
 
 
 def _curve_of(algorithm: bytes) -> keys.EllipticCurve | None:
-    """Returns None for RSA."""
+    """Returns the curve that a key's algorithm identifier names, or None for RSA."""
     elements = der.read_all(algorithm)
     if elements == [(OBJECT_IDENTIFIER, _RSA), (NULL, b"")]:
         return None

@@ -1,4 +1,7 @@
-"""What Google's older libraries use of `cgi`, `distutils.util` and `pkg_resources`, which no longer exist."""
+"""Replaces the parts of `cgi`, `distutils.util` and `pkg_resources` that Google's older libraries use.
+
+Those modules no longer exist. install.py of libraries/google redirects their imports here.
+"""
 
 import re
 from email.message import Message

@@ -19,7 +19,7 @@ Compression = enum.IntEnum("Compression", ["NoCompression", "Deflate", "Gzip"], 
 class Channel:
     def __init__(self, url: str, credentials=None):
         self.url = url
-        #: Those of google-auth, or None.
+        #: The credentials object of google-auth, or None.
         self.credentials = credentials
 
     def unary_unary(self, method, request_serializer=None, response_deserializer=None, **_options):
@@ -83,7 +83,7 @@ def _define(name: str, module: dict):
     return module[name]
 
 
-# It needs `_define`, and `__getattr__` would hide it.
+# This import must come after `_define`, which aio.py needs. Without it, `__getattr__` would make up a `grpc.aio`.
 from . import aio
 
 

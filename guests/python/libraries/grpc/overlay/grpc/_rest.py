@@ -6,7 +6,8 @@ from pumphouse_runtime.libraries.google.patches import error_from_response
 
 _FIRESTORE = "/google.firestore.v1.Firestore"
 
-#: Each has its HTTP method, the request's field that names the resource, and the path. Other fields form the body.
+#: For each gRPC method: its HTTP method, the request's field that names the resource, and the URL's path. The request's
+#: other fields go into the body, or into the query of a GET.
 METHODS = {
     "/google.pubsub.v1.Publisher/Publish": ("POST", "topic", "/v1/{}:publish"),
     "/google.pubsub.v1.Publisher/GetTopic": ("GET", "topic", "/v1/{}"),
@@ -21,7 +22,7 @@ METHODS = {
 
 
 def call(channel, method: str, request, deserialize, timeout, metadata):
-    # A project that has grpcio needn't have these.
+    # We import these only here, because a project may have grpcio without them.
     from google.auth.credentials import AnonymousCredentials
     from google.auth.transport.requests import AuthorizedSession
     from google.protobuf import json_format
@@ -41,13 +42,13 @@ def call(channel, method: str, request, deserialize, timeout, metadata):
         json_format.ParseDict(fields, unwrap(message), ignore_unknown_fields=True)
         return message
 
-    # A stream arrives as a list.
+    # Over REST, a streamed response is a JSON list.
     result = response.json()
     return map(parse, result) if isinstance(result, list) else parse(result)
 
 
 def unwrap(message):
-    """The library proto-plus wraps the messages of protobuf."""
+    """Returns the plain protobuf message, which the library proto-plus may have wrapped."""
     return getattr(message, "_pb", message)
 
 

@@ -17,10 +17,10 @@ from ._enums import ConnStatus, DiagnosticField, ExecStatus, Format, PipelineSta
 from .misc import ConninfoOption
 
 __impl__ = "python"
-#: With libpq 14 or later, `executemany` would use a pipeline.
+#: We claim to be libpq 13. With 14 or later, `executemany` would use a pipeline, which a handler can't use.
 __build_version__ = 130000
 
-#: Nothing creates them, because patches.py refuses to cancel.
+#: psycopg imports these two classes, but never uses them, because patches.py refuses to cancel a statement.
 PGcancel = PGcancelConn = None
 
 
@@ -140,7 +140,7 @@ class PGconn:
     def sending(self):
         if self.status == ConnStatus.BAD:
             raise errors.OperationalError("the connection is closed")
-        # A `stream` that wasn't read to its end has left rows.
+        # Drop old results. `Cursor.stream` leaves rows behind if the handler doesn't read it to its end.
         self.results.clear()
         with convert_errors():
             yield

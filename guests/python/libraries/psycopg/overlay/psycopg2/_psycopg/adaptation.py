@@ -74,7 +74,7 @@ class Float(Adapter):
 
 class Decimal(Adapter):
     def to_sql(self, value) -> str:
-        # The original turns infinity into NaN too.
+        # Infinity becomes NaN, as in the real psycopg2.
         return number(str(decimal.Decimal(value))) if value.is_finite() else "'NaN'::numeric"
 
 
@@ -100,20 +100,21 @@ class IntervalFromPy(Adapter):
 
 class List(Adapter):
     def to_sql(self, values) -> str:
-        # The server refuses `ARRAY[]`, and takes `ARRAY[NULL]` for text[]. A literal gets the type that its place needs.
+        # An empty list, or one with only NULLs, becomes a literal such as '{}', whose type the server infers from where
+        # it is used. The server would refuse `ARRAY[]`, and would take `ARRAY[NULL]` for text[].
         if literal := untyped_array(values):
             return f"'{literal}'"
         return "ARRAY[" + ",".join(quote(it, self.connection).decode() for it in values) + "]"
 
 
 def untyped_array(values: list) -> str | None:
-    """Returns a text such as `{NULL,NULL}`, unless the list has any other value."""
+    """Returns a text such as `{NULL,NULL}`, or None if the list or a nested list has a value other than None."""
     items = ["NULL" if it is None else untyped_array(it) if isinstance(it, list) else None for it in values]
     return None if None in items else "{" + ",".join(items) + "}"
 
 
 def number(text: str) -> str:
-    """Without the space, `1-%s` would start a comment."""
+    """Puts a space before a negative number. Otherwise `1-%s` would contain `--`, which starts a comment."""
     return f" {text}" if text.startswith("-") else text
 
 
@@ -193,7 +194,7 @@ def Timestamp(*fields):
 
 
 def split_seconds(fields: tuple, index: int) -> tuple:
-    """The DB-API's seconds have a fraction, and Python's constructors take microseconds after them."""
+    """Splits `fields[index]`, seconds with a fraction as in the DB-API, into whole seconds and microseconds."""
     if len(fields) <= index:
         return fields
     return *fields[:index], *divmod(round(fields[index] * 1_000_000), 1_000_000), *fields[index + 1 :]

@@ -1,4 +1,8 @@
-"""Converts the values of results. Types without a *caster*, such as uuid, stay text."""
+"""Converts the text of results to Python's values.
+
+A *caster* does that for some of PostgreSQL's types, which are identified by numbers called OIDs. Values of a type
+without a caster, such as uuid, stay text.
+"""
 
 from datetime import date, datetime, time, timezone
 from decimal import Decimal
@@ -8,7 +12,10 @@ from pumphouse.sql.results import DECODERS, decode_array, decode_bytes, decode_i
 
 
 class Caster:
-    """Converts the text of some types. It equals each of their OIDs, because the DB-API requires that of `NUMBER`."""
+    """Converts the text of the types whose OIDs are in `values`.
+
+    It compares equal to each of those OIDs, because the DB-API lets code test a column with `type_code == NUMBER`.
+    """
 
     def __init__(self, values: tuple[int, ...], name: str, castobj):
         self.values, self.name, self.cast = values, name, castobj
@@ -54,7 +61,7 @@ def with_infinity(decode, earliest, latest):
 
 
 def decode_time(text: str) -> time:
-    """The original returns 24:00 as 00:00."""
+    """PostgreSQL allows the time 24:00, and Python doesn't. Like the real psycopg2, we return 00:00."""
     return time.fromisoformat(text.replace("24:00:00", "00:00:00"))
 
 

@@ -1,4 +1,8 @@
-"""Connections. Like the original, they send BEGIN, COMMIT and ROLLBACK as statements."""
+"""Replaces psycopg2's connections, which are written in C.
+
+Like the original, ours send BEGIN, COMMIT and ROLLBACK as statements. Their `Session` runs those through
+`pumphouse.sql`.
+"""
 
 from operator import attrgetter
 
@@ -50,7 +54,7 @@ class ConnectionInfo:
 
 
 def mode(name: str) -> property:
-    """An attribute for one of the arguments of `set_session`."""
+    """Returns a property that reads and sets one of the transaction modes of `set_session`, such as `readonly`."""
     return property(attrgetter(f"_{name}"), lambda self, value: self.set_session(**{name: or_default(value)}))
 
 
@@ -131,7 +135,7 @@ class connection:
             self._session.connection.close()
 
     def set_session(self, isolation_level=None, readonly=None, deferrable=None, autocommit=None):
-        """None keeps a value, and "default" returns to the server's."""
+        """An argument of None keeps the current value, and "default" returns to the server's default."""
         self._check_open()
         if self.status == STATUS_BEGIN:
             raise ProgrammingError("set_session cannot be used inside a transaction")
@@ -185,7 +189,9 @@ class connection:
         modes = self._modes()
         needs_transaction = self._is_entered or not self._autocommit
         if modes and not needs_transaction:
-            # The original makes the modes the session's defaults. We can't, because other connections share the session.
+            # With autocommit, the original makes modes such as READ ONLY the defaults of the server's session. We
+            # can't, because the call's other connections share that session. So we run the script in a transaction with
+            # the modes.
             with self:
                 return self._run_script(script)
         if needs_transaction:

@@ -1,4 +1,8 @@
-"""Cursors. The host returns all rows of a statement together, so a named cursor is an ordinary one."""
+"""Replaces psycopg2's cursors, which are written in C.
+
+The host returns all rows of a statement together. So a named cursor, which would normally fetch its rows from the
+server in parts, works like an ordinary one.
+"""
 
 from collections.abc import Mapping
 
@@ -11,13 +15,13 @@ from .errors import InterfaceError, ProgrammingError, convert_errors, refuse
 
 
 class cursor:
-    """Subclasses in `psycopg2.extras` override the public methods, and expect that those don't call each other."""
+    """No public method here calls another, because subclasses in `psycopg2.extras` override them and rely on that."""
 
     def __init__(self, conn, name=None):
         self.connection, self.name = conn, name
         self.arraysize, self.itersize = 1, 2000
         self.scrollable, self.withhold = None, False
-        #: Called with the cursor, it returns an empty row, which we fill by index. None gives tuples.
+        #: A function that gets the cursor and returns an empty row, which we fill by index. With None, rows are tuples.
         self.row_factory = None
         self.string_types = {}
         self.query = None
@@ -105,7 +109,7 @@ class cursor:
         self.rowcount, self.rownumber = -1, 0
 
     def _bind(self, query, values) -> bytes:
-        # It may be an object of `psycopg2.sql`.
+        # The query may be an object of `psycopg2.sql` instead of a string.
         text = query.as_string(self.connection) if hasattr(query, "as_string") else query
         if not isinstance(text, (str, bytes)):
             raise TypeError(f"a statement must be str, bytes or an object of psycopg2.sql, not {type(text).__name__}")

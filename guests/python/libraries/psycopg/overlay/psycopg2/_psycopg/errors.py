@@ -1,4 +1,4 @@
-"""The exceptions. As the original does, this also fills the module `psycopg2.errors`."""
+"""Defines psycopg2's exceptions. Like the original module in C, it also adds them to `psycopg2.errors`."""
 
 from contextlib import contextmanager
 from typing import NamedTuple
@@ -45,7 +45,8 @@ ProgrammingError = define("ProgrammingError", DatabaseError)
 QueryCanceledError = define("QueryCanceledError", OperationalError, "psycopg2.extensions")
 TransactionRollbackError = define("TransactionRollbackError", OperationalError, "psycopg2.extensions")
 
-#: By SQLSTATE, or by its first two characters. These differ from those of `pumphouse.sql`, which follows psycopg 3.
+#: The base class of the exception for each SQLSTATE, or for its first two characters. The choices differ from those of
+#: `pumphouse.sql`, which follows psycopg 3.
 BASES = {
     "0A": NotSupportedError,
     "22": DataError,

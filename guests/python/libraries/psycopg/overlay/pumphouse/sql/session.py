@@ -1,8 +1,9 @@
-"""What libpq, PostgreSQL's C library, does for both psycopg drivers: it runs statements, and returns values as text.
+"""Replaces libpq, PostgreSQL's C library, for both psycopg drivers: runs statements, and returns values as text.
 
-On a server, each connection has a separate session that lasts until it is closed. Here, all connections of a call share
-one, and the host resets it after the call. So each `Session` remembers its settings, repeats them in later calls, and
-raises an error rather than run a statement with the settings of another.
+On a server, each connection has a separate session that lasts until it is closed. Here, all connections in one call of
+the handler share one server session, and the host resets it after the call. So each `Session` remembers its settings,
+such as `search_path`, and applies them again in later calls. It raises an error rather than run a statement with
+another connection's settings.
 """
 
 import os
@@ -73,7 +74,8 @@ class Session:
     has_changed_formats = False
 
     def __init__(self, parameters: dict[str, str]):
-        #: From the connection string. Only `options` has an effect, because `grants.database` names the database.
+        #: The parts of the connection string. Only `options` has an effect, because `grants.database` decides which
+        #: database the handler gets.
         self.parameters = parameters
         self.options = parse_options(parameters.get("options", os.environ.get("PGOPTIONS", "")))
         self.connection = connect(autocommit=True)
@@ -81,7 +83,7 @@ class Session:
 
         #: For each setting that the connection has changed, the statement and its parameters.
         self.settings: dict[str, tuple] = {}
-        #: `settings` at each savepoint, and under None at the start of the transaction.
+        #: A copy of `settings` for each savepoint, by its name. The key None has the copy from the transaction's start.
         self.saved_settings: dict[str | None, dict] = {}
         #: The last call in which we have repeated `settings`.
         self.call_number = None
@@ -156,7 +158,9 @@ class Session:
     def send(self, statement: str, parameters: list[Parameter] = ()):
         check_allowed(statement, manual.is_enabled())
         if statement == "BEGIN":
-            # With manual transactions, the statement would count as a change, and a mere reader would block others.
+            # We begin the transaction directly instead of running BEGIN as a statement. With manual transactions, that
+            # statement would count as a change. An abandoned connection that has only read would then block the others
+            # (see manual.py).
             self.has_failed &= self.status != IDLE
             self.connection._begin()
             return None
@@ -174,7 +178,9 @@ class Session:
         return result
 
     def join_call(self):
-        """Applies the options if we are the call's first connection. Otherwise checks that we fit the others."""
+        """Applies our `options` if this is the call's first connection. Otherwise raises unless they match the
+        first's.
+        """
         if Session.call.number != pumphouse._host.call_number:
             for name, value in self.options.items():
                 self.send(to_statement(name, value))
@@ -212,7 +218,8 @@ class Session:
             if not change.is_reset:
                 self.settings[name] = statement, parameters
             elif name in self.options:
-                # The server doesn't know that the options are this connection's defaults.
+                # After RESET, a setting must return to its value in our `options`. The server doesn't know that those
+                # are this connection's defaults, so we set it again.
                 self.send(to_statement(name, self.options[name]))
 
     def run_control(self, control: re.Match):
@@ -228,7 +235,7 @@ class Session:
 
 
 def to_statement(name: str, value: str) -> str:
-    # `SET` would read 'a, b' as the name of one schema.
+    # We use `set_config`, because `SET` would read the literal 'a, b' as the name of one schema.
     if name == "search_path":
         return f"SELECT set_config('search_path', {quote_literal(value)}, false)"
     return f"SET {name} = {quote_literal(value)}"

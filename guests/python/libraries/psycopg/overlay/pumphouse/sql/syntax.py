@@ -48,8 +48,8 @@ def quote_identifier(name: str) -> str:
 def split_script(script: str) -> list[str]:
     """Returns the statements, without the comments before them. The host takes only one at a time.
 
-    A mistake here can't run a value as a statement. If we split inside a literal, the server refuses the first part,
-    which ends the script. If we miss a semicolon, it refuses both statements.
+    A mistake here can't make the server run a value as a statement. If we split inside a literal, the server refuses
+    the first part, and the rest of the script doesn't run. If we miss a semicolon, the server refuses both statements.
     """
     # Most scripts are a single statement, and reading their tokens would be slow.
     if script.lstrip()[:1].isalpha() and ";" not in script.rstrip("; \t\r\n"):
@@ -81,7 +81,11 @@ def split_script(script: str) -> list[str]:
 
 
 def end_of_comment(script: str, start: int) -> int:
-    """Comments can be nested. For one that never ends, returns a position beyond the script, so that it isn't dropped."""
+    """Returns the position after the comment that begins at `start`. Comments can be nested.
+
+    If the comment never ends, the result is beyond the script. `split_script` then keeps the text, so that the server
+    reports the mistake.
+    """
     depth = 0
     for match in COMMENT_EDGE.finditer(script, start):
         depth += 1 if match[0] == "/*" else -1

@@ -1,2 +1,2 @@
 def default_backend():
-    """Older code passes the result to the other classes, which ignore it."""
+    """Returns None. Older code passes a backend to cryptography's classes, and our replacements ignore it."""

@@ -27,11 +27,11 @@ class Cipher:
 class CipherContext:
     def __init__(self, cipher: Cipher, is_encrypting: bool):
         self._mode = cipher.mode
-        # Copies, because careful callers wipe a `bytearray` with a key as soon as they can.
+        # We copy the key and the IV, because careful callers wipe a `bytearray` with a key as soon as they can.
         self._settings = cipher.mode.name, is_encrypting, bytes(cipher.algorithm.key), bytes(cipher._iv)
         self._aes = Aes(*self._settings)
         self._has_data = False
-        #: The result of `Aes.finish`.
+        #: The result of `Aes.finish`, which is the authentication tag in GCM. None until `finalize` has run.
         self._computed_tag = None
 
     def _check_open(self):

@@ -9,7 +9,7 @@ _TAG_BYTES = 16
 
 
 class AESGCM:
-    """Appends the tag to the encrypted data."""
+    """AES-GCM in a single call. The encrypted data ends with the authentication tag."""
 
     def __init__(self, key: bytes):
         self._algorithm = algorithms.AES(bytes(memoryview(key)))
