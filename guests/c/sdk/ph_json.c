@@ -58,7 +58,7 @@ static bool read_unit(reader *r, uint32_t *unit) {
     return true;
 }
 
-/* Reads the character after `\u`, which may consist of two escapes. */
+/* Reads the character after `\u`. One beyond U+FFFF is written as two escapes, a surrogate pair. */
 static bool read_escaped(reader *r, uint32_t *point) {
     uint32_t low;
     if (!read_unit(r, point)) return false;
@@ -70,7 +70,7 @@ static bool read_escaped(reader *r, uint32_t *point) {
 }
 
 typedef struct {
-    char *text; /* NULL: only count */
+    char *text; /* if NULL, the writer only counts the bytes */
     size_t room;
     size_t len;
 } writer;
@@ -80,6 +80,7 @@ static void put(writer *w, uint32_t byte) {
     w->len++;
 }
 
+/* Writes a code point as UTF-8. `more` is the number of bytes after the first. */
 static void put_point(writer *w, uint32_t point) {
     if (point < 0x80) {
         put(w, point);
@@ -142,7 +143,7 @@ static bool skip_array(reader *r) {
     return next_is(r, ']');
 }
 
-/* Compares a JSON string with a member's name. */
+/* Whether a JSON string, with its quotes and escapes, is equal to `name`. */
 static bool names(ph_text string, const char *name) {
     char kept[128];
     ph_json value = {PH_JSON_STRING, string};

@@ -1,4 +1,5 @@
-/* Blocking sockets on the canonical ABI of `pumphouse:tcp@1.0.0`. */
+/* Implements the blocking sockets of pumphouse.h. In a handler, they call the host's interface `pumphouse:tcp@1.0.0`
+ * with hand-written bindings. In tests, they use the operating system's sockets. */
 #include "pumphouse_abi.h"
 
 #include <string.h>
@@ -96,6 +97,7 @@ static const char *read_some(const ph_socket *socket, void *buffer, size_t size,
         *len = result.of.input.bytes.len;
         if (*len == 0) continue;
         memcpy(buffer, result.of.input.bytes.data, *len);
+        /* The host has just allocated these bytes. Free them now, or a long download would fill the memory. */
         ph_free_newest();
         return NULL;
     }
@@ -175,7 +177,8 @@ void ph_tcp_close(ph_socket *socket) {
     socket->is_open = false;
 }
 
-/* After a timeout, the reply could still arrive, and the next message would read it. */
+/* Every error closes the socket. Otherwise a reply could still arrive after a timeout, and the handler would take it
+ * for the reply to its next request. */
 static const char *close_on_error(ph_socket *socket, const char *error) {
     if (error != NULL) ph_tcp_close(socket);
     return error;

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Longer log lines and descriptions are cut to this many bytes. */
 #define MAX_TEXT (64 * 1024)
+/* An error of up to this many bytes comes before its file and line, and a longer one after them. */
 #define MAX_SHORT_TEXT 300
 
 /* The host ends a handler that passes it more than this in one call. */
@@ -19,6 +21,7 @@ ph_outcome ph_defer(void) { return (ph_outcome){.kind = PH_DEFER}; }
 
 ph_outcome ph_defer_for(uint64_t ms) { return (ph_outcome){.kind = PH_DEFER, .has_delay = true, .delay_ms = ms}; }
 
+/* Whether a byte of UTF-8 continues a character. */
 static bool continues(unsigned char byte) { return (byte & 0xC0) == 0x80; }
 
 ph_text ph_text_of(const char *string) { return (ph_text){string, string == NULL ? 0 : strlen(string)}; }
@@ -115,7 +118,8 @@ ph_outcome ph_reject(ph_reason reason, const char *format, ...) {
 }
 
 ph_outcome ph_fail_at(const char *file, int line, const char *error) {
-    /* The host shortens a long text. Cutting it here could split a secret, which the host then wouldn't recognize. */
+    /* The host shortens a long text, so the file and line must come first. We don't shorten the text ourselves: that
+     * could split a secret, which the host then wouldn't recognize and hide. */
     bool is_long = strlen(error) > MAX_SHORT_TEXT || strchr(error, '\n') != NULL;
     ph_outcome outcome = is_long ? ph_reject(PH_NONE, "(%s:%d): %s", file, line, error)
                                  : ph_reject(PH_NONE, "%s (%s:%d)", error, file, line);
@@ -130,14 +134,14 @@ void ph_log(ph_level level, const char *format, ...) {
     va_end(arguments);
 }
 
-/* The host reports the last critical line before a crash as its cause. */
+/* Logs the cause and crashes. The host reports the last critical log line before a crash as the crash's cause. */
 _Noreturn void ph_crash(const char *file, int line, const char *cause) {
     ph_log(PH_CRITICAL, "%s (%s:%d)", cause, file, line);
     abort();
 }
 
 #ifdef __wasm__
-/* The host adds the advice. */
+/* The host adds advice on how to provide the missing value. */
 #define MISSING(kind, name) ph_format("no " kind " \"%s\"", name)
 #else
 #define MISSING(kind, name) ph_format("no " kind " \"%s\"; in tests, set the environment variable %s", name, name)
@@ -171,7 +175,7 @@ ph_response ph_fetch(ph_request request) {
     return ph_host_fetch(request);
 }
 
-/* The host ends a handler that passes it any other string. */
+/* The host ends a handler that passes it a string that isn't UTF-8, so we check first. */
 static bool is_valid(const char *string) { return is_utf8(ph_text_of(string)); }
 
 const char *ph_publish(const char *destination, ph_outgoing_message message) {

@@ -27,7 +27,7 @@ typedef struct {
     size_t len;
 } ph_text;
 
-/* Binary values are in base64, numbers are in decimal. */
+/* A header of a message or a response. A message's binary values are in base64, and its numbers in decimal. */
 typedef struct {
     ph_text name;
     ph_text value;
@@ -48,7 +48,8 @@ typedef struct {
     size_t body_len;
 } ph_message;
 
-/* Why a message is rejected: it is invalid; handling it failed and another try won't help; no reason. */
+/* Why a message is rejected. PH_UNACCEPTABLE: it is invalid. PH_DELIVERY_ERROR: handling it failed, and another try
+ * won't help. PH_NONE: no reason is given. */
 typedef enum { PH_UNACCEPTABLE = 0, PH_DELIVERY_ERROR = 1, PH_NONE = 2 } ph_reason;
 
 typedef enum { PH_ACK = 0, PH_DEFER = 1, PH_REJECT = 2, PH_FAIL = 3 } ph_kind;
@@ -147,8 +148,9 @@ typedef struct {
     uint64_t delay_ms;        /* not every destination can delay a message */
 } ph_outgoing_message;
 
-/* Adds a message to those that leave if `handle` returns `ph_ack()`. Needs `grants.publish.NAME`. Returns NULL, or why
- * the message can't be published. It can leave more than once, but always has the same header `idempotency-key`. */
+/* Publishes a message, which is sent only if `handle` returns `ph_ack()`. Needs `grants.publish.NAME`. Returns NULL, or
+ * why the message can't be published. The message may be sent more than once, but always with the same header
+ * `idempotency-key`. */
 PH_CHECK const char *ph_publish(const char *destination, ph_outgoing_message message);
 /* Receives the messages of `ph_publish` in tests. */
 extern const char *(*ph_publish_for_test)(const char *destination, ph_outgoing_message message);
@@ -168,7 +170,7 @@ typedef struct {
  * NULL: ph_query("UPDATE stock SET count = $1 WHERE item = $2", ph_format("%d", count), item).
  *
  * All statements of a call are in one transaction. It is committed if `handle` returns `ph_ack()`, and rolled back
- * otherwise. After the server has refused a statement, it can only go on with ROLLBACK TO SAVEPOINT.
+ * otherwise. After the server has refused a statement, the transaction can go on only with ROLLBACK TO SAVEPOINT.
  *
  * With `grants.database.transactions = "manual"`, each statement is committed immediately instead, unless it is between
  * BEGIN and COMMIT. */
@@ -191,8 +193,8 @@ typedef struct {
     int id;              /* private */
 } ph_socket;
 
-/* Replaces the socket's connection. Like the next three functions, it returns NULL, or closes the socket and returns
- * an error. */
+/* Connects the socket, after closing any connection that it has. Like the next three functions, this returns NULL on
+ * success. Otherwise it closes the socket and returns an error. */
 PH_CHECK const char *ph_tcp_connect(ph_socket *socket, const char *host, uint16_t port);
 /* Verifies the server, and encrypts the connection from here on. Discards unread input. */
 PH_CHECK const char *ph_tcp_start_tls(ph_socket *socket);
@@ -213,8 +215,9 @@ const char *ph_setting_at(const char *file, int line, const char *name);
 const char *ph_secret_at(const char *file, int line, const char *name);
 
 #ifdef __wasm__
-/* For -fstack-protector. The C library's guard is random, which would slow down the start of every instance. They are
- * in the header because Zig links the library's version as soon as one file lacks them. */
+/* These two replace the C library's support for -fstack-protector. Its guard value is random, and drawing that would
+ * slow down the start of every instance. They are defined in this header, because Zig links the C library's versions as
+ * soon as one source file lacks them. */
 __attribute__((weak)) uintptr_t __stack_chk_guard = 0xFF0A00C1;
 __attribute__((weak)) void __stack_chk_fail(void) { __builtin_trap(); }
 #endif

@@ -1,4 +1,6 @@
-/* The component model's canonical ABI for `pumphouse:handler@1.0.0`. */
+/* Connects the SDK to the host, with hand-written bindings for `pumphouse:handler@1.0.0`. Each `abi_` struct has the
+ * memory layout that the component model's canonical ABI gives the WIT type. Outside of WebAssembly, the end of this
+ * file provides replacements for tests. */
 #include "pumphouse_abi.h"
 
 #include <stdio.h>
@@ -35,7 +37,8 @@ void ph_free_newest(void) {
 #define IMPORT(module, name) __attribute__((import_module(module), import_name(name)))
 #define HANDLE "pumphouse:handler/incoming-handler@1.0.0#handle"
 
-/* The WASI adapter keeps its state and its stack from one call to the next. */
+/* Allocates for the WASI adapter, the module through which the C library calls the host. The adapter keeps its state
+ * and its stack from one call to the next, so this can't use `ph_allocate`, whose memory is freed after each call. */
 EXPORT("cabi_realloc_adapter")
 void *ph_abi_realloc_adapter(void *old, size_t old_size, size_t align, size_t size) {
     (void)old_size, (void)align;
@@ -115,14 +118,15 @@ static void write_outcome(const ph_outcome *outcome, abi_outcome *to) {
     }
 }
 
-/* The reference is weak, so that a handler that never prints doesn't need WASI and starts faster. */
+/* A weak reference doesn't make the linker include `stdout`. So a handler that never prints doesn't need WASI, and
+ * starts faster. */
 #undef stdout
 extern FILE *const stdout __attribute__((weak));
 
 EXPORT(HANDLE)
 abi_result *ph_abi_handle(const abi_message *from) {
     static abi_result answer;
-    /* An instance never exits, so nothing would flush a buffer. */
+    /* Turn buffering off. An instance never exits, so nothing would flush the buffer. */
     if (&stdout != NULL) setvbuf(stdout, NULL, _IONBF, 0);
     ph_message message = {
         .id = from->id,
@@ -202,7 +206,7 @@ IMPORT("pumphouse:handler/http@1.0.0", "fetch")
 void ph_abi_fetch(const char *method, size_t method_len, const char *url, size_t url_len, const ph_header *headers,
                   size_t header_count, const char *body, size_t body_len, abi_fetched *to);
 
-/* Returns their number. */
+/* Converts the headers for the host, and returns their number. */
 static size_t write_headers(const ph_outgoing_header *from, ph_header *to) {
     size_t count = 0;
     for (; count < PH_MAX_HEADERS && from[count].name != NULL; count++) {
@@ -319,7 +323,8 @@ ph_result ph_host_query(const char *statement, size_t count, const char *const *
     return queried.failed ? read_error(&queried.of.error) : read_result(&queried.of.result);
 }
 
-/* The compiler's checks call these functions. Without them, WebAssembly would continue with corrupted memory. */
+/* The compiler adds checks for null pointers and array bounds, which call these functions when they fail. WebAssembly
+ * itself doesn't notice such an access, so the handler would otherwise continue with corrupted memory. */
 
 typedef struct {
     const char *file;
@@ -336,14 +341,16 @@ _Noreturn void __ubsan_handle_out_of_bounds_abort(const source_location *at, uin
     ph_crash(at->file, at->line, "array index out of bounds");
 }
 
-/* These replace functions of the C library. The build renames them, because Zig may link the library's first. */
+/* These replace functions of the C library. The build renames them and their uses with `-D`, because Zig might
+ * otherwise link the C library's versions instead. */
 
 _Noreturn void __assert_fail(const char *condition, const char *file, int line, const char *function) {
     (void)function;
     ph_crash(file, line, ph_format("assertion failed: %s", condition));
 }
 
-/* With the library's fixed seed, every message would get the same numbers. */
+/* Our `rand` takes its seed from the host. With the C library's fixed seed, each new instance would draw the same
+ * numbers. */
 static uint64_t random_state;
 static bool is_seeded;
 

@@ -1,4 +1,4 @@
-/* What the library needs from the host. Handlers don't use this. */
+/* The SDK's internal functions, which mostly call the host. Handlers don't use them. */
 #ifndef PUMPHOUSE_ABI_H
 #define PUMPHOUSE_ABI_H
 
@@ -6,7 +6,7 @@
 
 /* Allocates memory that is freed after the call. */
 void *ph_allocate(size_t size);
-/* Frees the newest such memory immediately. */
+/* Frees the memory of the last `ph_allocate` immediately. */
 void ph_free_newest(void);
 _Noreturn void ph_crash(const char *file, int line, const char *cause);
 void ph_host_log(ph_level level, const char *text);

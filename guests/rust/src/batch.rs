@@ -13,8 +13,9 @@
 //! }
 //! ```
 //!
-//! If the function fails or panics, it gets each message again, alone. That also happens after a
-//! single rejection for several messages, which is usually meant for only one of them.
+//! If the function fails or panics, it is called again with each message alone. That also happens
+//! if it returns a single rejection for several messages, because the rejection is usually meant
+//! for only one of them.
 
 use std::fmt::Display;
 
@@ -63,7 +64,7 @@ impl<T: IntoOutcomes> IntoOutcomes for Result<T, Failure> {
     }
 }
 
-/// Errors of other types don't record their file and line.
+/// A handler may also return any other error. Unlike a `Failure`, that has no file and line.
 impl<T: IntoOutcomes, E: Display> IntoOutcomes for Result<T, E> {
     fn into_outcomes(self, messages: usize) -> Result<Vec<Outcome>, String> {
         self.map_err(|error| format!("{error:#}"))?.into_outcomes(messages)

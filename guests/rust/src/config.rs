@@ -15,7 +15,7 @@ use crate::Failure;
 pub fn setting(key: &str) -> Result<String, Failure> {
     let missing = || {
         if cfg!(target_family = "wasm") {
-            // The host adds the advice.
+            // The host adds advice on how to provide the setting.
             format!("no setting {key:?}")
         } else {
             format!("the setting is missing; call `config::set_for_test({key:?}, \"value\")`")

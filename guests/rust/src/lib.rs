@@ -87,8 +87,8 @@ macro_rules! handler {
     };
 }
 
-/// Like [`handler!`], for a function that takes a [batch](crate::batch). It also gets the messages
-/// that run alone. Use only one of the two macros.
+/// Like [`handler!`], for a function that takes a [batch](crate::batch). The function also gets
+/// single messages, as batches of one. Use only one of the two macros.
 #[macro_export]
 macro_rules! batch_handler {
     ($handle:path) => {

@@ -16,7 +16,8 @@ pub struct Message {
 
     /// How often the message was delivered before: 0 the first time.
     ///
-    /// The broker counts. Amazon SQS sometimes counts too many, never too few.
+    /// The count comes from the broker. With Amazon SQS, it is sometimes too high, but never too
+    /// low.
     pub delivery_count: u32,
 
     /// The sender's headers, as pairs of name and value. Binary values are in base64, numbers are
@@ -36,7 +37,7 @@ pub struct Message {
     /// The body, unchanged.
     pub body: Vec<u8>,
 
-    /// Its position in its batch.
+    /// The message's position in its batch.
     pub(crate) position: u32,
 }
 

@@ -73,7 +73,7 @@ impl Outcome {
 
 /// An error that decides what happens to the message.
 ///
-/// `?` turns any other error into [`Failure::Error`], and adds its own file and line.
+/// `?` turns any other error into [`Failure::Error`], and adds the file and line of the `?`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// The handler failed. Pumphouse logs the text and tries the message again later, unless the
@@ -133,7 +133,7 @@ impl IntoOutcome for Result<Outcome, Failure> {
     }
 }
 
-/// Errors of other types don't record their file and line.
+/// A handler may also return any other error. Unlike a `Failure`, that has no file and line.
 impl<E: Display> IntoOutcome for Result<Outcome, E> {
     fn into_outcome(self) -> Result<Outcome, String> {
         self.map_err(|error| format!("{error:#}"))

@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use crate::{Failure, Message};
 
-/// Adds a message to those that leave if the handler acknowledges. The message is a body, or an
+/// Publishes a message, which is sent only if the handler acknowledges. Pass a body, or an
 /// [`OutgoingMessage`].
 ///
-/// A message can leave more than once, but always has the same header `idempotency-key`.
+/// A message may be sent more than once, but always with the same header `idempotency-key`.
 ///
 /// # Errors
 ///
@@ -41,11 +41,13 @@ pub fn publish(destination: &str, message: impl Into<OutgoingMessage>) -> Result
 pub struct OutgoingMessage {
     /// The whole body.
     pub body: Vec<u8>,
-    /// Pairs of name and value. Pumphouse removes those that are its own metadata.
+    /// Pairs of name and value. Pumphouse removes headers with the names that it uses for its own
+    /// metadata.
     pub headers: Vec<(String, String)>,
     /// The body's media type.
     pub content_type: Option<String>,
-    /// Without a key, the message gets that of the current message.
+    /// The ordering key. Without one, the message gets the key of the message that is being
+    /// handled.
     pub ordering_key: Option<String>,
     /// How long the broker waits before it delivers the message.
     pub delay: Option<Duration>,
@@ -70,8 +72,8 @@ impl OutgoingMessage {
         Ok(Self::new(serde_json::to_vec(value)?).content_type("application/json"))
     }
 
-    /// Names the message that has caused this one, which a batch requires. This message leaves only if
-    /// that one is acknowledged.
+    /// Names the received message that has caused this one. In a batch, that is required. This
+    /// message is sent only if its cause is acknowledged.
     pub fn caused_by(self, message: &Message) -> Self {
         Self { cause: Some(message.position), ..self }
     }
@@ -143,7 +145,7 @@ mod imp {
     }
 
     pub(super) fn publish(destination: &str, message: OutgoingMessage) -> Result<(), String> {
-        // Tests compare the messages with ones that they have made.
+        // Forget the cause, so that a test can compare this with a message that it has built.
         let message = OutgoingMessage { cause: None, ..message };
         PUBLISHED.with_borrow_mut(|all| all.entry(destination.into()).or_default().push(message));
         Ok(())

@@ -15,7 +15,7 @@ use crate::Failure;
 pub fn secret(key: &str) -> Result<String, Failure> {
     Ok(get(key).ok_or_else(|| {
         if cfg!(target_family = "wasm") {
-            // The host adds the advice.
+            // The host adds advice on how to provide the secret.
             format!("no secret {key:?}")
         } else {
             format!("the secret is missing; call `secrets::set_for_test({key:?}, \"value\")`")

@@ -7,8 +7,8 @@ use std::time::Duration;
 /// Asks the subscription to start no calls for this long, for example after a service's "too many
 /// requests". The hold begins when the handler returns, and lasts at most 10 minutes.
 ///
-/// Then return [`Outcome::defer`](crate::Outcome::defer). The handler gets the message again after
-/// the hold, and that doesn't count towards `max_deliveries`.
+/// After calling this, return [`Outcome::defer`](crate::Outcome::defer). The handler gets the
+/// message again after the hold, and that doesn't count towards `max_deliveries`.
 pub fn hold(time: Duration) {
     imp::hold(time);
 }

@@ -1,5 +1,5 @@
-/* Exercises the library for tests. The message's ID says how. It isn't part of `orders`, because printing makes
- * instances start more slowly, which would distort the benchmarks. */
+/* Exercises the SDK for tests. The message's ID selects the action. This code isn't part of the example `orders`: a
+ * handler that can print starts more slowly, which would distort the benchmarks that use that example. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>

@@ -14,7 +14,8 @@ fn quote(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Splits the outermost dimension. An inner array stays text.
+/// Returns the items of the outermost dimension, or `None` if the text is malformed. An item of
+/// `None` is `NULL`, and an inner array stays text.
 pub(super) fn split(text: &str) -> Option<Vec<Option<String>>> {
     // An array that doesn't start at 1 has its bounds in front: `[0:1]={7,8}`.
     let text = if text.starts_with('[') { text.split_once('=')?.1 } else { text };

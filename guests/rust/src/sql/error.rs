@@ -16,7 +16,7 @@ pub struct Error {
     pub code: String,
     /// What went wrong.
     pub message: String,
-    /// More about it. It often contains values of a row, so `Display` leaves it out.
+    /// More details. They often contain values of a row, so `Display` leaves them out.
     pub detail: Option<String>,
     /// What to do about it.
     pub hint: Option<String>,

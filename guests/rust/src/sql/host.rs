@@ -7,6 +7,7 @@ use super::row::Row;
 use super::to_sql::Value;
 use crate::wit::bindings::pumphouse::handler::sql;
 
+/// Returns the rows, and the number of rows that the statement returned or changed.
 pub(super) fn query(statement: &str, parameters: Vec<Value>) -> Result<(Vec<Row>, u64), Error> {
     let parameters: Vec<_> = parameters.into_iter().map(parameter).collect();
     let result = sql::query(statement, &parameters).map_err(error)?;

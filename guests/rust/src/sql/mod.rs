@@ -98,7 +98,7 @@ pub fn execute(statement: &str, parameters: &[&dyn ToSql]) -> Result<u64, Error>
 }
 
 /// Runs a function, and undoes its statements if it fails. The transaction can then go on.
-/// Savepoints can be nested. Messages that the function has published still leave. With manual
+/// Savepoints can be nested. Messages that the function has published aren't undone. With manual
 /// transactions, run `BEGIN` first.
 ///
 /// ```no_run
@@ -114,7 +114,7 @@ pub fn execute(statement: &str, parameters: &[&dyn ToSql]) -> Result<u64, Error>
 ///
 /// Returns the function's error. Also fails if the function has ignored a refused statement.
 pub fn savepoint<T, E: From<Error>>(work: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
-    // A name refers to the newest savepoint that has it, so one name is enough.
+    // A name refers to the newest savepoint that has it, so nested savepoints can share one name.
     const RELEASE: &str = "RELEASE SAVEPOINT pumphouse_sdk";
     execute("SAVEPOINT pumphouse_sdk", &[])?;
 

@@ -14,7 +14,8 @@ thread_local! {
 }
 
 /// Sets the function that answers the statements of the current test, including those for
-/// savepoints. It gets the parameters as text. [`execute`](super::execute) counts its rows.
+/// savepoints. It gets the parameters as text. [`execute`](super::execute) reports the number of
+/// rows that this function returns.
 pub fn set_for_test(
     database: impl FnMut(&str, &[Option<String>]) -> Result<Vec<Row>, Error> + 'static,
 ) {

@@ -42,7 +42,8 @@ pub enum Value {
 }
 
 impl Value {
-    /// The server infers all types but arrays of bytes.
+    /// Returns the number of the type that we declare for this parameter. Only bytes and arrays of
+    /// bytes need one. For all other values, the server infers the type.
     #[cfg(target_family = "wasm")]
     pub(crate) fn type_oid(&self) -> u32 {
         const INFERRED: u32 = 0;

@@ -1,4 +1,5 @@
-//! The same for the macro `batch_handler!`.
+//! The generated bindings for batches, and the conversion of a batch's messages and outcomes. Not a
+//! public API: outside the SDK, only the `batch_handler!` macro uses it.
 
 use super::{Message, Outcome};
 
@@ -13,7 +14,7 @@ pub type Answer = Result<Vec<Outcome>, String>;
 type Function = fn(&[crate::Message]) -> Result<Vec<crate::Outcome>, String>;
 
 pub fn call(function: Function, messages: Vec<Message>) -> Answer {
-    // An empty batch only asks whether the component takes batches.
+    // The host sends an empty batch only to ask whether the component takes batches.
     if messages.is_empty() {
         return Ok(Vec::new());
     }
