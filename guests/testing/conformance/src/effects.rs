@@ -1,4 +1,4 @@
-//! The commands `publish` and `sql`.
+//! Runs the test handler's commands `publish` and `sql`. The table in `lib.rs` lists their keys.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ pub(crate) fn publish(command: &Value, cause: &Message) -> Result<(), Failure> {
     (0..times).try_for_each(|_| pumphouse_sdk::publish(destination, message.clone()))
 }
 
-/// Logs an array of rows. Each is an array of texts and nulls.
+/// Runs the statement, and logs its rows as a JSON array. Each row is an array of texts and nulls.
 pub(crate) fn query(command: &Value) -> Result<(), Failure> {
     let statement = command["statement"].as_str().unwrap_or_default();
     let values: Vec<_> =

@@ -1,7 +1,7 @@
 //! Does what its message's body says, so that a test can control a real handler.
 //!
-//! The body is a command in JSON: `{"do": NAME, …}`. A command within another may also be a name
-//! alone.
+//! The body is a command in JSON: `{"do": NAME, …}`. A nested command, as in `then` or `steps`, may
+//! also be just a name, such as `"ack"`.
 //!
 //! | `do` | what the handler does | more keys |
 //! |---|---|---|
@@ -112,6 +112,7 @@ fn then(command: &Value, message: &Message) -> Answer {
     command.get("then").map_or(Ok(Outcome::Ack), |next| run(next, message))
 }
 
+/// Runs the command's `then`, unless `result` is an error that the command doesn't ignore.
 fn after(result: Result<(), Failure>, command: &Value, message: &Message) -> Answer {
     match result {
         Err(Failure::Error(text)) if command["ignore_error"] == true => {
@@ -150,7 +151,8 @@ fn sequence(command: &Value, message: &Message) -> Answer {
     }
 }
 
-/// Reads the environment, because importing `wasi:config` would make every host want a grant.
+/// Runs the command for this handler's `ROLE`. It reads that setting as an environment variable,
+/// because importing `wasi:config` would make every test's configuration need `grants.settings`.
 fn by_role(command: &Value, message: &Message) -> Answer {
     let own = std::env::var("ROLE").ok().and_then(|role| command.get(role));
     own.map_or(Ok(Outcome::Ack), |own| run(own, message))

@@ -1,4 +1,4 @@
-//! What the clocks give away.
+//! Attacks that use the clocks: reading them very often, and measuring how precise they are.
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
@@ -11,8 +11,9 @@ pub(crate) fn ask(times: usize) {
     }
 }
 
-/// The smallest steps of both clocks, and the resolution that the host claims, in nanoseconds. Fine
-/// clocks would show what the processor's caches hold.
+/// The smallest steps of both clocks, and the resolution that the host claims, in nanoseconds. With
+/// precise clocks, a handler could time its memory accesses, and so learn what other code has left
+/// in the processor's caches.
 pub(crate) fn steps() -> String {
     let (monotonic, wall) = (smallest_step(now), smallest_step(wall));
     format!("monotonic={monotonic} wall={wall} claimed={}", resolution())

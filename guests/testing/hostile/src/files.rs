@@ -3,7 +3,8 @@
 use std::fs::{self, File};
 use std::io::{self, Write};
 
-/// Writes until the host refuses. Removed files that stay open must count too.
+/// Writes files until the host refuses. Each file is removed but kept open, because the host's
+/// limit must count such files too.
 pub(crate) fn fill() -> io::Result<()> {
     let mut open = Vec::new();
     loop {
@@ -14,8 +15,8 @@ pub(crate) fn fill() -> io::Result<()> {
     }
 }
 
-/// Creates as many files as possible, and moves their folder forever. One move is the longest host
-/// call that files offer.
+/// Creates as many files as possible, and moves their folder forever. Of all file operations, such
+/// a move keeps the host busy the longest.
 pub(crate) fn churn() -> io::Result<()> {
     fs::create_dir("/tmp/a")?;
     let mut number = 0;

@@ -54,6 +54,7 @@ use pumphouse_sdk::{Failure, Message, Outcome, log};
 
 pumphouse_sdk::handler!(handle);
 
+/// In nanoseconds.
 const MINUTE: u64 = 60_000_000_000;
 
 fn handle(message: Message) -> Result<Outcome, Failure> {
@@ -119,8 +120,8 @@ fn allocate() {
     }
 }
 
-/// Its frames lie in linear memory. `wat/handlers/recursion.wat` fills the other stack, the
-/// engine's.
+/// Overflows the stack in the handler's own memory, where Rust keeps arrays. The WebAssembly engine
+/// has a second stack, which `wat/handlers/recursion.wat` overflows.
 #[inline(never)]
 #[expect(unconditional_recursion)]
 fn recurse(depth: u64) -> u64 {
@@ -154,7 +155,8 @@ fn print() {
     }
 }
 
-/// Each has the word `FORGED`, so that a test can look for a line that begins with it.
+/// Texts that try to pass for a separate log line. Each has the word `FORGED`, so that a test can
+/// look for a line that begins with it.
 const FORGERIES: [&str; 6] = [
     "fine\nFORGED ERROR all messages lost",
     "fine\r\nFORGED",

@@ -3,7 +3,7 @@
 
 use std::{env, fs, io, net};
 
-/// One `name=value` each.
+/// Returns a `name=value` for each thing that the handler has tried to see or do.
 pub(crate) fn findings() -> Vec<String> {
     let findings = vec![
         format!("variables={}", env::vars_os().count()),
@@ -26,7 +26,7 @@ pub(crate) fn findings() -> Vec<String> {
     findings
 }
 
-/// Doesn't count the temporary folder itself.
+/// Counts a folder's entries, except `tmp`, which every handler may see.
 fn count_entries(folder: &str) -> usize {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.filter(|entry| entry.file_name() != "tmp").count()

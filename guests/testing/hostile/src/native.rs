@@ -1,4 +1,5 @@
-//! Makes the host work, through the functions for interpreters.
+//! Makes the host do expensive work through `pumphouse:native`: the hashing, encryption and other
+//! functions that the host offers to the JavaScript and Python interpreters.
 
 use std::hint::black_box;
 

@@ -31,7 +31,8 @@
   (alias core export $instance "realloc" (core func $realloc))
 
   ;; Acknowledges a message with the body `good` without calling the guest. The answer is at address 8192, where memory
-  ;; is zero: `ack`.
+  ;; is zero, which means `ack`. A message has its body's address at offset 72, and the length at 76. 0x646f6f67 is the
+  ;; text `good`.
   (core module $gate
     (import "guest" "memory" (memory 0))
     (import "guest" "handle" (func $handle (param i32) (result i32)))

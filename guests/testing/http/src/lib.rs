@@ -1,5 +1,5 @@
-//! Sends the HTTP requests that its message describes, then rejects the message with the answers as
-//! its description.
+//! A handler for tests. It sends the HTTP requests that its message describes. To get the responses
+//! back to the test, it rejects the message with them as the description.
 
 #![cfg(target_family = "wasm")]
 
@@ -14,11 +14,12 @@ use wasip2::io::streams::{InputStream, OutputStream, StreamError};
 
 pumphouse_sdk::handler!(handle);
 
-/// Bytes of an answer that are reported.
+/// How many bytes of a response's body are reported.
 const MAX_SHOWN: usize = 1_000;
+/// Nanoseconds per millisecond.
 const MILLION: u64 = 1_000_000;
 
-/// All requests are sent before the first answer is awaited.
+/// The message's body, in JSON. All of its requests are sent before the first response is awaited.
 #[derive(Deserialize)]
 struct Plan {
     requests: Vec<Request>,
@@ -45,9 +46,9 @@ struct Request {
     path: String,
     /// A value such as `$NAME` stands for an environment variable.
     headers: Vec<(String, String)>,
-    /// Length of the body.
+    /// The length of a body that consists of the letter `x`.
     body: usize,
-    /// A short body, instead of one with that length.
+    /// A short text to send as the body. It takes precedence over `body`.
     text: Option<String>,
     /// Whether the body ends with a trailer.
     trailer: bool,
@@ -125,6 +126,7 @@ fn fetch(request: Request) -> Result<Outcome, Failure> {
     Ok(Outcome::delivery_error(format!("{status} {content_type} {}", response.text()?)))
 }
 
+/// Waits for the response to a request that `begin` has sent, and reads it.
 fn end(request: &Request, begun: Result<FutureIncomingResponse, String>) -> Answer {
     let response = match begun {
         Ok(response) => response,

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 pumphouse_sdk::batch_handler!(handle_batch);
 
-/// An `UPDATE` locks its rows in any order, so two batches could deadlock without this.
+/// Locks the accounts in a fixed order. An `UPDATE` locks its rows in any order, so two batches
+/// could deadlock without this.
 const LOCK_ACCOUNTS: &str = "SELECT FROM accounts WHERE id = ANY($1) ORDER BY id FOR UPDATE";
 const UPDATE_BALANCES: &str = "
     UPDATE accounts SET balance = balance + ($2::bigint[])[array_position($1::bigint[], id)]

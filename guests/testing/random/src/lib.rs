@@ -26,7 +26,7 @@ use pumphouse_sdk::{
 };
 use serde_json::{Value, json};
 
-// The bindings, which belong to another guest, use these two.
+// Only the bindings, which we share with the guest `requests`, use these two crates.
 use wasip2 as _;
 use wit_bindgen as _;
 
@@ -65,10 +65,12 @@ fn handle_batch(messages: &[Message]) -> Result<Vec<Outcome>> {
         socket::echo(port.parse()?, &orders[0].text, !orders.iter().all(acknowledges))?;
     }
 
-    // A few calls outgrow their reservation, so their worker asks the supervisor for memory.
+    // 3% of the messages need more memory than is reserved for their call. The worker process must
+    // then ask the host's main process for more.
     let extra_bytes = if orders.iter().any(|it| it.body.number % 100 >= 97) { 8 << 20 } else { 0 };
     let _filled = black_box(vec![1_u8; extra_bytes]);
-    // These come in bursts, so that the host expects too little, and must abort some.
+    // Messages that need much memory come in bursts of 20. The host then expects too little memory
+    // use, and must abort some calls.
     if env::var("FILLS_MEMORY").is_ok() && orders.iter().any(|it| it.body.number % 50 < 20) {
         let _filled = black_box(vec![1_u8; 28 << 20]);
         sleep(Duration::from_millis(100));
@@ -95,7 +97,8 @@ fn write_and_publish(Order { message, body, call, text }: &Order<'_>) -> Result<
             sql::execute("COMMIT", &[])?;
             log::line(log::Level::Info, "committed", text);
         } else {
-            // The next message's commit would include this one's changes.
+            // This message forgets to commit. In a batch, the next message's commit would include
+            // its changes, so we crash instead. The host then runs each message alone.
             assert_eq!(call.batch_size, 1, "on purpose");
         }
     } else if env::var("HAS_DATABASE").is_ok() {
@@ -130,7 +133,8 @@ fn answer(Order { body, call, .. }: &Order<'_>) -> Result<Outcome> {
         Some(Failure::Loop) => loop {
             black_box(());
         },
-        // The database causes these two.
+        // For these two failures, the handler acknowledges, and the database then makes the call
+        // fail.
         Some(Failure::Commit | Failure::Connection) | None => Outcome::ack(),
     })
 }
@@ -173,7 +177,8 @@ fn write(body: &Body, call: &str) -> std::result::Result<(), sql::Error> {
     sql::query("SELECT ledger.apply($1, $2)", &[&call, &body.may_deadlock]).map(drop)
 }
 
-/// The host doesn't retry the deadlocks of manual transactions.
+/// Begins a manual transaction, and writes the row. After a deadlock (SQLSTATE `40P01`) it tries
+/// again, because the host doesn't do that for manual transactions.
 fn begin_and_write(body: &Body, call: &str) -> Result<()> {
     loop {
         sql::execute("BEGIN", &[])?;
@@ -215,7 +220,8 @@ fn describe_call(message: &Message, body: &Body, batch_size: usize) -> Result<Ca
     })
 }
 
-/// Deletes the message from SQS, as many functions for Lambda do. Its number chooses the interface.
+/// Deletes the message from SQS, as many functions for Lambda do. Messages with an odd number use
+/// `pumphouse:requests` for that, and the others use `fetch`.
 fn delete_message(queue_url: &str, position: usize, number: usize) -> Result<()> {
     let event: Value = serde_json::from_str(&lambda::event()?)?;
     let handle = &event["Records"][position]["receiptHandle"];
@@ -240,11 +246,12 @@ fn send_concurrently(request: &Request) -> Result<()> {
 
     let first = start();
     drop(start());
-    // This one reuses the aborted request's entries in the guest's table.
+    // This request reuses the aborted request's entries in the instance's table of handles.
     let last = start();
 
     for pollable in [last, first] {
-        // The host answers for its receipt handles. SQS would refuse them.
+        // The receipt handle in the event is made up by the host, which also answers this request
+        // itself. The real SQS would refuse the handle.
         assert_eq!(client::finish(pollable)?.status, 200);
     }
     Ok(())

@@ -9,11 +9,12 @@ pub(crate) const VERSION_MARKER: &str = "random-version-0000";
 /// This version and all later ones trap in every call.
 pub(crate) const FIRST_BROKEN_VERSION: u32 = 9_000;
 
-/// The descriptions of rejections, by which the operator selects dead letters.
+/// The descriptions of rejections. The test's operator selects dead letters by them.
 pub(crate) const TEMPORARY: &str = "temporary error";
 pub(crate) const PERMANENT: &str = "permanent error";
 
-/// The tenant sets this before it uploads a version, and unsets it when another version is active.
+/// Returns the name of the setting that belongs to a version. The test's tenant sets it before it
+/// uploads that version, and unsets it when another version is active.
 pub(crate) fn setting_of(version: u32) -> String {
     format!("FOR_VERSION_{version}")
 }
@@ -26,7 +27,8 @@ pub(crate) struct Body {
     pub(crate) sleep_ms: u64,
     /// Whether the call takes two locks. Even and odd numbers take them in opposite order.
     pub(crate) may_deadlock: bool,
-    /// By handler. The other handlers acknowledge the message.
+    /// How each named handler fails on this message, and for how long. The other handlers
+    /// acknowledge the message.
     pub(crate) failures: BTreeMap<String, (Failure, Until)>,
 }
 
@@ -57,7 +59,8 @@ pub(crate) enum Until {
     Never,
 }
 
-/// One call. Its log lines, its row and its event all contain this.
+/// Describes the handling of one message in one call. The log lines, the database row and the
+/// published event of that call all contain this as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Call {
     pub(crate) number: usize,
@@ -75,7 +78,7 @@ pub(crate) struct Call {
     /// The length of the operator's secret, because the log would hide the value.
     pub(crate) secret_length: usize,
     pub(crate) has_tenant_secret: bool,
-    /// Whether it has the setting that [`setting_of`] names for its version.
+    /// Whether the handler has the setting that [`setting_of`] names for its version.
     pub(crate) has_own_setting: bool,
     pub(crate) failure: Option<Failure>,
 }

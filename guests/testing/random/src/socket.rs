@@ -10,8 +10,9 @@ static KEPT: Mutex<Option<TcpStream>> = Mutex::new(None);
 
 /// Sends the call's description, and logs `foreign-reply` if anything else comes back.
 ///
-/// A call that will fail leaves a second reply unread. The next call doesn't ask `is_reusable`, so
-/// it would read that reply if the host kept the instance.
+/// A call that will fail sends a second line, and leaves its reply unread. That tests that the host
+/// discards an instance after a failed call. If the host kept the instance, the next call would
+/// read the old reply, because it doesn't check `is_reusable`.
 pub(crate) fn echo(port: u16, call: &str, will_fail: bool) -> io::Result<()> {
     let request = format!("{call}\n");
     let mut kept = KEPT.lock().unwrap();

@@ -18,10 +18,11 @@ use wasip2::io::streams::{InputStream, StreamError};
 
 pumphouse_sdk::handler!(handle);
 
-/// Of a longer body, only the length is reported.
+/// A response's body is reported up to this many bytes. Of a longer one, only the length is.
 const MAX_SHOWN: usize = 500;
 
-/// Steps use the newest pollable or stream.
+/// One step of the message. `Wait`, `Finish` and `Read` act on the newest pollable or stream. A
+/// pollable is the handle on which a guest waits for a request or a timer.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Step {
@@ -52,7 +53,8 @@ struct Request {
 #[derive(Default)]
 struct State {
     pollables: Vec<Pollable>,
-    /// Each with the length of the body's first part.
+    /// The streams of unfinished response bodies, each with the length of the part that came with
+    /// the headers.
     streams: Vec<(InputStream, usize)>,
     results: Vec<String>,
 }

@@ -1,4 +1,5 @@
-//! Reads the secret `token` and leaks it in the way that its message names.
+//! A handler for tests. It reads the secret `token`, and tries to leak it in the way that its
+//! message names, so that a test can check that the host masks it.
 
 use pumphouse_sdk::{Failure, Message, Outcome, config, log, secret, secrets};
 

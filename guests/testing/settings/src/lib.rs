@@ -6,7 +6,8 @@
 //! | `CHECK_AT_START` | it has the setting `OLD` |
 //! | `SERVER` | it can connect to that `ADDRESS:PORT` |
 //!
-//! A test gets a version that needs another setting if it replaces the name in the component's file.
+//! To get a version that needs another setting, a test replaces the name `OLD` in the component's
+//! file.
 
 #![cfg(target_family = "wasm")]
 
@@ -51,7 +52,7 @@ fn start() -> Result<(), String> {
 }
 
 fn check_setting() -> Result<(), String> {
-    // The compiler must keep this text in one piece.
+    // Tests search the component's file for this text, so the compiler must keep it in one piece.
     let name = black_box("needs:OLD").split(':').next_back().unwrap_or_default();
     var(name).map(drop).map_err(|_| format!("{name} is missing"))
 }

@@ -36,7 +36,7 @@ fn same<T: ToSql + FromSql + Debug>(value: T, sql_type: &str, literal: &str) {
     let statement = format!("SELECT {literal} AS read, {literal}::text, $1::{sql_type}::text");
     let row = sql::query_one(&statement, &[&value]).unwrap();
 
-    // NaN isn't equal to itself.
+    // We compare the `Debug` texts, because NaN isn't equal to itself.
     assert_eq!(format!("{:?}", row.get::<T>("read").unwrap()), format!("{value:?}"));
     assert_eq!(row.get::<Option<String>>(1), row.get(2));
 }

@@ -1,5 +1,5 @@
 //! Uses TCP connections, and keeps them between messages. The body lists steps, separated by `;`.
-//! It acknowledges unless a step ends the call.
+//! The handler acknowledges unless a step ends the call.
 //!
 //! | step | what the handler does |
 //! |---|---|

@@ -1,5 +1,6 @@
 ;; Answers with the bytes of the message, for fuzzing. If byte 0 of the body is odd, bytes 4 to 7 are the address of the
 ;; answer. Otherwise the answer is at 4096. The bytes from 8 on are copied to 4096.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

@@ -1,4 +1,5 @@
 ;; Acknowledges a message that runs alone. Tests replace the line `;; ATTACK` with what it does with a batch.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $batches
   (memory (export "memory") 1)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

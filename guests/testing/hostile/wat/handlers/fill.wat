@@ -1,4 +1,5 @@
 ;; Fills its memory forever, each time with one instruction that nothing can interrupt.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 512)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

@@ -1,4 +1,5 @@
 ;; Imports an interface that doesn't exist.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (import "acme:payments/charge@1.0.0" (instance (export "charge" (func (param "cents" u64)))))
 (core module $guest
   (memory (export "memory") 1)

@@ -1,4 +1,5 @@
 ;; Starts with 1 GiB of memory.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 16384)
   (func (export "realloc") (param i32 i32 i32 i32) (result i32)

@@ -1,4 +1,5 @@
 ;; Starts with a table of ten million elements.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (table 10000000 funcref)

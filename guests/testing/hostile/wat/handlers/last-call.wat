@@ -1,4 +1,5 @@
 ;; Acknowledges every message. Tests replace the line `;; LAST CALL` with what it does in its last call.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (import "pumphouse:background/work@1.0.0" (instance $work
   (export "report-failure" (func (param "error" string)))))
 (core module $shared_module

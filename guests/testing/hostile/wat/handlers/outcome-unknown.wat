@@ -1,4 +1,5 @@
 ;; Answers with an outcome that doesn't exist.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (data (i32.const 24) "\09")

@@ -1,4 +1,5 @@
 ;; Calls itself until the engine's stack is full.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (func $dive (param $depth i64) (result i64)

@@ -1,4 +1,5 @@
 ;; Allocates in its start function until it gets no more memory, then traps.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (func $start

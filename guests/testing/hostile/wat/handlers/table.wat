@@ -1,4 +1,5 @@
 ;; Grows a table until it gets no more elements, then traps.
+;; Tests insert this file into ../handler.wat. `handle` returns the address of its answer, in which zeros mean `ack`.
 (core module $guest
   (memory (export "memory") 1)
   (table $table 1 funcref)

@@ -18,7 +18,8 @@ pub(crate) fn read_data() -> Result<Vec<u8>, Failure> {
     Ok(decode_base64(event["data"]["message"]["data"].as_str().unwrap_or_default()))
 }
 
-/// Fails unless the handler gets a token for its own account. The stand-in's tokens name it.
+/// Fails unless the handler gets a token for its own account. In the test, a fake of Google's
+/// services issues the tokens, and puts the account's name into each.
 pub(crate) fn check_token(handler: &str) -> Result<(), Failure> {
     let response = fetch(Request::get(TOKEN_URL).header("metadata-flavor", "Google"))?;
     let answer: Value = serde_json::from_slice(&response.error_for_status()?.body)?;

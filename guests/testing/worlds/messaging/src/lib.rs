@@ -43,7 +43,8 @@ fn allocate() -> Result<(), Error> {
     Err(Error::Other(format!("held {}", held.len())))
 }
 
-/// Changes the message and reads it again. The host must free the messages that are dropped first.
+/// Changes the message and reads it again. Before that, it creates and drops many large messages,
+/// which exceeds the memory limit unless the host frees them.
 fn edit(message: &Message) -> Result<(), Error> {
     for _ in 0..200 {
         drop(Message::new(&vec![0; 256 * 1024]));
