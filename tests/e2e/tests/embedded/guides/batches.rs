@@ -14,19 +14,19 @@ pumphouse_e2e::tests! {
     a_bad_order_is_a_dead_letter_and_the_others_are_stored_once: kafka,
 }
 
-const SCHEMA: &str = "
-    CREATE TABLE orders (id integer, currency text);
-    CREATE ROLE orders LOGIN PASSWORD 'secret';
-    CREATE SCHEMA AUTHORIZATION orders;
-    GRANT INSERT ON orders TO orders";
 const BAD_ORDER: i64 = 42;
 
 fn a_bad_order_is_a_dead_letter_and_the_others_are_stored_once() {
+    let page = read_page("docs/guides/batches.md");
+    // This test sends its own orders, with a bad one among them.
+    let (steps, _) = page.split_once("## 5. Send orders").unwrap();
+    let (_, schema) = code_blocks(steps).next().unwrap();
+
     let runtime = Runtime::new().unwrap();
     let postgres = runtime.block_on(Postgres::start()).unwrap();
     let url = runtime.block_on(postgres.create_database()).unwrap();
     let database = runtime.block_on(Postgres::connect(&url)).unwrap();
-    runtime.block_on(database.batch_execute(SCHEMA)).unwrap();
+    runtime.block_on(database.batch_execute(schema)).unwrap();
     let count = |what: &str| -> i64 {
         let query = format!("SELECT count({what}) FROM public.orders");
         runtime.block_on(database.query_one(&query, &[])).unwrap().get(0)
@@ -53,8 +53,8 @@ fn a_bad_order_is_a_dead_letter_and_the_others_are_stored_once() {
     let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
     terminal.run("cd orders", "");
     terminal.run(&format!("export ORDERS_URL='{url}'"), "");
-    let page = read_page("docs/guides/batches.md").replace("localhost:9092", &kafka.address());
-    code_blocks(&page).for_each(|block| terminal.follow(block));
+    let steps = steps.replace("localhost:9092", &kafka.address());
+    code_blocks(&steps).skip(1).for_each(|block| terminal.follow(block));
 
     let host = terminal.host();
     let first_acks = [("outcome", "ack"), ("redelivered", "false")];

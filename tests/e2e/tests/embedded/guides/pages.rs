@@ -19,7 +19,7 @@ pumphouse_e2e::tests! {
     a_lambda_function_runs_without_a_configuration: javascript,
     the_readme_shows_a_valid_tenant,
     a_tenant_deploys_and_sees_a_bad_canary_rolled_back: javascript,
-    the_guide_repairs_dead_letters,
+    the_guide_repairs_dead_letters: javascript,
 }
 
 /// The README's handler and its change, in Python.
@@ -51,21 +51,9 @@ secrets_key = { file = "secrets.key" }
 [subscriptions.orders]
 source = { embedded.queue = "orders" }
 handler = "acme/orders"
-max_deliveries = 20
+max_deliveries = 3
 dead_letter = { embedded.queue = "orders-dead-letter" }
 allow_test_messages = true
-"#;
-
-const BILLING: &str = r#"
-[tenants.acme.handlers.billing]
-
-[subscriptions.billing]
-source = { embedded.queue = "billing" }
-handler = "acme/billing"
-concurrency = 1
-max_deliveries = 3
-retry.backoff = "1ms"
-dead_letter = { embedded.queue = "billing-dead-letter" }
 "#;
 
 fn the_readme_works_in_typescript() {
@@ -183,14 +171,16 @@ fn a_tenant_deploys_and_sees_a_bad_canary_rolled_back() {
     let host = env.spawn();
     host.wait_until(TIMEOUT, "a ready host", || host.readiness() == 200);
 
-    let create = ["tokens", "create", "acme/laptop", "--role", "deploy"];
+    let create = ["tokens", "create", "acme/laptop", "--role", "operate"];
     let token = run(&mut env.pumphouse(&create), "").ok().stdout;
     let page = read_page("docs/guides/deploying.md")
         .replace("pumphouse.example.com:9180", &format!("localhost:{}", env.port()))
+        .replace("  operator  ", "  acme/laptop  ")
         .replace("ph_…", token.trim());
 
     let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
-    for block in code_blocks(&page) {
+    // A tenant skips the blocks that start a host.
+    for block in code_blocks(&page).filter(|(_, text)| !text.contains("secrets-key")) {
         // A canary needs traffic.
         scope(|scope| {
             let reader = scope.spawn(|| terminal.follow(block));
@@ -207,23 +197,18 @@ fn a_tenant_deploys_and_sees_a_bad_canary_rolled_back() {
     }
 
     let status = host.status_of("subscriptions", "orders");
-    assert_eq!([&status["failed"], &status["rejected"]], [0, 0]);
+    // The bad deployment has failed five orders three times each. The canary has added nothing.
+    assert_eq!([&status["failed"], &status["rejected"]], [15, 5]);
     assert_eq!(host.stop(), 0);
 }
 
 fn the_guide_repairs_dead_letters() {
-    let env = TestEnv::new(BILLING);
-    env.deploy("billing.wasm", &guest("billing"));
-    env.deploy("billing-fixed.wasm", &guest("bench"));
-    let mut terminal = Terminal::new(&env);
-    terminal.follow(("sh", "pumphouse run\npumphouse deploy billing.wasm --handler billing"));
-    env.publish_all("billing", &["--header", "type=invoice"], &vec![json!({ "amount": 120 }); 42]);
-    terminal.host().wait_for_metric("pumphouse_dead_letter_messages_total", &[], 42);
-
+    let env = TestEnv::new("");
     let page = read_page("docs/guides/dead-letters.md");
-    for block in code_blocks(&page).filter(|(language, _)| *language == "console") {
-        terminal.follow(block);
-    }
+    let (steps, _) = page.split_once("## Correct or discard a message").unwrap();
+
+    let mut terminal = Terminal::with_snapshot(&env, &JAVASCRIPT);
+    code_blocks(steps).for_each(|block| terminal.follow(block));
 
     let host = terminal.host();
     host.wait_for_metric("pumphouse_redrive_messages_total", &[("result", "handled")], 42);

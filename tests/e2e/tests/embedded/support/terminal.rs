@@ -94,8 +94,9 @@ impl<'a> Terminal<'a> {
     fn check(&mut self, command: &str, shown: &str) {
         let is_typed = |line: &&str| command == "pumphouse dev" && line.starts_with('{');
         let (typed, expected): (Vec<_>, Vec<_>) = shown.trim_end().lines().partition(is_typed);
-        let must_fail =
-            expected.iter().any(|line| line.starts_with("error:") || line.starts_with("failed ("));
+        let must_fail = ["error:", "failed (", "FAIL "]
+            .iter()
+            .any(|start| expected.iter().any(|line| line.starts_with(*start)));
 
         // A reader is slower than this test, so commands that only look may be repeated.
         let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
