@@ -1,4 +1,4 @@
-//! The handler with a bug in docs/guides/dead-letters.md: it fails for invoices without a currency.
+//! A handler with a bug, for tests of dead letters: it fails for invoices without a currency.
 
 use pumphouse_sdk::{Failure, Message, Outcome};
 use serde::Deserialize;
