@@ -12,15 +12,16 @@ use serde_json::{Value, json};
 /// Timeout for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The files that may contain the token of each host, by its URL.
+/// For each host's URL, the files that may contain its admin token.
 static TOKEN_FILES: Mutex<BTreeMap<String, Vec<PathBuf>>> = Mutex::new(BTreeMap::new());
 
-/// Sends the token in the first of these files that exists with all later requests to `base`.
+/// Registers the files that may contain the admin token of the host at `base`. Later requests to
+/// that host send the token from the first file that exists.
 pub(crate) fn set_token_files(base: String, files: Vec<PathBuf>) {
     TOKEN_FILES.lock().expect("the files").insert(base + "/", files);
 }
 
-/// The current token of the host with this URL. Empty if it has none yet.
+/// The current admin token of the host that `url` points to. Empty if the host has none yet.
 pub(crate) fn token(url: &str) -> String {
     let hosts = TOKEN_FILES.lock().expect("the files");
     let mut files =

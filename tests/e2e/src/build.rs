@@ -1,4 +1,5 @@
-//! Builds the binary and the guests for the tests.
+//! Builds the `pumphouse` binary for the tests, and the guests: the WebAssembly handlers in
+//! `guests/` that the tests run.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -9,8 +10,8 @@ use rustix::process::{Pid, test_kill_process};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// Environment variable with the path of a prebuilt binary. It needs the same brokers as this
-/// crate.
+/// Environment variable with the path of a prebuilt binary. That binary must support the same
+/// brokers as this crate's features select.
 const BINARY_VARIABLE: &str = "PUMPHOUSE_BINARY";
 
 /// Name of this test process's link to the binary, without the process id at its end.
@@ -124,7 +125,7 @@ pub fn guests() -> PathBuf {
         if needed.iter().any(|name| !folder.join(name).with_extension("wasm").exists()) {
             let mut cargo = Command::new(env!("CARGO"));
             cargo.args(["build", "--release", "--target", "wasm32-wasip2"]);
-            // The path above is in the default target folder.
+            // `folder` is in Cargo's default target folder, so the build must write there.
             cargo.env_remove("CARGO_TARGET_DIR").current_dir(root().join("guests"));
             assert!(cargo.status().expect("cargo runs").success(), "the guests do not build");
         }

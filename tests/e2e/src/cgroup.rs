@@ -57,7 +57,8 @@ impl Cgroup {
         ]
     }
 
-    /// Includes files in memory, because the kernel can't reclaim those either.
+    /// The cgroup's memory that the kernel can't reclaim: anonymous pages, plus shared memory and
+    /// files that exist only in memory.
     #[must_use]
     pub fn anonymous_bytes(&self) -> u64 {
         let key = if self.is_v1 { "rss" } else { "anon" };
@@ -79,7 +80,8 @@ impl Cgroup {
 
 impl Drop for Cgroup {
     fn drop(&mut self) {
-        // Workers and compilers end shortly after their host.
+        // A cgroup can't be removed while it has processes. The host's child processes (workers and
+        // compilers) end shortly after the host, so keep trying.
         let start = Instant::now();
         while fs::remove_dir(&self.folder).is_err() && start.elapsed() < TIMEOUT {
             thread::sleep(Duration::from_millis(100));
@@ -87,14 +89,16 @@ impl Drop for Cgroup {
     }
 }
 
-/// The nearest cgroup that can limit its children's memory, and whether it has version 1.
+/// Finds the nearest cgroup that can limit its children's memory. Returns its folder, and whether
+/// the machine uses version 1 of cgroups.
 fn find_parent() -> Option<(PathBuf, bool)> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     if let Some((_, group)) = groups.lines().find_map(|line| line.split_once(":memory:/")) {
         return Some((Path::new("/sys/fs/cgroup/memory").join(group), true));
     }
 
-    // With version 2, a cgroup that has processes can't do that.
+    // With version 2, a cgroup that contains processes can't limit its children's memory. So search
+    // upwards from this process's own cgroup.
     let group = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;
     let current = Path::new("/sys/fs/cgroup").join(group);
     let parent = current.ancestors().find(|folder| {

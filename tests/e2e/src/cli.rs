@@ -26,7 +26,7 @@ pub struct Output {
 }
 
 impl Output {
-    /// Returns itself if the command succeeded.
+    /// Panics unless the command succeeded, and returns the output.
     #[must_use]
     pub fn ok(self) -> Self {
         assert_eq!(self.code, 0, "{self:#?}");

@@ -12,6 +12,7 @@ use crate::wait::{TIMEOUT, wait_until};
 /// in it have ended.
 #[derive(Debug)]
 pub struct SmallDisk {
+    /// A sleeping process that keeps the namespace alive.
     holder: Child,
     mount_point: PathBuf,
 }
@@ -40,7 +41,8 @@ impl SmallDisk {
         });
         fs::remove_file(disk.path().join("ready")).expect("a removed marker");
 
-        // Commands run outside of the namespace, and need these files of a host inside.
+        // Commands run outside the namespace, but need the token and address that a host writes
+        // inside it. These links let them read both.
         for name in ["admin.token", "admin.address"] {
             let _ = fs::remove_file(mount_point.join(name));
             symlink(disk.path().join(name), mount_point.join(name)).expect("a link");

@@ -72,14 +72,16 @@ impl Host {
         crate::resident_bytes(self.id())
     }
 
-    /// Sends later signals to the child that is process 1 in a PID namespace.
+    /// Sends later signals to the host inside a PID namespace, where it is process 1, instead of to
+    /// the program that launched it.
     pub fn target_process_1(&mut self) {
         let id = self.child.id();
         let path = format!("/proc/{id}/task/{id}/children");
         let pid = std::process::id();
         let child = self.wait_for(TIMEOUT, "a child", || {
             let text = std::fs::read_to_string(&path).ok()?;
-            // The watchdog is a child too, because it started before the shell became this process.
+            // The launcher has the watchdog as a second child, because the shell started the
+            // watchdog before it replaced itself with the launcher.
             let ids = text.split_whitespace().filter_map(|id| id.parse::<i32>().ok());
             ids.filter(|id| *id != pid as i32).find(|id| is_process_1(*id))
         });
@@ -129,8 +131,8 @@ impl Host {
         get(&format!("{}/readyz", self.base)).map_or(0, |response| response.status)
     }
 
-    /// Whether every subscription receives or is paused, and no file was rejected. Its messages may
-    /// fail.
+    /// Whether every subscription is receiving or paused, and neither a handler nor the
+    /// configuration has a problem. A subscription whose messages fail still counts as working.
     #[must_use]
     pub fn is_working(&self) -> bool {
         let status = self.status();
@@ -189,14 +191,16 @@ impl Host {
         self.wait_for(limit, what, || condition().then_some(()));
     }
 
-    /// Like [`Host::wait_until`], but doesn't slow down. For conditions that measure something.
+    /// Like [`Host::wait_until`], but polls at a constant, short interval. Use it if `condition`
+    /// takes measurements.
     pub fn sample_until(&self, limit: Duration, what: &str, mut condition: impl FnMut() -> bool) {
         if poll(limit, POLL_INTERVAL, || condition().then_some(())).is_none() {
             self.fail(limit, what);
         }
     }
 
-    /// Waits until this host has called the conformance guest with each of these messages.
+    /// Waits until this host has called the conformance guest (the test handler, see `script.rs`)
+    /// with each of these messages.
     pub fn wait_for_calls(&self, ids: &[String]) {
         self.wait_until(TIMEOUT, "the calls", || {
             let calls = self.log.calls();

@@ -13,7 +13,8 @@ use serde_json::Value;
 #[derive(Clone)]
 pub struct Log {
     path: PathBuf,
-    /// The lines so far. Waits read the log many times, and parsing is slow in a debug build.
+    /// The lines that are already parsed. A waiting test reads the log many times, and parsing is
+    /// slow in a debug build.
     parsed: Arc<Mutex<Vec<Line>>>,
 }
 
@@ -25,7 +26,7 @@ pub struct Line {
     value: Arc<Value>,
 }
 
-/// A call that the conformance guest logged.
+/// A call of the conformance guest, the test handler that logs each message that it gets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
     /// The message's id.

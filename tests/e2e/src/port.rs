@@ -4,8 +4,9 @@ use std::fs::File;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 
-/// Below the range for outgoing connections, so that none of them takes a reserved port. The test
-/// brokers use the same range and the same lock files.
+/// The ports to choose from. They are below the kernel's range for outgoing connections, so that no
+/// such connection takes a reserved port. The test brokers use the same range and the same lock
+/// files.
 const PORTS: std::ops::Range<u16> = 17_000..32_000;
 
 /// A port that no other test uses until it's dropped.

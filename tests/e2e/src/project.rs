@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::{Output, TestEnv, run_within, shared_user_cache};
 
-/// For downloading, building or compiling on a busy machine.
+/// The time limit for downloading, building or compiling on a busy machine.
 pub const BUILD_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
 /// Runs `pumphouse build` in `folder`. The component is `handler.wasm` in the test's own folder.

@@ -1,9 +1,10 @@
-//! The conformance guest, and message bodies that tell it what to do.
+//! Configures the conformance guest, and builds message bodies for it. That guest is the handler
+//! that most tests run: it reads each body as a script, and does what the script says.
 
 use serde_json::{Value, json};
 
-/// The configuration of the handler `acme/work`, which runs the guest. A lease is ten seconds
-/// longer than the deadline.
+/// The configuration of the handler `acme/work`, which runs the guest with this deadline for each
+/// call. The host leases each message for ten seconds longer than the deadline.
 #[must_use]
 pub fn handler(deadline: &str) -> String {
     format!(

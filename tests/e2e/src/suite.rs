@@ -13,7 +13,8 @@ use crate::build::remove_binary_link;
 pub struct Test {
     /// The path of the function.
     pub path: &'static str,
-    /// The group of `cargo xtask test` that has what the test needs. It starts the test's name.
+    /// The group of `cargo xtask test` that provides the server or tool that the test needs. It
+    /// becomes the prefix of the test's name, so that a filter can select the group.
     pub group: Option<&'static str>,
     /// The function.
     pub run: fn(),
@@ -24,8 +25,8 @@ pub struct Test {
 /// Lists the tests of a module for [`run_all`]. If a test is missing, the lints report an unused
 /// function.
 ///
-/// A test that needs a tool names its group, as in `a_test: python`, unless the module has that name.
-/// Those in `[brackets]` at the end run alone.
+/// A test that needs a tool names its group, as in `a_test: python`, unless its module already has
+/// the group's name. Tests in `[brackets]` at the end run alone.
 #[macro_export]
 macro_rules! tests {
     ($($name:ident $(: $group:ident)?,)* $([$alone:ident],)*) => {
@@ -58,7 +59,8 @@ pub fn run_all(concurrency: usize, modules: &[&[Test]]) -> ExitCode {
         let name = path.split_once("::").map_or(path, |(_, rest)| rest);
         let name = group.map_or_else(|| name.to_owned(), |group| format!("{group}::{name}"));
         Trial::test(name, move || {
-            // The error of a poisoned lock holds the guard too.
+            // No need to unwrap: if a failed test has poisoned the lock, the error contains the
+            // guard and so still holds the lock.
             let _exclusive = runs_alone.then(|| RUNNING.write());
             let _shared = (!runs_alone).then(|| RUNNING.read());
             run();

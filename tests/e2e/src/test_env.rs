@@ -28,8 +28,9 @@ pub struct TestEnv {
 }
 
 impl TestEnv {
-    /// Creates an environment with this configuration, which follows the table `[host]`. `{guests}`
-    /// stands for the folder of the built guests, `{here}` for the test's folder.
+    /// Creates an environment whose configuration is a generated table `[host]`, followed by
+    /// `text`. In `text`, `{guests}` stands for the folder of the built test handlers, and `{here}`
+    /// for the test's folder.
     #[must_use]
     pub fn new(text: &str) -> Self {
         Self::with_host("shutdown_timeout = \"10s\"", text)
@@ -38,7 +39,8 @@ impl TestEnv {
     /// Like [`TestEnv::new`], with these lines in the table `[host]`.
     #[must_use]
     pub fn with_host(host: &str, text: &str) -> Self {
-        // Tests compare paths, and on macOS this one contains a link.
+        // Resolves symbolic links, because tests compare paths, and on macOS the temporary folder's
+        // path contains a link.
         let parent = std::env::temp_dir().canonicalize().expect("a temporary folder");
         let folder =
             tempfile::Builder::new().prefix("pumphouse-e2e-").tempdir_in(parent).expect("a folder");
@@ -58,8 +60,8 @@ impl TestEnv {
         env
     }
 
-    /// Deletes the state directory, as if the machine was replaced. Compiled guests stay, unless the
-    /// test has already removed the link to them.
+    /// Deletes the state directory, as if the machine was replaced. The link to the cache of
+    /// compiled guests is restored, unless the test had already removed it.
     pub fn wipe_state(&self) {
         let compiled = fs::read_link(self.path("state/cache"));
         fs::remove_dir_all(self.path("state")).expect("a state folder");
@@ -68,7 +70,8 @@ impl TestEnv {
         }
     }
 
-    /// Call it before the start of a host that deletes compiled code, which other tests need.
+    /// Gives this test a private cache of compiled code. Call it before starting a host that
+    /// deletes compiled code, because other tests need the shared cache.
     pub fn use_separate_compile_cache(&self) {
         fs::remove_file(self.path("state/cache")).expect("a link");
         self.link_compile_cache(self.path("compile-cache"));
@@ -132,8 +135,8 @@ impl TestEnv {
         format!("http://127.0.0.1:{}", self.port.number)
     }
 
-    /// The token that the host generated. A test that configures one writes it to `admin.token` in
-    /// its folder.
+    /// The host's admin token, which the host usually generates. A test that configures a token
+    /// instead must write it to `admin.token` in the test's folder.
     #[must_use]
     pub fn token(&self) -> String {
         token(&(self.admin() + "/"))
@@ -190,7 +193,8 @@ impl TestEnv {
     /// Runs `pumphouse dead-letters …` to its end.
     #[must_use]
     pub fn dead_letters(&self, arguments: &[&str]) -> Output {
-        // A job may wait a minute for the leases of an earlier one.
+        // The command's job may have to wait a minute until an earlier job's leases on the dead
+        // letters expire.
         run_within(3 * TIMEOUT, self.pumphouse(&["dead-letters"]).args(arguments), "")
     }
 
@@ -278,7 +282,7 @@ impl TestEnv {
         ids
     }
 
-    /// Like [`TestEnv::publish_all`], but accepts a failure.
+    /// Like [`TestEnv::publish_all`], but returns the command's output, even if the command failed.
     pub fn try_publish(&self, subscription: &str, extra: &[&str], bodies: &[Value]) -> Output {
         let config = self.config();
         let config = config.to_str().expect("a UTF-8 path");

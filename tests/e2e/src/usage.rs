@@ -1,4 +1,5 @@
-//! Finds a host's workers, and measures a process together with its children.
+//! Finds a host's workers (the child processes that run tenants' handlers), and measures the
+//! processor time and memory of a process together with its children.
 
 use std::fs;
 
@@ -19,7 +20,8 @@ pub fn cpu_seconds(process: u32) -> Option<f64> {
         let (own, ended) = ticks(process)?;
         let running: u64 =
             children(process).filter_map(ticks).map(|(own, ended)| own + ended).sum();
-        // Otherwise a child has just ended, and may be in neither sum.
+        // If the time of ended children has changed, a child ended between the readings and may be
+        // missing from both sums. Then measure again.
         if ticks(process)?.1 == ended {
             return Some((own + ended + running) as f64 / TICKS_PER_SECOND);
         }
@@ -50,7 +52,8 @@ fn children(process: u32) -> impl Iterator<Item = u32> {
     })
 }
 
-/// The time of the process itself, and of the children that it has waited for.
+/// The processor time in ticks: first of the process itself, then of its children that have ended
+/// and that it has waited for.
 fn ticks(process: u32) -> Option<(u64, u64)> {
     let stat = read(process, "stat");
     // The name in parentheses may contain spaces. The times are the fields 14 to 17.
@@ -65,7 +68,7 @@ fn bytes(process: u32, file: &str, field: &str) -> Option<u64> {
     Some(value.trim_end_matches("kB").trim().parse::<u64>().ok()? << 10)
 }
 
-/// Empty if the process has ended.
+/// Reads one of the process's files in `/proc`. Empty if the process has ended.
 fn read(process: u32, file: &str) -> String {
     fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default()
 }

@@ -24,7 +24,7 @@ pub(crate) fn poll<T>(
 }
 
 /// Like [`poll`], but the interval grows to a fifth of the time waited. Many checks start a
-/// command, and would take the processor from the host that they wait for.
+/// command, so frequent checks would take processor time from the host that the test waits for.
 pub(crate) fn poll_with_backoff<T>(
     limit: Duration,
     min_interval: Duration,

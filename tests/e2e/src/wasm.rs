@@ -1,4 +1,4 @@
-//! Encodes sections, which tests append to a component.
+//! Encodes sections of WebAssembly's binary format, which tests append to a component.
 
 /// The id of a section with a core module.
 pub const CORE_MODULE: u8 = 1;

@@ -10,7 +10,8 @@ use pumphouse_e2e::{TIMEOUT, binary, guests, remove_binary_link, root, run_withi
 
 const SUFFIX: &str = ".spec.js";
 
-/// Each file has a browser and its hosts, which keep a processor busy.
+/// How many files run concurrently. Each starts a browser and hosts, which together keep one
+/// processor busy.
 const CONCURRENCY: usize = 2;
 
 fn main() -> ExitCode {

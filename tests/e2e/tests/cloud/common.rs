@@ -1,4 +1,5 @@
-//! Shared code of these tests.
+//! Code that the tests with real brokers share: the trait `Broker`, which lets one test run on
+//! every broker, and helpers that run the configurations in `examples/`.
 
 use std::fs;
 use std::sync::LazyLock;
@@ -21,8 +22,8 @@ pub(crate) const RECEIVE_FAILED: &str = "receive failed; trying again with backo
 pub(crate) trait Broker {
     /// The broker's name in the host's output.
     const NAME: &str;
-    /// The kinds of source, such as `fifo`. Each has a subscription with the same name. The last
-    /// one is ordered.
+    /// The kinds of source that this broker has, such as `fifo`. Each kind gets a subscription of
+    /// the same name. The last kind is ordered, if the broker has an ordered one.
     const SOURCES: &[&str];
 
     /// Chooses unique names on a server that the tests share.
@@ -31,7 +32,8 @@ pub(crate) trait Broker {
     /// The broker's section of the configuration. The host creates missing queues.
     fn section(&self) -> String;
 
-    /// Like [`Self::section`], but without a proxy that answers pings in the server's place.
+    /// Like [`Self::section`], but bypasses the proxy if that would answer keep-alive pings in the
+    /// server's place. The test of idle connections needs the server's own behaviour.
     fn direct_section(&self) -> String {
         self.section()
     }
@@ -55,7 +57,7 @@ pub(crate) trait Broker {
     /// Stops the host, and checks that it has acknowledged every message.
     fn stop_and_assert_empty(&self, host: Host);
 
-    /// Makes the open connections fall silent.
+    /// Makes the open connections fall silent: they stay open, but no data passes.
     fn freeze(&self, _: &Host) {
         self.network().freeze();
     }
@@ -124,8 +126,8 @@ pub(crate) fn read_example(name: &str) -> String {
     fs::read_to_string(root().join("examples").join(name)).unwrap()
 }
 
-/// Starts a host with an example configuration, in the same folders as in the repository, but on
-/// another port.
+/// Starts a host with an example configuration, on the test's port. Recreates the repository's
+/// layout in the test's folder, so that the example's relative paths work.
 pub(crate) fn start_example(env: &TestEnv, text: &str) -> Host {
     fs::create_dir(env.path("examples")).unwrap();
     std::os::unix::fs::symlink(root().join("guests"), env.path("guests")).unwrap();
@@ -159,7 +161,8 @@ pub(crate) fn wait_for_example_orders(host: &Host, subscription: &str) {
     );
 }
 
-/// Checks the metadata of the two copies that the [`example_orders`] with these ids leave.
+/// Checks the metadata of the two dead letters that the [`example_orders`] with these ids leave:
+/// one for the order that was deferred too often, and one for the invalid order.
 pub(crate) fn assert_example_copies(ids: &[String], dead_letter: &Value, invalid: &Value) {
     assert_eq!(dead_letter["originalMessageId"], ids[1]);
     assert_eq!(dead_letter["rejectionReason"], "DeliveryError");

@@ -1,4 +1,5 @@
-//! Runs handlers that have a Google service account, against the stand-in for Google.
+//! Runs handlers that have a Google service account. A local test server stands in for Google's
+//! APIs.
 
 use std::fs;
 use std::thread::sleep;
@@ -24,7 +25,7 @@ pumphouse_e2e::tests! {
 const ACCOUNT: &str = "archive@acme-shop.iam.gserviceaccount.com";
 const ROLE: &str = "roles/iam.serviceAccountTokenCreator";
 
-/// For building or compiling Python on a busy machine.
+/// The time limit for building or compiling Python on a busy machine.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 fn the_guide_runs_the_example_and_a_redrive_repeats_its_event() {
@@ -33,7 +34,8 @@ fn the_guide_runs_the_example_and_a_redrive_repeats_its_event() {
     create_topic("orders-dead-letter", "orders-dead-letter");
     let (env, host) = follow_guide(&google);
 
-    // Without its topic, the function fails at its last step.
+    // The example function's last step publishes to the topic `results`. Delete that topic, so that
+    // the function fails there.
     call_pubsub("DELETE", "topics/results", &Value::Null);
     let failed = publish_order();
     host.wait_for_metric("pumphouse_dead_letter_messages_total", &[], 1);
@@ -103,7 +105,7 @@ fn create_topic(name: &str, subscription: &str) {
     call_pubsub("PUT", &format!("subscriptions/{subscription}"), &settings);
 }
 
-/// Returns the message's id.
+/// Publishes an order for the example function, and returns the message's id.
 fn publish_order() -> Value {
     let data = STANDARD.encode(r#"{"bucket": "orders", "name": "input.txt"}"#);
     let input = json!({ "messages": [{ "data": data }] });
@@ -161,7 +163,9 @@ fn messages_wait_while_the_token_service_is_down() {
 
     block_on(google.set_iam("down")).unwrap();
     host.wait_for_line("cloud credentials unavailable");
-    // A receive that has begun waits for up to 20 s. A real token leaves five minutes for that.
+    // Wait until the token has expired, and until the receive that was already open has ended,
+    // which takes up to 20 s. With a real token, the host stops starting calls five minutes before
+    // the expiry, so such a receive ends while the token is still valid.
     sleep(lifetime + Duration::from_secs(25));
     let id = env.publish("work", &done());
     sleep(Duration::from_secs(2));

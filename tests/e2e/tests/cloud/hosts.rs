@@ -19,11 +19,12 @@ pumphouse_e2e::tests! {
     check_reports_an_unusable_url_of_postgres: sqs,
 }
 
-/// The subscriptions. Only the second one deduplicates.
+/// The names of the two subscriptions that all hosts share. Only the second one deduplicates.
 const PLAIN: &str = "standard";
 const DEDUPLICATING: &str = "fifo";
 
-/// With an embedded source, the test decides which host handles a message.
+/// A subscription to an embedded queue. Each host has a separate queue, so the test decides which
+/// host handles a message.
 const LOCAL: &str =
     "[subscriptions.local]\nhandler = \"acme/work\"\nsource.embedded.queue = \"local\"\n";
 
@@ -104,7 +105,8 @@ fn any_host_shows_the_status_of_all_hosts_on_postgres() {
         assert!(run(&a, command, &[]).contains("apply to each host"), "{command}");
     }
 
-    // 16 is the default, so this reload restarts nothing.
+    // Make the text of one host's configuration differ. A concurrency of 16 is the default, so this
+    // reload restarts nothing.
     b.configure(&cluster.config(&format!("{LOCAL}concurrency = 16")));
     let differs = format!(":{}  its configuration differs", b.port());
     host_a.wait_until(TIMEOUT, &differs, || run(&a, "status", &[]).contains(&differs));
@@ -141,7 +143,8 @@ fn pauses_and_holds_reach_all_hosts_on_postgres() {
     assert!(run(&a, "pause", &[PLAIN]).contains("paused on all hosts"));
     assert_eq!(host_b.status_of("subscriptions", PLAIN)["condition"], "paused");
 
-    // Only one host gets the message.
+    // The handler asks for a hold, which stops its subscription for a while. Only one host gets
+    // this message, but the hold must reach both.
     let hold = json!({ "do": "hold", "ms": 600_000, "then": done() });
     cluster.sqs.send(DEDUPLICATING, "a", &hold);
     wait_for_condition(&host_a, DEDUPLICATING, "held");
@@ -195,7 +198,8 @@ fn only_work_that_needs_postgres_waits_for_it() {
     let restarted = a.spawn();
     wait_for_condition(&restarted, PLAIN, "paused");
 
-    // It isn't ready only because its other subscription needs the store.
+    // The pause doesn't keep the host from being ready. The only reason is its other subscription,
+    // which needs the store to deduplicate.
     restarted.wait_until(TIMEOUT, "the reason", || {
         get(&format!("{}/readyz", a.admin())).unwrap().text.contains("subscriptions-failed")
     });
@@ -233,7 +237,8 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {
     host_b.wait_for_line("secrets and settings updated");
     wait_for_call(&host_b, &b.publish("orders", &json!("log")));
 
-    // The host with the wrong key was already receiving.
+    // The third host has the wrong key for secrets. It was already receiving when the secret was
+    // set, so it reports the problem and its calls fail.
     host_a.wait_until(TIMEOUT, "the other host's problem", || {
         run(&a, "status", &[]).contains("host.secrets_key is wrong")
     });
@@ -260,7 +265,8 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {
     wait_for_call(&restarted, &waiting);
     assert!(restarted.log.with_message("handler failed").is_empty());
 
-    // The store loses the secret. Only the frozen host still has it.
+    // The store loses the secret. Only `host_b`, which is frozen meanwhile, still has it. Messages
+    // on the restarted host must wait until `host_b` runs again and restores the secret.
     wrong_host.kill();
     restarted.kill();
     host_b.signal(Signal::STOP);
@@ -279,11 +285,11 @@ fn secrets_and_logs_are_shared_and_survive_an_outage_or_loss_of_postgres() {
 }
 
 fn check_reports_an_unusable_url_of_postgres() {
-    // One warning is about the missing subscriptions.
+    // One warning is about the missing subscriptions, and the other about the missing file `url`.
     let env = TestEnv::with_host("store.file = \"url\"", "");
     assert!(run(&env, "check", &[]).contains("0 errors, 2 warnings"));
 
-    // Nothing listens there, because `check` doesn't connect.
+    // Nothing listens on this port. That causes no warning, because `check` doesn't connect.
     fs::write(env.path("url"), "postgres://user:hunter2@127.0.0.1:1/app").unwrap();
     assert!(run(&env, "check", &[]).contains("0 errors, 1 warning"));
 

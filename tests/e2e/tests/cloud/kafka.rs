@@ -64,7 +64,7 @@ impl Broker for Kafka {
         self.proxy.network()
     }
 
-    /// A receive is no request here, so this counts the group's members.
+    /// The proxy can't tell Kafka's receives apart, so this counts the group's members instead.
     fn open_receives(&self) -> u64 {
         let members = SERVER.call::<Vec<String>>(json!({ "do": "members", "group": self.topic }));
         block_on(members).map_or(0, |members| members.len() as u64)
@@ -92,7 +92,7 @@ impl Kafka {
     }
 }
 
-/// Returns the records' ids.
+/// Sends records, each a key and a body, and returns their ids.
 fn send(topic: &str, records: impl IntoIterator<Item = (impl AsRef<str>, Value)>) -> Vec<String> {
     let record = |(key, body): (_, Value)| KafkaRecord::new(AsRef::as_ref(&key), &body.to_string());
     block_on(SERVER.send(topic, &Vec::from_iter(records.into_iter().map(record)))).unwrap()
@@ -110,8 +110,9 @@ fn one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill() {
     const CONCURRENCY: usize = 50;
     const BUDGET: u32 = 4;
 
-    // The long delay lets the kill come between its deliveries.
     let kafka = Kafka::with_topic();
+    // The record `BAD` is always deferred, until it has used up its deliveries. Its second delay is
+    // long, so that the test can kill the host between two of its deliveries.
     let defer = |ms: u64| json!({ "do": "defer", "ms": ms });
     let bad = sequence(&[defer(0), defer(8_000), defer(0), defer(0)]);
     // The first calls are longer, so that they overlap on a busy machine too.
@@ -142,7 +143,8 @@ fn one_partition_runs_many_keys_in_order_past_a_bad_record_and_a_kill() {
         ids.iter().all(|id| done.contains(id) || *id == ids[BAD])
     });
 
-    // A kill may repeat a call, but never one before the last of its key.
+    // Check the order within each key. After the kill, a key's latest call may be repeated, but the
+    // key never goes back to an earlier record, and never skips one.
     let mut last_of_key = [0; KEYS];
     for call in env.calls() {
         let number = ids.iter().position(|id| *id == call.id).unwrap();

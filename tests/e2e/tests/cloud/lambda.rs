@@ -1,4 +1,4 @@
-//! The events that functions for Lambda get from SQS and SNS.
+//! Checks the events that a function written for AWS Lambda gets from SQS and SNS.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ pumphouse_e2e::tests! {
     a_rehearsal_warns_if_the_visibility_timeout_gave_far_more_time: sqs,
 }
 
-/// `source` has more keys of `source.sqs`.
+/// A configuration whose handler gets Lambda events of the kind `trigger`. `source` is empty, or
+/// has more keys for `source.sqs` and starts with a comma.
 fn config(sqs: &Sqs, trigger: &str, queue: &str, source: &str) -> String {
     format!(
         "{}{}lambda_trigger = '{trigger}'\n\
@@ -46,7 +47,7 @@ fn envelope() -> Value {
     json!({ "do": "lambda-event", "Type": "Notification", "TopicArn": "other", "Message": "inner" })
 }
 
-/// The record of the call with this index.
+/// Waits for the handler's call with this index, and returns the first record of its Lambda event.
 fn wait_for_record(host: &Host, index: usize) -> Value {
     let line = host.wait_for(TIMEOUT, "an event", || {
         host.log.lines().into_iter().filter(|it| it.field("context") == "lambda-event").nth(index)
@@ -129,7 +130,7 @@ fn the_event_of_sns_has_the_fields_of_the_envelope_also_in_a_redrive() {
     for name in ["MessageId", "TopicArn", "Subject", "Message"] {
         assert_eq!(second[name], first[name], "{name}");
     }
-    // A function may skip old events.
+    // The redriven event has a new timestamp, because a function may skip events that look old.
     assert!(second["Timestamp"].as_str() > first["Timestamp"].as_str(), "{second:#}");
 }
 
@@ -151,7 +152,8 @@ fn a_function_for_sns_never_gets_an_envelope_by_mistake() {
     let mut envelope = envelope();
     envelope["TopicArn"] = topic_arn(&queue).into();
 
-    // With `assume`, the host doesn't check how the topic delivers, and knows only its name.
+    // With `provision = "assume"`, the host knows only the topic's name. It doesn't check whether
+    // the topic delivers raw messages or envelopes.
     let topic = format!(", topic = '{queue}'");
     for (provision, source) in [("create", ""), ("create", &*topic), ("assume", &*topic)] {
         let env = sqs.env();

@@ -1,4 +1,7 @@
 //! Tests that run on every broker: the start, outages, crashes and the shutdown of a host.
+//!
+//! A "rehearsal" is a run of `pumphouse check --connect`, which tries the configuration against the
+//! real servers without changing anything.
 
 use std::time::{Duration, Instant};
 
@@ -57,8 +60,8 @@ pub(crate) fn the_host_recovers_from_closed_slow_and_silent_connections<B: Broke
     broker.stop_and_assert_empty(host);
 }
 
-/// C-1, C-19: when the leases have expired, the next host handles the unfinished messages with a
-/// higher count.
+/// When the killed host's leases have expired, the next host handles the unfinished messages with a
+/// higher delivery count (rules C-1 and C-19).
 pub(crate) fn a_killed_host_loses_nothing<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
@@ -71,7 +74,7 @@ pub(crate) fn a_killed_host_loses_nothing<B: Broker>() {
     host.wait_until(RECOVERY_TIMEOUT, "the redeliveries", || {
         ids.iter().all(|id| env.done_ids().contains(id))
     });
-    // The key isn't blocked.
+    // A new message with the same ordering key still gets through.
     broker.assert_receiving(&host);
     broker.stop_and_assert_empty(host);
     for id in &ids {
@@ -104,9 +107,12 @@ pub(crate) fn idle_time() -> Option<Duration> {
     Some(Duration::from_secs(seconds.parse().unwrap()))
 }
 
-/// Each source has its own host, because one's requests could keep another's connection open.
+/// Leaves hosts idle for minutes, and checks that they log nothing and then handle a message
+/// promptly. Each source has a separate host, because the requests for one source could keep the
+/// connection of another open.
 pub(crate) fn idle_minutes_log_nothing_and_delay_nothing<B: Broker>() {
-    /// After a broken stream, a message has taken 80 s.
+    /// The time for the first message after the idle period. It is far below the 80 s that we have
+    /// seen when a stream had broken unnoticed.
     const MAX_DELAY: Duration = Duration::from_secs(10);
     let broker = B::new();
     let start = |source: &&'static str| {
@@ -208,7 +214,8 @@ pub(crate) fn a_shutdown_releases_unfinished_messages<B: Broker>() {
 pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     let broker = B::new();
     let env = broker.env();
-    // The host below shows that the rehearsal has created nothing.
+    // The rehearsal must only announce the queues. If it created them, the host below wouldn't
+    // report them as missing.
     let rehearsal = env.command("check", &["--connect"]).ok();
     assert!(rehearsal.stdout.contains("  will-create: "), "{rehearsal:#?}");
 
@@ -224,6 +231,7 @@ pub(crate) fn validate_waits_until_the_queues_exist<B: Broker>() {
     }
     assert_eq!(host.readiness(), 503);
 
+    // A second host, which has `provision = "create"`, creates the queues.
     assert_eq!(broker.env().start().stop(), 0);
     host.wait_ready();
     broker.assert_receiving(&host);
@@ -350,7 +358,8 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     let host = env.start();
     let summary = env.dead_letters(&[]);
     assert!(summary.stderr.contains("--scan reads it"), "{summary:?}");
-    // It fails if the broker has counted messages that the host doesn't know.
+    // The command fails only if the broker reports dead letters that the host's index lacks. Not
+    // every broker reports a count.
     assert_eq!(summary.code == 1, summary.stderr.contains("this host knows 0"), "{summary:?}");
     assert_eq!(ids(&["list", "--json", "--scan"]), recorded);
     assert_eq!(ids(&["redrive", "--json", "--all"]), recorded);
@@ -358,8 +367,9 @@ pub(crate) fn dead_letters_are_found_and_redriven_without_an_index<B: Broker>() 
     assert_eq!(env.dead_letters(&["--scan"]).ok().stdout, "no dead letters found\n");
 }
 
-/// For brokers with topics. `other_source` reads the first source's topic as `other`, on another
-/// host.
+/// Checks that the host refuses to publish a redrive or a test message to a topic that has another
+/// reader, who would get the message too. `other_source` configures that reader: a source named
+/// `other` on the first source's topic, which a second host runs.
 pub(crate) fn assert_no_redrive_to_other_readers<B: Broker>(broker: &B, other_source: &str) {
     let env = env_with_test_messages(broker);
     let host = env.start();

@@ -54,7 +54,8 @@ fn main() -> std::process::ExitCode {
             tests_on!(pubsub::Pubsub),
             tests_on!(sqs::Sqs),
             tests_on!(redis::Redis),
-            // The others are about long polls and heartbeats, or take long and show nothing new.
+            // PostgreSQL skips some lifecycle tests. They are about long polls and heartbeats,
+            // which it doesn't have, or they take long and show nothing new.
             tests_on!(
                 pgmq::Pgmq,
                 the_host_recovers_from_closed_slow_and_silent_connections,
@@ -66,7 +67,7 @@ fn main() -> std::process::ExitCode {
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged
             ),
-            // Its own suite has the silent and the idle connections.
+            // The tests of RabbitMQ's crate already cover silent and idle connections.
             tests_on!(
                 rabbitmq::Rabbitmq,
                 a_killed_host_loses_nothing,
@@ -79,7 +80,8 @@ fn main() -> std::process::ExitCode {
                 a_tenants_test_message_reaches_its_handler,
                 message_bodies_are_never_logged
             ),
-            // Its own suite has the silent connections, and one of its other tests kills a host.
+            // The tests of Kafka's crate already cover silent connections, and a test in `kafka.rs`
+            // kills a host.
             tests_on!(
                 kafka::Kafka,
                 dead_letters_are_found_and_redriven_without_an_index,

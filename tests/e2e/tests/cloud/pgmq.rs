@@ -1,4 +1,5 @@
-//! Runs the host with queues in PostgreSQL. The guide's test is in `embedded/postgres_queues.rs`.
+//! Runs the host with queues in PostgreSQL. The test of the guide is in
+//! `embedded/guides/postgres_queues.rs`.
 
 use std::fs;
 
@@ -24,7 +25,7 @@ pumphouse_e2e::tests! {
 pub(crate) struct Pgmq {
     _server: Postgres,
     url: String,
-    /// Has the URL of the proxy.
+    /// The file from which hosts read the database's URL. That URL leads through the proxy.
     url_file: NamedTempFile,
     proxy: TcpProxy,
 }
@@ -66,7 +67,8 @@ impl Broker for Pgmq {
         self.proxy.network()
     }
 
-    /// Hosts poll, so no request waits.
+    /// Pretends that every source has an open receive. Hosts poll PostgreSQL, so no request ever
+    /// waits for messages.
     fn open_receives(&self) -> u64 {
         Self::SOURCES.len() as u64
     }
@@ -86,7 +88,8 @@ impl Pgmq {
         block_on(client.query_one(query, &[])).unwrap().get(0)
     }
 
-    /// Returns the message's id.
+    /// Sends a message with SQL, and returns the id that the host will give it: the row's number
+    /// and the time of the insert.
     fn insert(&self, queue: &str, key: &str, body: &Value) -> String {
         let headers = json!({ "x-pgmq-group": key });
         self.select(&format!(

@@ -1,4 +1,7 @@
 //! Runs the host with the Pub/Sub emulator.
+//!
+//! A prefix such as `f_3_` in a test's name is the number of a rule in
+//! `docs/how-it-works/rules.md`.
 
 use std::sync::LazyLock;
 use std::thread::sleep;
@@ -26,13 +29,14 @@ pumphouse_e2e::tests! {
     s_7_a_scan_gives_the_depth_of_the_policys_topic,
     the_example_works,
     d_1_a_redrive_is_not_published_to_other_subscriptions,
-    changes_at_the_broker_become_problems_and_copies_name_their_topic,
+    changes_at_the_broker_become_problems_and_dead_letters_name_their_topic,
 }
 
 pub(crate) static SERVER: LazyLock<PubsubEmulator> =
     LazyLock::new(|| block_on(PubsubEmulator::start()).unwrap());
 
-/// Pub/Sub counts deliveries only if a subscription has a dead-letter policy.
+/// Configures Pub/Sub's own dead-letter policy, which moves messages to the topic `native`. Pub/Sub
+/// counts deliveries only if a subscription has such a policy.
 const POLICY: &str = "native = { max_delivery_attempts = 100, dead_letter.topic = \"native\" }";
 
 /// A project of an emulator. Each source is a topic and a subscription with the same name.
@@ -96,8 +100,9 @@ impl Broker for Pubsub {
         Self::SOURCES.iter().for_each(|source| self.assert_empty(source));
     }
 
-    /// Closes the silent connections after the host has replaced them. The emulator would keep
-    /// pushing to their streams.
+    /// Makes the open connections fall silent, and waits until the host has replaced them. Then
+    /// closes the connections, because the emulator would keep pushing messages to the silent
+    /// streams.
     fn freeze(&self, host: &Host) {
         self.network().freeze();
         self.proxy.reset();
@@ -146,7 +151,8 @@ impl Pubsub {
     }
 }
 
-/// The configuration can't describe all settings of a subscription, such as its filter.
+/// The host must not create a deleted Pub/Sub subscription again. The new one would lack the
+/// settings that the configuration can't describe, such as a filter.
 fn the_host_waits_while_somebody_replaces_its_subscription() {
     let pubsub = Pubsub::new();
     let env = pubsub.env();
@@ -167,8 +173,11 @@ fn the_host_waits_while_somebody_replaces_its_subscription() {
     pubsub.stop_and_assert_empty(host);
 }
 
-/// The configuration has no policy, but the subscription `pull` already has one. The retry window
-/// still applies (S-3).
+/// The configuration asks for no dead-letter policy. The test creates the subscription `pull` with
+/// one, so the host must warn only about the other three.
+///
+/// Without a policy, Pub/Sub doesn't count deliveries. The test also checks that `retry.window`
+/// then still ends the retries (rule S-3).
 fn f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy() {
     let pubsub = Pubsub::new();
     let [topic, native] = ["topics/pull", "topics/native"]
@@ -198,8 +207,11 @@ fn f_3_the_host_warns_once_if_a_subscription_has_no_dead_letter_policy() {
     assert_eq!(warned, ["pull-ordered", "stream", "stream-ordered"]);
 }
 
-/// The emulator pushes without a limit. The host releases messages beyond `max_buffered` with a
-/// delay, and warns once.
+/// One call hangs, so later messages wait in the host's buffer. A shutdown must return them all to
+/// Pub/Sub.
+///
+/// The emulator pushes without a limit, so the test also overfills the buffer. The host releases
+/// the messages beyond `max_buffered` with a delay, and warns once.
 fn a_shutdown_releases_buffered_messages() {
     let pubsub = Pubsub::new();
     let env = pubsub.env();
@@ -215,7 +227,7 @@ fn a_shutdown_releases_buffered_messages() {
     assert_eq!(host.stop(), 0);
     assert_eq!(env.calls().len(), 1);
 
-    // The leases haven't expired yet.
+    // The leases haven't expired yet, so a message is available only if the host has released it.
     let mut released = 0;
     pumphouse_e2e::wait_until(TIMEOUT, "the released messages", || {
         released += pubsub.pull("stream").len();
@@ -223,7 +235,8 @@ fn a_shutdown_releases_buffered_messages() {
     });
 }
 
-/// The handler isn't called while it still handles the first delivery.
+/// Pub/Sub delivers a message again while the handler still works on the first delivery. The host
+/// counts that in a metric, and doesn't call the handler a second time.
 fn an_early_redelivery_on_a_stream_is_counted() {
     let pubsub = Pubsub::new();
     let env = pubsub.env();
@@ -235,6 +248,8 @@ fn an_early_redelivery_on_a_stream_is_counted() {
     assert_eq!(env.calls().len(), 1);
 }
 
+/// The host can't see how many messages Pub/Sub's own dead-letter policy has moved to its topic.
+/// The metric appears only after `dead-letters --scan` has read them.
 fn s_7_a_scan_gives_the_depth_of_the_policys_topic() {
     let pubsub = Pubsub::new();
     let env = pubsub.env();
@@ -285,9 +300,11 @@ fn d_1_a_redrive_is_not_published_to_other_subscriptions() {
     assert_no_redrive_to_other_readers(&Pubsub::new(), other);
 }
 
-/// Neither receiving nor publishing fails if a source's topic is replaced, or a destination loses
-/// its subscription.
-fn changes_at_the_broker_become_problems_and_copies_name_their_topic() {
+/// If a source's topic is replaced, or a destination loses its subscription, messages get lost
+/// although no request fails. So the host must check for both, and report them as problems.
+///
+/// The test also checks that a dead letter names the topic of its original.
+fn changes_at_the_broker_become_problems_and_dead_letters_name_their_topic() {
     let pubsub = Pubsub::new();
     let mut config = pubsub.section() + &handler("10s");
     for name in ["one", "two"] {

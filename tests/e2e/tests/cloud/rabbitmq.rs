@@ -1,4 +1,7 @@
-//! Runs the host with RabbitMQ. The test sends and reads with pika.
+//! Runs the host with RabbitMQ. The test sends and reads with pika, a client for Python.
+//!
+//! A prefix such as `c_17_` in a test's name is the number of a rule in
+//! `docs/how-it-works/rules.md`.
 
 use std::sync::LazyLock;
 
@@ -62,7 +65,8 @@ impl Broker for Rabbitmq {
         self.proxy.network()
     }
 
-    /// A receive is no request here, so this counts the consumers.
+    /// RabbitMQ pushes messages, so there are no receive requests. This counts the consumers
+    /// instead.
     fn open_receives(&self) -> u64 {
         let consumers = |source: &&str| {
             let declare = format!("channel.queue_declare('{}', passive=True)", self.queue(source));
@@ -86,7 +90,7 @@ impl Rabbitmq {
         self.queue("quorum")
     }
 
-    /// A configuration that has only that subscription.
+    /// A configuration that has only the subscription `quorum`, with these additional keys.
     fn quorum_config(&self, keys: &str) -> String {
         let (section, source) = (self.section() + &handler("4m"), self.subscription_keys("quorum"));
         format!("{section}[subscriptions.quorum]\nhandler = \"acme/work\"\n{source}\n{keys}\n")
@@ -101,7 +105,7 @@ fn depth(queue: &str) -> u64 {
     block_on(SERVER.depth(queue)).unwrap()
 }
 
-/// Returns the message's id.
+/// Publishes a message with this routing key, and returns the message's id.
 fn send(exchange: &str, key: &str, body: &Value) -> String {
     let (id, body) = (unique("m"), body.to_string());
     let properties = format!("pika.BasicProperties(message_id='{id}')");
@@ -115,7 +119,11 @@ fn take_headers(queue: &str) -> Value {
     serde_json::from_str(&pika(&code)).unwrap()
 }
 
-/// The budget is the highest that the queue's limit allows, and the sender sets no id.
+/// The test kills the host during each call of one message. Each kill also uses up a delivery of
+/// the other messages that the host had received, and RabbitMQ must not drop those.
+///
+/// This is the hardest case: `max_deliveries` is the highest that the queue's delivery limit
+/// allows, and the killing message has no id.
 fn c_17_a_message_that_kills_its_host_drops_no_neighbours() {
     let rabbitmq = Rabbitmq::new();
     let queue = rabbitmq.create_queue(&json!({ "x-delivery-limit": 5 }));
@@ -140,7 +148,8 @@ fn c_17_a_message_that_kills_its_host_drops_no_neighbours() {
         host = env.start();
     }
 
-    // A host that was killed later may have finished them.
+    // Search the logs of all hosts, because one of the killed hosts may have finished the
+    // neighbours.
     host.wait_until(RECOVERY_TIMEOUT, "the neighbours", || {
         neighbours.iter().all(|id| env.done_ids().contains(id))
     });

@@ -1,4 +1,5 @@
-//! `check --connect` fails if a host couldn't work, and tells a mistake from an outage.
+//! Tests the rehearsal, `pumphouse check --connect`. It must fail if a host couldn't work, and its
+//! exit code must tell a mistake in the configuration from an outage.
 
 use std::net::TcpListener;
 
@@ -36,7 +37,8 @@ fn execute(url: &str, statements: &str) {
         .unwrap();
 }
 
-/// Returns the server, and the URL of a database for its administrator and for a role without privileges.
+/// Starts PostgreSQL with one database. Returns the server, the database's URL for the
+/// administrator, and its URL for a role without privileges.
 fn start_server() -> (Postgres, String, String) {
     let server = block_on(Postgres::start()).unwrap();
     let admin = block_on(server.create_database()).unwrap();
@@ -80,7 +82,8 @@ fn the_store_must_accept_the_host() {
 
     execute(&admin, "CREATE SCHEMA pumphouse AUTHORIZATION shop");
     assert_rehearsal(&env, 0, "0 errors");
-    // This fails unless the schema is still empty.
+    // Checks that the rehearsal has created no tables: `DROP SCHEMA` fails unless the schema is
+    // empty.
     execute(&admin, "DROP SCHEMA pumphouse");
 
     server.crash();
@@ -118,7 +121,7 @@ fn granted_tcp_servers_are_tried() {
     let refusal = format!("error: acme/work can't connect to {server}: its address is private");
     assert_rehearsal(&with(&format!("host = '{server}'")), MISTAKE, &refusal);
 
-    // No test gets this port.
+    // No test listens on port 1, so the connection is refused.
     let closed = with("host = '127.0.0.1:1', private = true");
     assert_rehearsal(&closed, OUTAGE, "can't connect to 127.0.0.1:1: connection refused");
 }

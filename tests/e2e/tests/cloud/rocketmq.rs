@@ -25,7 +25,6 @@ pumphouse_e2e::tests! {
     a_push_consumers_group_is_taken_over,
     the_example_works,
     d_1_a_redrive_is_not_published_to_other_groups,
-    // Runs alone.
     an_idle_host_exits_even_if_the_broker_is_down,
 }
 
@@ -168,8 +167,8 @@ fn a_running_host_needs_no_name_server() {
     rocketmq.stop_and_assert_empty(host);
 }
 
-/// RocketMQ's client never completes a poll whose connection was closed. The host must not wait for
-/// it.
+/// RocketMQ's client never completes a poll whose connection was closed. A host that shuts down
+/// must not wait for such a poll.
 fn an_idle_host_exits_even_if_the_broker_is_down() {
     let rocketmq = Rocketmq::new();
     let env = new_env("shutdown_timeout = \"1h\"", &rocketmq.config("2s", ""));
@@ -188,8 +187,8 @@ fn an_idle_host_exits_even_if_the_broker_is_down() {
     }
 }
 
-/// The host creates topics, and publishes, receives, defers and rejects messages. It uses a rotated
-/// secret, and never shows one.
+/// With signed requests over TLS, the host creates topics, and publishes, receives, defers and
+/// rejects messages. It picks up a changed secret key without a restart, and never shows the key.
 fn requests_are_signed_and_use_tls() {
     const SECRET: &str = "a secret of 16 or more";
     let env = new_env("", "");
@@ -219,8 +218,8 @@ fn requests_are_signed_and_use_tls() {
         host.metrics().sum("pumphouse_receive_errors_total", &[("kind", "denied")]) > 0.0
     });
     set_secret(&format!("{SECRET}\n"));
-    // A poll that is still open could take the next message, and the wrong key can't acknowledge
-    // it.
+    // Wait until the host has reloaded the right key. Before that, a poll that is still open could
+    // take the next message, and the host couldn't acknowledge it with the wrong key.
     host.wait_until(RECOVERY_TIMEOUT, "the right key", || {
         host.log.text().matches("access keys reloaded").count() >= 2
     });
@@ -304,7 +303,8 @@ fn a_push_consumers_group_is_taken_over() {
     assert_eq!(host.stop(), 0);
 
     let config = rocketmq.config("10s", "").replace(&format!("{name}-dead"), &topics[1]);
-    // The broker remembers that the first host read all tags.
+    // The first host read all tags, and the broker remembers that. The second host filters by a
+    // tag, so it must warn that the group was recently read with other tags.
     let config = config.replace("kind = \"normal\"", "tags = \"paid\"");
     env.configure(&format!(
         "{config}\n[subscriptions.retries]\nhandler = \"acme/work\"\nmax_deliveries = 5\n\

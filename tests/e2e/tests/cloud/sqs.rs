@@ -1,4 +1,8 @@
-//! Runs the host with SQS.
+//! Runs the host with a local emulator of SQS.
+//!
+//! A prefix such as `d_3_` in a test's name is the number of a rule in
+//! `docs/how-it-works/rules.md`. A "native" policy is SQS's own redrive policy, by which SQS itself
+//! moves messages to a dead-letter queue.
 
 use std::sync::LazyLock;
 
@@ -14,7 +18,7 @@ use crate::common::{
 };
 
 pumphouse_e2e::tests! {
-    a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls,
+    a_kill_before_the_removal_repeats_dead_letters_but_not_deduplicated_calls,
     a_shutdown_with_failed_settlements_exits_with_1,
     the_example_works,
     equal_queue_names_on_two_servers_stay_apart,
@@ -120,11 +124,12 @@ fn metadata_of(dead_letter: &Value) -> Value {
     serde_json::from_str(packed.as_str().unwrap()).unwrap()
 }
 
-/// C-9: if the host dies between a confirmed copy and the removal of the original, it sends another
-/// copy. A FIFO queue drops that one.
+/// If the host dies after it has sent a dead letter but before it has removed the original, the
+/// next host sends another copy of the dead letter. A FIFO queue drops that copy (rule C-9).
 ///
-/// S-5: if the host dies after it marked a message as handled, the handler isn't called again.
-fn a_kill_before_the_removal_repeats_copies_but_not_deduplicated_calls() {
+/// If the host dies after it has marked a message as handled, the handler isn't called again (rule
+/// S-5).
+fn a_kill_before_the_removal_repeats_dead_letters_but_not_deduplicated_calls() {
     let sqs = Sqs::new();
     let env = sqs.env();
     env.configure(&sqs.config("10s", "deduplicate = {}"));
@@ -258,7 +263,8 @@ fn a_redrive_decodes_with_the_corrected_envelope() {
     env.configure(&config(&plain));
     let host = env.start();
     send(&plain, "", &done());
-    // The handler obeys `do` only if it gets the whole envelope.
+    // This envelope tells the handler to reject, but the message inside tells it to acknowledge. So
+    // the handler rejects it only if the host fails to unwrap it.
     let mut envelope = reject();
     envelope["Type"] = "Notification".into();
     envelope["TopicArn"] = "arn:aws:sns:us-east-1:000000000000:topic".into();
@@ -410,8 +416,9 @@ native = {{ max_receive_count = 1, dead_letter.queue = "{dead}" }}
     assert_eq!((env.calls().len(), depth(&dead)), (3, 0));
 }
 
-/// The number of requests grows linearly with the number of queues. The host is ready only if all
-/// subscriptions receive.
+/// Many sources share one dead-letter queue. The host must check that queue once, not once for each
+/// source. `env.start()` returns only when all subscriptions receive, so their requests are all
+/// counted.
 fn a_shared_dead_letter_queue_is_checked_once() {
     const SOURCES: u64 = 240;
     let sqs = Sqs::new();
@@ -484,17 +491,19 @@ fn the_status_shows_how_many_messages_wait() {
     });
     let _ = host.kill();
 
-    // A host also measures it without a request, soon after its start.
+    // A host also measures the queue's depth soon after its start, without being asked by
+    // `pumphouse status`.
     let host = env.start();
     host.wait_until(TIMEOUT, "the measured depth", || {
         host.status_of("subscriptions", "standard")["waiting"] == 1
     });
     let hour = get(&(env.admin() + "/v1/activity")).unwrap().json();
+    // Index 59 is the latest minute of the hour.
     assert_eq!(hour["total"]["waiting"][59], 1);
     let _ = host.kill();
 }
 
-/// Only SQS knows the policy.
+/// The redrive policy isn't in the configuration, so the host must read it from SQS.
 fn s_7_a_redrive_policy_is_monitored_and_a_small_destination_is_reported() {
     let sqs = Sqs::new();
     let (source, native) = (sqs.queue("standard"), unique("native"));

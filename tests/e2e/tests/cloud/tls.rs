@@ -13,7 +13,7 @@ pumphouse_e2e::tests! {
 }
 
 /// The program contains two implementations of TLS's cryptography, and a client that doesn't choose
-/// one panics. Each client starts a handshake with its server here.
+/// one panics. So this test checks that each broker's client gets as far as starting a handshake.
 fn every_client_speaks_tls_in_one_process() {
     const HANDSHAKE: u8 = 0x16;
     let mut env = TestEnv::new("");

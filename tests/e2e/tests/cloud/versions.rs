@@ -91,7 +91,8 @@ fn every_host_gets_the_active_version_from_postgres() {
         });
     }
 
-    // The store fails in the last step.
+    // Make the store fail in a deployment's last step, the write to the history. The command can't
+    // know whether that write took effect.
     block_on(database.batch_execute("ALTER TABLE pumphouse.histories ADD CHECK (false)")).unwrap();
     let output = deploy(&a, ONE, &[]);
     assert!(output.code == 1 && output.stderr.contains("may or may not"), "{output:#?}");
@@ -111,7 +112,8 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
     host_b.wait_until(TIMEOUT, "the version", || runs(&host_b, ONE));
     let _ = deploy(&a, TWO, &[]).ok();
 
-    // The frozen host must count as living, however long the commands take.
+    // Freeze one host, but date its heartbeat into the future. It must count as alive, however long
+    // the commands take.
     host_b.signal(Signal::STOP);
     let database = block_on(Postgres::connect(&url)).unwrap();
     let keep_alive = "UPDATE pumphouse.hosts SET seen_at = now() + interval '1 hour'";
@@ -125,7 +127,9 @@ fn deploy_fails_unless_every_host_on_postgres_runs_the_version() {
         let changes = || host_a.log.with_message("handler version changed").len();
         host_a.wait_until(TIMEOUT, "the deployment", || changes() == 4);
 
-        // The frozen host's heartbeat has this version, but it may have loaded the other since.
+        // The rollback returns to the version that the frozen host last reported. That old
+        // heartbeat doesn't count as a confirmation, because the host could have loaded the other
+        // version since.
         let output = a.for_handler(ORDERS, &["rollback", "--timeout", "1s"]);
         assert!(output.code == 1 && output.stderr.contains("timed out"), "{output:#?}");
 
@@ -174,7 +178,8 @@ fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
     let env = machine(&url, "");
     let host = start(&env);
     let database = block_on(Postgres::connect(&url)).unwrap();
-    // The host can still read the quota, but not write a chunk.
+    // This lock stalls the upload: the host can still read how much space is used, but can't write
+    // a chunk of the component. The client disconnects during the stall.
     block_on(database.batch_execute("BEGIN; LOCK pumphouse.component_chunks IN SHARE MODE"))
         .unwrap();
 
@@ -201,7 +206,7 @@ fn a_client_that_disconnects_leaves_no_unused_component_in_postgres() {
     host.wait_until(TIMEOUT, "the version", || runs(&host, ONE));
 }
 
-/// Neither host sees enough messages for a verdict alone.
+/// A verdict on the canary needs four messages, and each host sees only two.
 fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command() {
     let postgres = block_on(Postgres::start()).unwrap();
     let url = block_on(postgres.create_database()).unwrap();
@@ -225,7 +230,7 @@ fn hosts_on_postgres_add_up_their_counts_and_judge_a_canary_without_the_command(
         }
     };
 
-    // It fails every message, because it has no secret.
+    // This canary fails every message, because the secret that it reads isn't set.
     try_canary("secrets");
     wait_for_all("the rollback", &|host| {
         host.status_of("handlers", ORDERS)["canary_error"].is_string() && runs(host, ONE)
@@ -261,7 +266,9 @@ fn a_tenant_is_suspended_while_no_host_on_postgres_has_it() {
     assert_eq!(own_host.stop(), 0);
     other_host.wait_for_line("tenant suspended");
 
-    // A new host can't know whether its tenant is the same one.
+    // The tenant is suspended. A new host whose configuration names `acme` can't know whether that
+    // is the same customer, so it accepts no old token and runs no old version until the original
+    // host returns.
     let new_host = start(&new);
     assert_eq!(token_status(&new, &token), 401);
     assert!(!runs(&new_host, ONE));
@@ -278,7 +285,7 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     let [early, late, other] = [(); 3].map(|()| machine(&url, ""));
     other.configure(&config("").replace("acme", "beta"));
 
-    // Other tests need the shared cache.
+    // Erasing a tenant deletes its compiled code. Unlink the shared cache, which other tests need.
     for env in [&early, &late, &other] {
         fs::remove_file(env.path("state/cache")).unwrap();
     }
@@ -304,7 +311,9 @@ fn a_host_that_missed_an_erasure_in_postgres_never_runs_the_erased_version() {
     );
     assert!(!early.for_handler(ORDERS, &["settings", "list"]).ok().stdout.contains("REGION"));
 
-    // The second host returns after the next tenant's deployment, and can't write that file.
+    // A new tenant with the same name deploys a version, and only then does `late` return. A folder
+    // in the way keeps `late` from storing the new version. It must not fall back to the erased
+    // one.
     let _ = deploy(&early, TWO, &[]).ok();
     let file = format!("state/components/{ORDERS}/{}.wasm", digest(&guest(TWO)));
     fs::create_dir(late.path(&file)).unwrap();

@@ -1,5 +1,5 @@
-//! Runs the binary with the embedded broker. Modules with `feature = "cloud"` need a program with the
-//! other brokers, PostgreSQL and the exporter of traces.
+//! Runs the binary with the embedded broker. Modules with `feature = "cloud"` need the full build
+//! of the binary, which adds the other brokers, PostgreSQL and the exporter of traces.
 #![allow(
     missing_docs,
     clippy::expect_used,

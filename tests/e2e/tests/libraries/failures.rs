@@ -1,4 +1,5 @@
-//! Jobs that show what a library does with an error.
+//! Checks the jobs that are meant to fail, which show what a library does with an error. A job is
+//! the task that a test handler does with one library.
 
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use serde_json::json;

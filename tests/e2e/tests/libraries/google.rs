@@ -54,7 +54,8 @@ pub(crate) fn compare_requests(project: &Path) {
     assert!(output.code == 0, "{}{}", output.stdout, output.stderr);
 }
 
-/// The function parses each event with Google's published types, and knows these messages.
+/// Publishes three messages to a function that parses each event with Google's published types. The
+/// function expects exactly these messages, and must acknowledge all of them.
 pub(crate) fn parse_events(project: &Path) {
     let runtime = Runtime::new().expect("a runtime");
     let pubsub = runtime.block_on(PubsubEmulator::start()).expect("Pub/Sub");

@@ -16,8 +16,9 @@ pub(crate) struct Language {
     pub(crate) libraries: Vec<Library>,
 }
 
-/// An entry of `libraries.json`. It has either a project and a job, or `refused`,
-/// `requirement` and `source`.
+/// An entry of `libraries.json`. A library that works has a `project` that uses it, and a `job`
+/// that describes what the handler does with it. A library that the build must refuse has
+/// `refused`, `requirement` and `source` instead.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Library {
@@ -30,7 +31,8 @@ pub(crate) struct Library {
     pub(crate) is_provided: bool,
     pub(crate) project: Option<String>,
     pub(crate) job: Option<String>,
-    /// How often the handler gets the name. Once by default.
+    /// How often the job runs. The test starts it with a message that has the library's name. Once
+    /// by default.
     pub(crate) calls: Option<usize>,
     /// Whether the job runs again with `lambda_trigger = "sns"`.
     #[serde(default)]
@@ -42,11 +44,12 @@ pub(crate) struct Library {
     pub(crate) publishes: Option<Map<String, Value>>,
     /// A part of the last dead letter's error, if each call of the job must fail.
     pub(crate) fails: Option<String>,
-    /// A part of the build's error.
+    /// A part of the error with which the build must refuse the library.
     pub(crate) refused: Option<String>,
-    /// As `requirements.txt`, `npm install` or `go.mod` name it.
+    /// The refused library with its version, as `requirements.txt`, `npm install` or `go.mod`
+    /// writes it.
     pub(crate) requirement: Option<String>,
-    /// A line that imports it.
+    /// A line of code that imports the refused library.
     pub(crate) source: Option<String>,
     pub(crate) note: Option<String>,
 }

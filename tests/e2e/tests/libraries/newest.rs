@@ -18,7 +18,8 @@ const NOT_COPIED: [&str; 6] =
 /// How a project's files refer to the repository.
 const PATH_TO_ROOT: &str = "../../../..";
 
-/// Prints the changed versions when it is dropped, so also after a failure.
+/// A temporary copy of a project, with the newest dependencies. It prints the changed versions when
+/// it is dropped, so they also appear after a failure.
 pub(crate) struct UpdatedCopy<'a> {
     language: &'a Language,
     name: &'a str,
@@ -81,7 +82,8 @@ impl Drop for UpdatedCopy<'_> {
     }
 }
 
-/// Finds a folder such as `python_dotenv-1.2.4.dist-info` for `python-dotenv[cli]`.
+/// The version of a Python package that the build has installed. It comes from a folder's name,
+/// such as `python_dotenv-1.2.4.dist-info` for `python-dotenv[cli]`.
 fn installed_version(project: &Path, package: &str) -> Option<String> {
     let prefix = package.split('[').next()?.to_lowercase().replace('-', "_") + "-";
     fs::read_dir(project.join(".pumphouse/files/0")).ok()?.flatten().find_map(|entry| {

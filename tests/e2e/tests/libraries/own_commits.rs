@@ -1,12 +1,14 @@
-//! What becomes of a handler's own commits if its call fails (T-8). The handler's part is in
-//! `with_db_api.py` and `calls.js`.
+//! Checks what happens to a handler's own `COMMIT` if its call then fails. By default the host
+//! rolls it back and warns. With manual transactions it stays (rule T-8). The handler's part of
+//! this test is in `with_db_api.py` and `calls.js`.
 
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use serde_json::json;
 
 const WARNING: &str = "handler's commit rolled back";
 
-/// Uses the component that has run the jobs, because building another component is slow.
+/// Runs the check with both kinds of transactions. It reuses the component that has run the
+/// libraries' jobs, because building another component is slow.
 pub(crate) fn stay_only_with_manual_transactions(env: &TestEnv, configuration: &str) {
     env.configure(configuration);
     let host = env.start();

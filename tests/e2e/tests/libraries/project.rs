@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use crate::list::{Language, Library};
 use crate::{COMMON, failures, own_commits, sockets, sql_js};
 
-/// Publishes the name of each library. The handler must acknowledge all of them.
+/// Builds a project and runs the job of each of its libraries, by publishing the library's name.
+/// The handler must acknowledge every job that isn't meant to fail.
 pub(crate) fn do_jobs(language: &Language, project: &str, folder: &Path) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
     let moto = runtime.block_on(Moto::start()).expect("moto");
@@ -87,7 +88,8 @@ pub(crate) fn expect_acks(env: &TestEnv, host: &Host, messages: usize) {
     assert!(failed.is_empty(), "{failed:#?}\n{}", host.log.text());
 }
 
-/// Returns the URL for an ordinary role, because the host refuses the administrator.
+/// Creates a database, and returns its URL for an ordinary role, because the host refuses the
+/// administrator.
 async fn create_database(postgres: &Postgres) -> String {
     let url = postgres.create_database().await.expect("a database");
     let administrator = Postgres::connect(&url).await.expect("a connection");
@@ -98,7 +100,8 @@ async fn create_database(postgres: &Postgres) -> String {
     format!("postgres://jobs:for-tests@{address}")
 }
 
-/// Builds a project that only imports the library.
+/// Builds a project that only imports the library, and checks that the build fails with the
+/// expected error.
 pub(crate) fn expect_refusal(language: &Language, library: &Library) {
     let requirement = library.requirement.as_deref().expect("a requirement");
     let source = library.source.as_deref().expect("a source");

@@ -24,7 +24,8 @@ impl Servers {
         services.map(|it| it.certificate_authority().expect("a certificate")).concat()
     }
 
-    /// The handler's lines for these servers, and for a socket to its database.
+    /// The lines of the handler's configuration that name these servers and PostgreSQL, and let it
+    /// open sockets to them.
     pub(crate) fn grants(&self, postgres: &Postgres, database_url: &str) -> String {
         let ports = [
             ("REDIS_PORT", self.redis.service.port()),
@@ -45,7 +46,8 @@ impl Servers {
         )
     }
 
-    /// A handler can read the other servers' data back, but not its mails.
+    /// Checks that the SMTP server has received a mail. For the other servers, the handler reads
+    /// its data back itself, but it can't do that with a mail.
     pub(crate) fn expect_mail(&self) {
         let output = self.smtp.output().expect("the server's output");
         assert!(output.contains("END MESSAGE"), "no mail has arrived: {output}");

@@ -1,10 +1,10 @@
-//! What remains of a JavaScript handler's statements and messages after its calls. The handler's
-//! part is `tests/libraries/javascript/common/calls.js`.
+//! Checks that a JavaScript handler's SQL statements and outgoing messages take effect only if its
+//! call completes. The handler's part of this test is `tests/libraries/javascript/common/calls.js`.
 
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv};
 use serde_json::{Value, json};
 
-/// Uses the host that has run the jobs, because building another component is slow.
+/// Reuses the host that has run the libraries' jobs, because building another component is slow.
 pub(crate) fn only_complete_calls_count(env: &TestEnv, host: &Host) {
     for name in ["first", "unfinished", "mixed", "rejected", "last"] {
         let before = answers(host);

@@ -1,4 +1,4 @@
-//! `docs/results/libraries.md`.
+//! Writes `docs/results/libraries.md`, and checks that it is current.
 
 use std::path::PathBuf;
 use std::sync::Arc;

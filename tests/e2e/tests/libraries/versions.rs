@@ -11,7 +11,8 @@ use crate::list::Language;
 /// The version of each package.
 pub(crate) type Versions = BTreeMap<String, String>;
 
-/// Has the direct dependencies. For Rust, it also has the indirect ones.
+/// The pinned versions of a project's direct dependencies. For Rust, it also includes the indirect
+/// ones.
 pub(crate) fn pinned(language: &Language, project: &Path) -> Versions {
     let read = |name| fs::read_to_string(project.join(name)).expect("a list of dependencies");
     match language.folder {

@@ -1,4 +1,5 @@
-//! Five tenants fill their instances and their outboxes.
+//! Five tenants that try to exhaust the host's memory. Four fill the memory of their instances. The
+//! fifth publishes large messages, which the host keeps in memory until the call ends.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -28,9 +29,10 @@ pub(crate) const ATTACKERS: [Attacker; 5] = [
 
 pub(crate) struct Attacker {
     pub(crate) name: &'static str,
-    /// The settings of its handler.
+    /// Additional lines for the configuration of its handler.
     pub(crate) keys: &'static str,
-    /// These precede each burst, so that the host reserves too little for the large ones.
+    /// The number of calls with little memory before each burst of large ones. They make the host
+    /// expect little, so that it reserves too little for the large calls.
     small_calls: usize,
     large_call: fn() -> Value,
 }
@@ -39,8 +41,9 @@ fn fill(mib: u64, sleep_ms: u64) -> Value {
     json!({ "do": "fill", "mib": mib, "then": { "do": "sleep", "ms": sleep_ms } })
 }
 
-/// Sleeps first, so that all calls have started before any needs memory. Rejects in the end, because
-/// the messages would fill the disk.
+/// A script that publishes 10 MB. It sleeps first, so that all calls have started before any needs
+/// memory. It rejects in the end, because an ack would send the messages, and they would fill the
+/// disk.
 fn publish() -> Value {
     let keep = json!({ "do": "sleep", "ms": 3_000, "then": { "do": "reject" } });
     let publish =

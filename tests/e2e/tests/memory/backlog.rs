@@ -1,5 +1,6 @@
-//! Eight Kafka subscriptions, each with 100,000 records of 1 KB. Each call takes a second. During
-//! the attacks, further subscriptions read records that expand a thousand times.
+//! Kafka backlogs that put pressure on the host's memory: eight subscriptions, each with 100,000
+//! records of 1 KB. Each call takes a second. During the attacks, further subscriptions read
+//! records that become a thousand times larger when decompressed.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread::sleep;
@@ -14,10 +15,12 @@ const SUBSCRIPTIONS: usize = 8;
 const PARTITIONS: u32 = 12;
 const RECORDS: usize = 100_000;
 const BATCH: usize = 2_000;
-/// Each has a topic with about 450 MB of records, which fit into one fetch.
+/// Each compression has a topic of the same name. Its records take about 450 MB when decompressed,
+/// but fit into one fetch.
 pub(crate) const COMPRESSIONS: [&str; 2] = ["gzip", "zstd"];
 
-/// One topic, which each subscription reads with a new group.
+/// A Kafka server with the filled topics. Each subscription reads with a new consumer group, and so
+/// gets the whole backlog.
 pub(crate) struct Backlogs {
     server: Kafka,
     groups: AtomicUsize,
@@ -72,7 +75,7 @@ impl Backlogs {
         text
     }
 
-    /// Goes after [`Self::configuration`].
+    /// The subscriptions for the compressed topics. Append them to [`Self::configuration`].
     pub(crate) fn expanding_subscriptions(&self) -> String {
         let subscription = |topic| {
             let group = self.groups.fetch_add(1, Relaxed);
@@ -85,8 +88,8 @@ impl Backlogs {
         COMPRESSIONS.map(subscription).concat()
     }
 
-    /// Starts a host through this command. Returns the messages that it handles in a second, once
-    /// all subscriptions work.
+    /// Starts a host through `launcher`. Returns how many messages it handles per second, measured
+    /// after its first 500 acks.
     pub(crate) fn measure_rate(&self, launcher: &[&str], duration: Duration) -> f64 {
         let env = crate::env_with(&self.configuration());
         let mut host = env.spawn_through(launcher);

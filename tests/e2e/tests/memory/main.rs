@@ -27,7 +27,8 @@ use attack::{ATTACKERS, CONCURRENCY};
 use backlog::Backlogs;
 use uploads::COMPILER_KILLED;
 
-/// Without this variable, the program has no tests. CI would also run an ignored test.
+/// The variable that says how long an attack lasts. Without it, this program lists no tests.
+/// Marking them as ignored wouldn't do, because CI also runs ignored tests.
 const SECONDS_VARIABLE: &str = "PUMPHOUSE_MEMORY_SECONDS";
 const SMALL_TENANT: &str = "small";
 const MIB: u64 = 1 << 20;
@@ -90,7 +91,8 @@ fn attack_host(memory: u64) {
             peak = peak.max(cgroup.anonymous_bytes());
             thread::sleep(Duration::from_millis(10));
         }
-        // If the kernel has killed the host, joining the threads panics.
+        // Print these figures before joining the threads, which panics if the kernel has killed the
+        // host.
         println!("\npeak anonymous memory: {} MiB", peak >> 20);
         println!("processes that the kernel killed: {}", cgroup.oom_kills());
 
@@ -152,7 +154,8 @@ fn env_with(configuration: &str) -> TestEnv {
     env
 }
 
-/// Sends the small tenant's messages. Returns their times by id.
+/// Sends ten messages per second to the small tenant, which doesn't attack. Returns when each was
+/// sent, by its id.
 fn send_steadily(env: &TestEnv, end: Instant) -> BTreeMap<String, Timestamp> {
     let mut sent = BTreeMap::new();
     while Instant::now() < end {

@@ -23,7 +23,8 @@ const SPARSE_TABLE: &[u8] = b"\0asm\x01\0\0\0\
     \x09\x09\x01\0\x41\xbf\x84\x3d\x0b\x01\0\
     \x0a\x04\x01\x02\0\x0b";
 
-/// Each returns the sections that are appended to a handler.
+/// Each function returns the sections that turn a harmless handler into a "bomb", an upload that
+/// needs much memory.
 const BOMBS: [fn() -> Vec<u8>; 6] = [
     || section(CORE_MODULE, SPARSE_TABLE).repeat(250),
     || custom_section_with("pumphouse:files", &archive_of_holes()),
@@ -42,7 +43,8 @@ const BOMBS: [fn() -> Vec<u8>; 6] = [
 /// A host allows 30 deployments in a minute.
 const DEPLOY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// A tar archive of 127 MiB, whose one file is a list of five million holes.
+/// A tar archive of 127 MiB with one sparse file. Nearly all of it is that file's list of five
+/// million holes. The numbers below are offsets in GNU tar's header.
 fn archive_of_holes() -> Vec<u8> {
     const BLOCKS: usize = 127 * 2_048 - 200;
     const HOLES_IN_BLOCK: usize = 21;
@@ -67,7 +69,8 @@ fn archive_of_holes() -> Vec<u8> {
     archive
 }
 
-/// Starts with the bomb at index `first`. Returns the result of each upload.
+/// Uploads one bomb after another until `end`, starting with the one at index `first`. Returns the
+/// result of each upload.
 pub(crate) fn upload_bombs(env: &TestEnv, tenant: &str, first: usize, end: Instant) -> Vec<String> {
     let (file, handler) = (format!("{tenant}.wasm"), format!("{tenant}/bomb"));
     let mut results = Vec::new();

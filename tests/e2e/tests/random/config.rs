@@ -1,4 +1,6 @@
-//! Writes the hosts' configuration file.
+//! Writes the hosts' configuration file for a run of the random test. The subscription `orders` has
+//! the run's features. The subscriptions `sibling` and `twin` of the same tenant, and `neighbour`
+//! of another tenant, get only messages that succeed.
 
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -13,7 +15,8 @@ use crate::sender::KEY_HEADER;
 /// The highest `concurrency` of the orders.
 pub(crate) const MAX_CONCURRENCY: usize = 48;
 pub(crate) const RETRY_WINDOW_SECONDS: i64 = 3;
-/// A prefix of `acme`, so that erasing too much would affect the orders.
+/// The tenant that a step adds and then erases. Its name is a prefix of `acme`, so that a host that
+/// erased by prefix would damage the orders' tenant, and the run would fail.
 pub(crate) const TEMPORARY_TENANT: &str = "acm";
 
 /// What the operator has changed in the file so far.
@@ -77,7 +80,8 @@ impl File<'_> {
         self.lines.push(line.into());
     }
 
-    /// The first value is the highest. Large runs always get that one.
+    /// Sets a key to one of `values` at random, and returns that value. The first value must be the
+    /// highest, because large runs always get that one.
     fn add_limit(&mut self, key: &str, values: &[usize]) -> usize {
         let value = if self.plan.is_large() { values[0] } else { one_of(&mut self.random, values) };
         self.add(format!("{key} = {value}"));
@@ -86,7 +90,8 @@ impl File<'_> {
 
     fn add_tenants(&mut self) {
         let mib = if self.plan.features.has_short_memory { 48 } else { 16 };
-        // The test needs every line that a handler logs, and every `handler failed`.
+        // `log_rate` is huge, because the test needs every line that a handler logs, and every
+        // `handler failed`.
         for tenant in ["globex", "acme"] {
             self.add(format!("[tenants.{tenant}.limits]\nmemory = '{mib}MiB'\nlog_rate = '1GiB'"));
         }
@@ -95,7 +100,8 @@ impl File<'_> {
         if !self.plan.is_large() && self.random.random_bool(0.25) {
             self.add_limit("messages_rate", &[200, 80]);
         }
-        // Shortens the histories. Large components wouldn't fit.
+        // A small quota makes the host drop old versions from a handler's history. The large
+        // components of `kill-during-deploy` wouldn't fit into it.
         if !self.plan.is_large() && !self.plan.has("kill-during-deploy") {
             self.add("storage = '2200KiB'");
         }
@@ -113,8 +119,9 @@ impl File<'_> {
             self.add(format!("component = '{{here}}/{handler}.wasm'"));
         }
 
-        // The revision makes each file differ from the previous one. A longer deadline wouldn't fit
-        // an existing subscription of Pub/Sub.
+        // Each revision shortens the deadline by a millisecond, so that each file differs from the
+        // previous one. It can't lengthen it, because an existing subscription of Pub/Sub allows no
+        // longer deadline.
         let deadline = self.plan.deadline_seconds(handler) * 1_000 - self.revision.number;
         self.add(format!("limits.deadline = '{deadline}ms'\nlimits.cpu = '500ms'"));
         if self.random.random_bool(0.25) {
@@ -187,7 +194,7 @@ impl File<'_> {
             self.add(format!("batch.wait = '{wait}'"));
         }
 
-        // Without a delay, a window would allow thousands of calls.
+        // With `retry.window`, a backoff of zero would allow thousands of calls.
         let backoff = match features.retry_limit {
             RetryLimit::Window => "1s",
             _ => one_of(&mut self.random, &["0s", "300ms", "1s"]),

@@ -1,4 +1,5 @@
-//! A run's PostgreSQL server, with the hosts' store and the handlers' ledger.
+//! The PostgreSQL server of one run of the random test. It has two databases: the hosts' shared
+//! store, and the ledger, in which each call of a handler writes a row.
 
 use parking_lot::Mutex;
 use pumphouse_test_brokers::Postgres;
@@ -13,7 +14,8 @@ pub(crate) struct Databases {
 }
 
 impl Databases {
-    /// Each handler gets two roles, between which the operator rotates.
+    /// Starts the server. Each handler gets two database roles, so that a step can switch it from
+    /// one to the other.
     pub(crate) fn start(features: &Features) -> Self {
         let server = block_on(Postgres::start()).unwrap();
         let create = || Database { url: block_on(server.create_database()).unwrap() };
@@ -37,7 +39,8 @@ impl Databases {
         self.ledger.url.replace("postgres@", &format!("{handler}_{}:secret@", rotations % 2))
     }
 
-    /// Lets the store record every lease and mark, so that the test needn't trust the hosts.
+    /// Adds a trigger to the store that records whenever a host leases a deduplication key or marks
+    /// it as handled. The checker then needn't trust the hosts' own logs.
     pub(crate) fn record_key_history(&self) {
         let query =
             "SELECT '' FROM pg_tables WHERE schemaname = 'pumphouse' AND tablename = 'keys'";
@@ -46,7 +49,8 @@ impl Databases {
     }
 }
 
-/// Connects as the administrator for each request, because the server may have crashed.
+/// A database that the test uses as the administrator. It connects again for each request, because
+/// the server may have crashed.
 pub(crate) struct Database {
     pub(crate) url: String,
 }

@@ -1,14 +1,15 @@
-//! The server for handlers with a socket. It sends each line back.
+//! A TCP server for the random test's handlers that keep a socket open. It sends each line back.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::LazyLock;
 use std::thread;
 
-/// Then the server closes the connection, which the handler's next call finds out.
+/// After this many lines, the server closes the connection. So handlers regularly find their socket
+/// closed, and must connect again.
 const LINES_PER_CONNECTION: usize = 7;
 
-/// All runs share the server. It ends with the process.
+/// The port of the server, which all runs share. The server ends with the process.
 pub(crate) static PORT: LazyLock<u16> = LazyLock::new(|| {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();

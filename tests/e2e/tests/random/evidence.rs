@@ -1,4 +1,8 @@
-//! Collects what the brokers, the databases and the handlers' log lines say about each message.
+//! Collects the evidence of a run of the random test: what the brokers, the databases and the
+//! handlers' log lines say about each message. The checker judges the run by it.
+//!
+//! Each call of the test's handler logs a description of itself. It may also write that description
+//! as a row into a database (the ledger), and publish it as an event.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,7 +20,7 @@ use crate::run::Run;
 use crate::sender::Message;
 
 pub(crate) struct Evidence {
-    /// By number.
+    /// All messages that the test has sent, indexed by their number.
     pub(crate) messages: Vec<Message>,
     /// By the number of the original message, and by handler.
     pub(crate) histories: BTreeMap<(usize, String), History>,
@@ -28,7 +32,8 @@ pub(crate) struct Evidence {
     failed_calls: Vec<Line>,
     /// The log lines about calls that the host has aborted, and then repeats within their delivery.
     aborted_calls: Vec<Line>,
-    /// One for each process of a host that has stopped in good order, and none of whose workers failed.
+    /// The background work of each host process that has shut down cleanly, and none of whose
+    /// workers failed.
     pub(crate) clean_stops: Vec<BackgroundWork>,
     pub(crate) journal: Journal,
 }
@@ -41,7 +46,8 @@ pub(crate) struct BackgroundWork {
     pub(crate) lost: Vec<Call>,
     /// How many losses the host has reported.
     pub(crate) reported: usize,
-    /// How many calls it has aborted, perhaps after their last log line.
+    /// How many calls the host has aborted. Such a call may have logged its background work, which
+    /// is then lost without a report.
     pub(crate) aborted: usize,
 }
 
@@ -64,7 +70,8 @@ pub(crate) struct History {
     pub(crate) rows: Vec<Call>,
     pub(crate) events: Vec<Event>,
     pub(crate) dead_letters: Vec<DeadLetter>,
-    /// The leases and marks of the key in the shared store, if the run has recorded them.
+    /// When hosts leased the message's deduplication key in the shared store, and when they marked
+    /// it as handled. `None` if the run hasn't recorded that.
     pub(crate) key_changes: Option<Vec<KeyChange>>,
 }
 
@@ -86,7 +93,7 @@ pub(crate) struct DeadLetter {
 
 #[derive(Debug)]
 pub(crate) struct KeyChange {
-    /// Otherwise, it is a lease.
+    /// True if the host marked the key as handled, and false if it leased the key.
     pub(crate) is_mark: bool,
     pub(crate) host: usize,
 }
@@ -108,7 +115,8 @@ impl Call {
     }
 }
 
-/// How many batches have failed without the handler's doing, perhaps after their last log line.
+/// How many batches have failed for a cause outside the handler's code. That can happen after their
+/// last log line, so they look successful.
 fn late_batches(log: &Log) -> usize {
     let failures = log.with_message("batch failed; its messages run alone");
     failures
@@ -118,7 +126,7 @@ fn late_batches(log: &Log) -> usize {
 }
 
 impl Run<'_> {
-    /// The hosts must have ended.
+    /// Reads the logs, queues and databases. Call it only after the hosts have ended.
     pub(crate) fn collect_evidence(&self) -> Evidence {
         let mut evidence = Evidence {
             messages: std::mem::take(&mut self.sender.lock().messages),
@@ -177,8 +185,8 @@ impl Evidence {
         })
     }
 
-    /// Whether `next` repeats a call that the host has aborted. The handler logs its answer before it
-    /// gives it, so that call seems to have one.
+    /// Whether `next` repeats `call` because the host aborted `call`. The handler logs its answer
+    /// before it returns it, so an aborted call can look as if it had answered.
     pub(crate) fn is_repeat_after_abort(&self, call: &Call, next: &Call) -> bool {
         let between = Period { from: call.time(), to: next.time() };
         let mut aborts = self.aborted_calls.iter().filter(|line| between.contains(line.at()));
@@ -206,7 +214,8 @@ impl Evidence {
         }
     }
 
-    /// A host writes a call's lines before it uses the call's result.
+    /// Adds the calls from the hosts' logs. A host writes a call's lines before it uses the call's
+    /// result, so even a killed host has logged every call that had an effect.
     fn add_logs(&mut self, run: &Run<'_>) {
         for log in run.machines.iter().flat_map(|machine| machine.env.logs()) {
             self.worker_failures.extend(log.with_message("worker failed"));
@@ -296,7 +305,8 @@ impl Evidence {
         self.wrong_accounts = ledger.texts(WRONG_ACCOUNTS);
     }
 
-    /// Only if each key has one row in the shared store for the whole run.
+    /// Adds the leases and marks that the shared store has recorded. Does nothing unless each
+    /// deduplication key keeps one row for the whole run, so that its history is complete.
     fn add_key_changes(&mut self, run: &Run<'_>) {
         const CHANGES: &str =
             "SELECT concat_ws(' ', encode(key, 'hex'), kind, host) FROM history ORDER BY id";
@@ -316,10 +326,11 @@ impl Evidence {
 
         let without_database = &features.handlers[features.handlers_with_database.len()..];
         for ((key, handler), history) in &mut self.histories {
-            // The hosts create the table, so they begin with a backlog before the test can watch it.
+            // The test can add its trigger only after the hosts have created the table. By then
+            // they may have handled messages that were sent before the start, so skip those.
             let is_recorded = history.messages[0].sent_at >= self.journal.ready_at;
             if is_recorded && without_database.contains(&handler.as_str()) {
-                // A key as the store's schema has it.
+                // Hash the key as the store does for its table `keys`.
                 let hash = Sha256::digest(format!("dacme/orders/acme/{handler}\0{key}"));
                 let hash = u128::from_be_bytes(hash[..16].try_into().unwrap());
                 history.key_changes = Some(by_hash.remove(&hash).unwrap_or_default());

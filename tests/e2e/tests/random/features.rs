@@ -1,4 +1,5 @@
-//! The features that a run combines.
+//! The features that one run of the random test combines. "The orders" are the main subscription
+//! and its messages, and "events" are the messages that its handlers publish.
 
 use std::time::Duration;
 
@@ -11,9 +12,11 @@ use crate::common::one_of;
 /// The handlers of the orders.
 const HANDLERS: [&str; 3] = ["billing", "shipping", "statistics"];
 
-/// Marks with this `deduplicate.ttl` expire during a run.
+/// A `deduplicate.ttl` so short that the host's records of handled messages (marks) expire during a
+/// run.
 pub(crate) const SHORT_TTL: Duration = Duration::from_secs(4);
-/// A broker may give messages to the long poll of a host that is gone.
+/// How long a long poll can stay open. For this long, a broker may give messages to a host that is
+/// already gone.
 pub(crate) const LONG_POLL_SECONDS: i64 = 25;
 
 #[derive(Clone)]
@@ -22,7 +25,7 @@ pub(crate) struct Features {
     pub(crate) hosts: usize,
     pub(crate) shares_store: bool,
     pub(crate) is_ordered: bool,
-    /// Only on Pub/Sub.
+    /// Whether the orders use a stream instead of pulling. Only on Pub/Sub.
     pub(crate) uses_stream: bool,
     /// Classic queues on RabbitMQ, or the classic protocol for groups on Kafka.
     pub(crate) is_classic: bool,
@@ -35,7 +38,7 @@ pub(crate) struct Features {
     pub(crate) handlers: &'static [&'static str],
     /// The first few of `handlers`.
     pub(crate) handlers_with_database: &'static [&'static str],
-    /// Whether those begin and end their own transactions.
+    /// Whether the handlers with a database begin and end their own transactions.
     pub(crate) has_manual_transactions: bool,
     pub(crate) publishes: bool,
     /// Whether the events go through an SNS topic. Only on SQS.
@@ -48,11 +51,12 @@ pub(crate) struct Features {
     pub(crate) has_socket: bool,
     /// Whether the handlers read their messages from Lambda's event for SNS.
     pub(crate) has_sns_trigger: bool,
-    /// Whether they read them from Google's CloudEvent instead.
+    /// Whether the handlers read their messages from Google's CloudEvent instead.
     pub(crate) reads_cloud_event: bool,
     /// Whether each handler has a Google service account. Only on Pub/Sub.
     pub(crate) has_service_accounts: bool,
-    /// Whether the tenants deploy their handlers. Otherwise, these are files.
+    /// Whether the tenants upload their handlers with `pumphouse deploy`. Otherwise, the hosts load
+    /// them from files.
     pub(crate) takes_uploads: bool,
     pub(crate) retry_limit: RetryLimit,
     pub(crate) rejects_faults: bool,
@@ -83,7 +87,8 @@ pub(crate) enum RetryLimit {
 }
 
 impl Features {
-    /// A given `broker` replaces the random one. So a new broker doesn't change the others' seeds.
+    /// Chooses the features at random. A given `broker` replaces the random one, so adding a broker
+    /// to the test doesn't change what a seed means for the others.
     pub(crate) fn choose(
         seed: u64,
         broker: Option<&'static BrokerKind>,

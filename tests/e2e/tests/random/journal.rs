@@ -1,4 +1,6 @@
-//! What the test did during a run, and what the commands answered.
+//! The journal of a run of the random test: which steps (faults and commands) the test took, and
+//! what the commands answered. The checker uses it to decide whether a step explains a repeat or a
+//! failure.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -15,9 +17,11 @@ pub(crate) enum Effect {
     FailsWorker,
     /// A host may miss changes, and go on with leases that it has lost.
     Isolates,
-    /// The store may forget marks, and which handlers have finished a message.
+    /// The store may forget which messages were handled (their marks), and which handlers have
+    /// finished a message.
     LosesStore,
-    /// The first handler starts again without marks, also in its database.
+    /// The first handler gets a new name. Its marks belong to the old name, even those in its own
+    /// database, so it may handle messages again.
     Renames,
 }
 
@@ -26,11 +30,11 @@ pub(crate) enum Effect {
 pub(crate) enum Promise {
     /// Nothing is acknowledged or removed before its work is safe.
     Safety,
-    /// Missing state isn't taken for a first start.
+    /// A host doesn't carry on as if lost state had never existed.
     State,
-    /// Every retry is bounded, and the right party pays for it.
+    /// A failing message reaches its limit on retries, but an outage never causes a rejection.
     Retries,
-    /// Deploying and undoing are safe under stress.
+    /// Deploying and rolling back are safe, also during faults.
     Deploying,
     /// A result says what happened, and a redrive does only what is missing.
     Results,
@@ -66,7 +70,7 @@ impl Period {
         Self { from, to: Timestamp::now() }
     }
 
-    /// Begins this many seconds earlier, and ends that many later.
+    /// The period that begins `before` seconds earlier, and ends `after` seconds later.
     pub(crate) fn widen(self, before: i64, after: i64) -> Self {
         Self {
             from: self.from - SignedDuration::from_secs(before),
@@ -93,7 +97,7 @@ pub(crate) struct StepRecord {
     pub(crate) period: Period,
 }
 
-/// A host's restart during long delays.
+/// A host's restart while messages wait for a long delay.
 pub(crate) struct Restart {
     /// From the signal until the exit.
     pub(crate) stop: Period,
@@ -105,7 +109,8 @@ pub(crate) struct Restart {
 #[derive(Debug)]
 pub(crate) struct HandlerChange {
     pub(crate) handler: &'static str,
-    /// `None` if a failure hides which version it was.
+    /// The version's number. `None` if the command went wrong, so that the test doesn't know the
+    /// version.
     pub(crate) version: Option<u32>,
     pub(crate) period: Period,
     /// Whether the command said that all hosts run the version.

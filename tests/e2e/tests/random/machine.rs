@@ -1,4 +1,5 @@
-//! A machine keeps its address and its files, and runs one host after another.
+//! A simulated machine of the random test. It keeps its address and its files, and runs one host
+//! process after another.
 
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
@@ -14,7 +15,8 @@ const RECENT_LOG_BYTES: i64 = 256 << 10;
 pub(crate) struct Machine {
     pub(crate) env: TestEnv,
     host: Mutex<Option<Host>>,
-    /// Limits the memory of its hosts. Dropped last, because it waits for their processes.
+    /// Limits the memory of the machine's hosts. It must be the last field, because dropping it
+    /// waits for their processes to end.
     pub(crate) cgroup: Option<Cgroup>,
 }
 
@@ -107,7 +109,7 @@ impl Machine {
     /// The end of that log, which is quick to read in a large run too.
     pub(crate) fn recent_log(&self) -> String {
         let mut file = File::open(self.env.logs().last().unwrap().path()).unwrap();
-        // Fails if the file is shorter.
+        // The seek fails if the file is shorter. Then the whole file is read.
         let _ = file.seek(SeekFrom::End(-RECENT_LOG_BYTES));
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).unwrap();

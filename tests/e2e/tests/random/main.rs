@@ -37,11 +37,12 @@ use checker::Figures;
 use plan::Plan;
 use run::Run;
 
-/// `cargo xtask test --all` runs each of these combinations. A broker that isn't listed gets
-/// one run with [`DEFAULT_TAGS`].
+/// The runs of `cargo xtask test --all`: each is a seed, and the tags of the features and steps
+/// that the run must have. A broker that isn't listed gets one run with [`DEFAULT_TAGS`].
 ///
-/// The search for a seed starts at the number. If a new choice has changed what that seed means, the
-/// search can take a minute, so enter the seed that the run prints.
+/// The test tries seeds from the given one upwards, until one has all the tags. Adding a random
+/// choice changes what seeds mean, and that search can then take a minute. If so, replace the seed
+/// here with the one that the run prints.
 const FIXED_RUNS: [(u64, &str); 14] = [
     (
         14_399,

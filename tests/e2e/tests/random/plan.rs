@@ -1,4 +1,6 @@
-//! Everything that follows from a seed: the features, and the steps of each round.
+//! The plan of one run of the random test, which follows from its seed: the features, and the steps
+//! of each round. A step is an operator's command or a fault. "Orders" are the messages of the main
+//! subscription.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -44,8 +46,11 @@ impl Plan {
         });
         let mut rounds: Vec<_> = rounds.collect();
 
-        // These come last, so that they don't change what else a seed means. A handler that deletes
-        // needs the receipt handle in the event for SQS.
+        // The following choices draw their random numbers last, so that they don't change what else
+        // a seed means.
+        //
+        // A handler that deletes its message can't use the event for SNS, because only the event
+        // for SQS has a receipt handle.
         let has_sns_trigger = !features.deletes && random.random_bool(0.4);
         let has_existing_queues = random.random_bool(0.4) && !features.is_on("embedded");
         let restarts_hosts = random.random_bool(0.25) && (RESTART_HOSTS.applies)(&features);
@@ -63,15 +68,17 @@ impl Plan {
         let reads_cloud_event = random.random_bool(0.5) && !has_sns_trigger;
         let has_service_accounts = random.random_bool(0.5) && features.is_on("pubsub");
 
-        // Large runs would be too slow. Without workers, the budget can't tell whose memory it is.
+        // With little memory, large runs would be too slow. And without workers, the host can't
+        // tell which tenant uses the memory.
         let has_short_memory =
             random.random_bool(0.25) && features.has_workers && messages <= MAX_MESSAGES_OF_A_ROUND;
-        // The events for SNS and Google have only one message.
+        // The events for SNS and Google contain only one message, so they allow no batches.
         let has_batches = random.random_bool(0.7)
             && features.handlers.len() == 1
             && !has_sns_trigger
             && !reads_cloud_event;
-        // The proxy can refuse single events only in the protocol of SQS.
+        // The proxy can refuse single events only in the protocol of SQS, so runs with such a step
+        // don't publish to an SNS topic.
         let refuses_events = rounds.iter().flatten().any(|step| step.name.starts_with("refuse"));
         let publishes_to_topic = random.random_bool(0.6)
             && features.is_on("sqs")
@@ -107,8 +114,10 @@ impl Plan {
     }
 
     pub(crate) fn deadline_seconds(&self, handler: &str) -> u64 {
-        // A killed host's messages come back ten seconds after their deadlines. Calls must outlast
-        // a long freeze, or they wouldn't try to finish with leases that they have lost.
+        // Deadlines are short, because a killed host's messages come back only ten seconds after
+        // them. Two steps need a long one: `reload-during-slow-call` for its slow call, and
+        // `long-freeze` so that a frozen call survives and tries to finish with a lease that it has
+        // lost.
         let has_slow_calls = match handler {
             "sibling" => self.has("reload-during-slow-call"),
             "billing" => self.has("long-freeze"),
@@ -117,7 +126,8 @@ impl Plan {
         if has_slow_calls { 20 } else { 3 }
     }
 
-    /// A large run must be fast, so it has no low limits and few costly messages.
+    /// Whether the run has many messages. Such a run must be fast, so it gets no low limits and few
+    /// messages that fail.
     pub(crate) fn is_large(&self) -> bool {
         self.messages > MAX_MESSAGES_OF_A_ROUND
     }

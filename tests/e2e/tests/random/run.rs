@@ -1,4 +1,6 @@
-//! One run: starts the hosts, takes the steps while messages flow, and waits for empty sources.
+//! One run of the random test. It starts the hosts, takes the steps (commands and faults) while
+//! messages flow, and waits until the sources are empty. "Orders" are the messages of the main
+//! subscription.
 
 use std::fs;
 use std::path::PathBuf;
@@ -31,10 +33,11 @@ const TICK_MS: u64 = 250;
 /// The next round starts when the backlog is at most this, or two rounds' orders if that is more.
 const MAX_BACKLOG: usize = 300;
 
-/// Has room for about four calls of the orders that fill their memory.
+/// The memory limit of a host in runs with `short-memory`. It has room for about four calls that
+/// fill their memory.
 const SHORT_MEMORY_BYTES: u64 = 256 << 20;
 
-/// All runs share the server. It ends with the process.
+/// The stand-in for Google's APIs, which all runs share. It ends with the process.
 static GOOGLE: LazyLock<Google> = LazyLock::new(|| block_on(Google::start(&[])).unwrap());
 
 pub(crate) struct Run<'a> {
@@ -83,7 +86,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Leaves no host running.
+    /// Takes all steps of the plan, and leaves no host running.
     pub(crate) fn execute(&self) {
         let random = &mut self.plan.random_for("steps");
         if self.features.has_existing_queues {
@@ -102,7 +105,7 @@ impl<'a> Run<'a> {
         if is_moving && self.features.sources().all(|source| self.wait_for_depth(source, 0)) {
             self.take_step(&steps::FINISH, random);
         }
-        // A shutdown would wait for long polls.
+        // Kill the hosts, because a shutdown would wait for their long polls.
         self.machines.iter().for_each(Machine::kill);
     }
 
@@ -147,7 +150,8 @@ impl<'a> Run<'a> {
         self.journal.lock().steps.push(StepRecord { name, effects, period: Period::since(began) });
     }
 
-    /// Waits until at most `max` messages are left. Reports it and returns false if they are stuck.
+    /// Waits until at most `max` messages are left in the source. If their number stops falling,
+    /// records a violation and returns false.
     pub(crate) fn wait_for_depth(&self, source: Queue, max: usize) -> bool {
         let mut depth = self.broker.depth(source);
         while depth > max {
@@ -206,6 +210,8 @@ impl<'a> Run<'a> {
         output.code == 0
     }
 
+    /// Records a result that fails the run, unless a step with the effect `excuse` ran around that
+    /// time.
     pub(crate) fn suspect(
         &self,
         excuse: Effect,

@@ -1,4 +1,6 @@
-//! Makes the messages of a run, sends them, and remembers them.
+//! Makes the messages of a run of the random test, sends them, and remembers them for the checker.
+//! "Orders" are the messages of the main subscription, and a "good" message is one that no handler
+//! fails.
 
 use jiff::Timestamp;
 use rand::RngExt;
@@ -41,7 +43,7 @@ impl Message {
 pub(crate) struct Sender {
     plan: Plan,
     random: StdRng,
-    /// By number.
+    /// All messages so far, indexed by their number.
     pub(crate) messages: Vec<Message>,
     /// The numbers of the orders that may get a duplicate.
     orders: Vec<usize>,
@@ -84,7 +86,8 @@ impl Sender {
             for number in first..first + MAX_BATCH.min(count - sent) {
                 let mut order = self.new_message(Queue::Orders);
                 order.body.failures.extend(failure.map(|(handler, it)| (handler.to_owned(), it)));
-                // With a shared key, their delays would add up.
+                // Give each order a separate ordering key. With a shared key, their delays would
+                // add up.
                 if let Some(key) = &mut order.ordering_key {
                     *key = format!("alike-{number}");
                 }
@@ -108,7 +111,8 @@ impl Sender {
         self.send(message, broker);
     }
 
-    /// Sends new orders with the keys of the latest good ones. Their marks must have expired.
+    /// Sends new orders with the deduplication keys of the latest good orders. Call it only after
+    /// `deduplicate.ttl` has passed, so that the host must handle the new orders.
     pub(crate) fn reuse_keys(&mut self, broker: &dyn Broker) {
         // Earlier orders get no more duplicates, which would compete for those keys.
         let earlier = Vec::from_iter(self.orders.drain(..).map(|number| &self.messages[number]));
@@ -143,7 +147,8 @@ impl Sender {
     fn new_message(&mut self, queue: Queue) -> Message {
         let number = self.messages.len();
         let is_ordered = self.plan.features.is_ordered && queue == Queue::Orders;
-        // The keys change over time, so that dead letters don't pile up behind each other.
+        // The ordering keys change every 100 messages, so that dead letters with the same key don't
+        // pile up behind each other.
         let ordering_key =
             is_ordered.then(|| format!("{}-{}", number / 100, self.random.random_range(0..20)));
 
@@ -183,7 +188,8 @@ impl Sender {
         order
     }
 
-    /// Most duplicates repeat a recent order, which a host is probably still handling.
+    /// Sometimes returns the number of an order that the next one should duplicate. Most duplicates
+    /// repeat a recent order, which a host is probably still handling.
     fn choose_original(&mut self) -> Option<usize> {
         if self.plan.features.key != DedupKey::Header
             || self.orders.is_empty()

@@ -6,7 +6,8 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// Stands for each crate in `host/brokers` but the common one and the embedded broker.
+/// A placeholder in the lists below. It stands for each crate in `host/brokers`, except the common
+/// one and the embedded broker.
 const CLOUD_BROKERS: &str = "a cloud broker";
 
 /// The workspace crates on which a broker may depend.
@@ -26,7 +27,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("pumphouse-protocol", &["pumphouse-contract"]),
     ("pumphouse-net", &["pumphouse-contract", "pumphouse-protocol", "pumphouse-roots"]),
-    // The trusted side of the sandbox must reach neither the worker nor a crate with wasmtime.
+    // The supervisor is the trusted side of the sandbox. It must depend on neither the worker nor
+    // any other crate with wasmtime.
     ("pumphouse-supervisor", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
     ("pumphouse-outbound", &["pumphouse-contract", "pumphouse-net", "pumphouse-protocol"]),
     ("pumphouse-features", &[]),
@@ -135,7 +137,8 @@ const RESTRICTED: [(&str, &[&str]); 15] = [
     ),
 ];
 
-/// Pumphouse was asked to be built on these libraries, whatever they cost to compile.
+/// The project's requirements say that Pumphouse is built on these libraries. They must stay,
+/// however long they take to compile.
 const REQUIRED_LIBRARIES: [&str; 10] = [
     "wasmtime",
     "wasmtime-wasi",
@@ -149,7 +152,7 @@ const REQUIRED_LIBRARIES: [&str; 10] = [
     "anyhow",
 ];
 
-/// It was also asked to have these at the top of the repository.
+/// The requirements also name these files and folders at the top of the repository.
 const REQUIRED_ENTRIES: [&str; 7] =
     ["Cargo.toml", "wit", "host", "guests", "tests", "docker-compose.yaml", "README.md"];
 
@@ -225,11 +228,12 @@ fn restricted_libraries_stay_in_their_crates() {
     }
 }
 
-/// A dependency of tests doesn't count. `cargo xtask lint` fails if a dependency is unused.
+/// Each required library must be a dependency of the program, not only of its tests. Listing one
+/// without using it doesn't help, because `cargo xtask lint` fails on unused dependencies.
 #[test]
 fn the_required_libraries_and_top_level_entries_stay() {
     let mut crates = dependencies_by_crate();
-    // It has no code, and names libraries only to choose their features.
+    // This crate doesn't count: it has no code, and names libraries only to choose their features.
     crates.remove("pumphouse-features");
 
     let (mut in_program, mut pending) = (BTreeSet::new(), vec!["pumphouse".to_owned()]);

@@ -1,4 +1,5 @@
-//! Builds a project, and runs each case in a new instance of a real host.
+//! The handler's side of the comparison with the real runtimes. It builds a project, and runs each
+//! case in a new instance on a real host.
 
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -102,9 +103,10 @@ impl Side for HandlerSide<'_> {
     }
 }
 
-/// Each `lifecycle` case has its own handler and subscription, so that it keeps its instance. The
-/// others share those of their topic. One subscription for all would be simpler, but `peek` shows only
-/// 100 results.
+/// The name of the subscription and handler that run a case. Each `lifecycle` case has its own, so
+/// that it keeps its instance between messages. Other cases share them by topic, which is the part
+/// of the name before the dot. One subscription for all would be simpler, but `peek` shows only 100
+/// results.
 fn subscription_of(case: &str) -> String {
     let topic = case.split('.').next().unwrap_or(case);
     let name = if is_lifecycle(case) { case } else { topic };

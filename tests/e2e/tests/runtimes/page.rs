@@ -1,4 +1,5 @@
-//! `docs/results/runtimes.md`. It is also the list of known differences, so the test reads it back.
+//! Reads and writes `docs/results/runtimes.md`. That page is also the list of known differences, so
+//! the test compares its verdicts with the page.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -33,7 +34,7 @@ const SECTIONS: [&str; 6] = [
     "Reported faults with packages",
 ];
 
-/// In characters.
+/// The longest text in a cell of the table, in characters.
 const MAX_CELL_LENGTH: usize = 160;
 /// How many equal characters a cell keeps before the first difference.
 const CONTEXT_LENGTH: usize = 30;

@@ -48,7 +48,7 @@ impl Language {
         }
     }
 
-    /// Names its folder in `workers`, and its group of tests.
+    /// The name of the language's folder in `workers`, and of its group of tests.
     fn name(self) -> &'static str {
         match self {
             Self::JavaScript => "javascript",
@@ -83,7 +83,7 @@ impl Project {
         projects
     }
 
-    /// For example `python::cases`, or `javascript::npm::ajv`.
+    /// The name of the project's test, for example `python::cases` or `javascript::npm::ajv`.
     pub(crate) fn trial(&self) -> String {
         let suite = format!("{}::{}", self.language.name(), self.suite.folder());
         if self.suite == Suite::Cases { suite } else { format!("{suite}::{}", self.name) }

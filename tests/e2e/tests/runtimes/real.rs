@@ -1,4 +1,5 @@
-//! Runs each case in a process of the real runtime.
+//! The real side of the comparison with handlers. It runs each case in a "worker", a process of
+//! Node, CPython or Go.
 
 use std::collections::HashMap;
 use std::ffi::OsString;
@@ -110,7 +111,8 @@ impl Side for RealSide {
     }
 }
 
-/// A process. Dropping this closes its input, and waits for its end.
+/// A process of the real runtime that runs cases. Dropping this closes its input, and waits for its
+/// end.
 struct Worker {
     process: Child,
     answers: Receiver<String>,
@@ -138,12 +140,13 @@ impl Worker {
 
     fn call(&mut self, message: &Message<'_>) -> Result<String, String> {
         let line = serde_json::to_string(message).expect("JSON");
-        // If the process has ended, it gives no answer.
+        // Ignores errors. If the process has ended, `read_answer` reports that.
         let _ = writeln!(self.process.stdin.as_ref().expect("a pipe"), "{line}");
         self.read_answer()
     }
 
-    /// The error is what the process has printed to its standard error.
+    /// Reads the next answer. If none comes, the error contains what the process has printed to its
+    /// standard error.
     fn read_answer<T: DeserializeOwned>(&mut self) -> Result<T, String> {
         match self.answers.recv_timeout(pumphouse_e2e::TIMEOUT) {
             Ok(answer) => Ok(serde_json::from_str(&answer).expect("JSON")),
@@ -159,7 +162,7 @@ impl Worker {
 impl Drop for Worker {
     fn drop(&mut self) {
         drop(self.process.stdin.take());
-        // The answers end with the process's output.
+        // Waits for the process to end: the channel closes when its output does.
         let _ = self.answers.recv_timeout(pumphouse_e2e::TIMEOUT);
         let _ = self.process.kill();
         let _ = self.process.wait();

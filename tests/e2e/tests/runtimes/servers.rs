@@ -1,4 +1,5 @@
-//! The servers that the cases call. Both sides use the same ones.
+//! The servers that the cases call. The handler and the real runtime (the two "sides") use the same
+//! ones.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -9,7 +10,7 @@ use tokio::runtime::Runtime;
 
 use crate::project::{Suite, sources};
 
-/// They end when this is dropped.
+/// The running servers. They end when this is dropped.
 pub(crate) struct Servers {
     /// `server.js`.
     process: Child,
@@ -56,8 +57,8 @@ impl Servers {
         variables
     }
 
-    /// The lines of a handler's configuration that name the servers, and let it reach them. The HTTP
-    /// servers get no grant for TCP, as an operator wouldn't give one.
+    /// The lines of a handler's configuration that name the servers, and let it reach them. The
+    /// HTTP servers are granted only for HTTP and not for raw TCP, as an operator would do.
     pub(crate) fn grants(&self) -> String {
         let (mut urls, mut ports) = (vec![self.url(0), self.url(1)], vec![self.ports[2]]);
         if let Some((redis, moto)) = &self.for_packages {

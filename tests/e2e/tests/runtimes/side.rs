@@ -1,4 +1,6 @@
-//! Gives both sides the same messages, with the same pauses.
+//! Gives the two sides of the comparison, a handler and the real runtime, the same messages with
+//! the same pauses. A case is a small function that both sides run. Its effects are the requests
+//! that it sends to a recording server.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -12,7 +14,7 @@ const PAUSE_BETWEEN_MESSAGES: Duration = Duration::from_millis(500);
 /// Long enough for a real runtime on a busy machine to finish its background work.
 const PAUSE_BEFORE_STOP: Duration = Duration::from_secs(3);
 
-/// What a case gets.
+/// The message that a case gets. `effects` is the URL that records its effects.
 #[derive(Serialize)]
 pub(crate) struct Message<'a> {
     pub(crate) case: &'a str,
@@ -27,7 +29,7 @@ pub(crate) fn is_lifecycle(case: &str) -> bool {
 
 /// The real runtime, or a handler.
 pub(crate) trait Side {
-    /// Keeps its effects apart from the other side's.
+    /// The side's name in the URL for effects, which keeps the two sides' effects apart.
     const NAME: &'static str;
 
     /// Returns when the message has been handled, or has failed.

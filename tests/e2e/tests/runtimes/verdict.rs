@@ -1,8 +1,10 @@
-//! Judges what a case did in the handler.
+//! Judges a case (a small function) by comparing what it did in a handler with what it did in the
+//! real runtime.
 
 use crate::side::{Observation, Outcome};
 
-/// In the order of the page.
+/// The result of a comparison. The variants are in the order in which `docs/results/runtimes.md`
+/// lists the cases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Verdict {
     SilentlyDifferent,
@@ -13,7 +15,7 @@ pub(crate) enum Verdict {
 impl Verdict {
     pub(crate) const ALL: [Self; 3] = [Self::Same, Self::ClearError, Self::SilentlyDifferent];
 
-    /// As the page has it.
+    /// The verdict's text on that page.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Self::SilentlyDifferent => "**silently different**",

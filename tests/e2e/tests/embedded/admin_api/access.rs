@@ -31,11 +31,12 @@ fn commands_find_the_generated_token_and_send_it_only_to_its_host() {
     let first_token = env.token();
     assert_eq!([status_with(&env, ""), status_with(&env, &first_token)], [401, 200]);
 
-    // Only the address is known.
+    // A command that has no configuration, only the host's address, finds the token in the user's
+    // state folder.
     let by_address = ["status", "--url", &format!("localhost:{}", env.port())];
     let _ = run(env.pumphouse(&by_address).current_dir("/"), "").ok();
 
-    // Without a home, the configuration leads to the token.
+    // Without a home folder, a command can find the token only through the configuration.
     assert_eq!(host.stop(), 0);
     env.set_var("XDG_STATE_HOME", "");
     env.set_var("HOME", "/dev/null");
@@ -46,7 +47,8 @@ fn commands_find_the_generated_token_and_send_it_only_to_its_host() {
     let refused = run(env.pumphouse(&by_address).current_dir("/"), "");
     assert!(refused.stderr.contains("PUMPHOUSE_TOKEN"), "{refused:#?}");
 
-    // Somebody else listens at an address that the command line or a changed file names.
+    // A stranger listens at an address that the command line or a changed configuration names. The
+    // command must not send the token there.
     let stranger = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = stranger.local_addr().unwrap().to_string();
     let moved = format!("host.admin.listen = \"{address}\"");
@@ -103,7 +105,8 @@ fn a_sender_can_not_forge_an_address_or_a_token_in_the_audit_log() {
 
 fn a_configured_token_is_checked_and_can_be_replaced() {
     let mut env = TestEnv::with_host("admin.token = { file = \"admin.token\" }", "");
-    // Kubernetes writes a new directory, and replaces the link to it.
+    // Mount the token as Kubernetes does, which updates a secret by writing a new directory and
+    // switching a link to it.
     symlink("data/token", env.path("admin.token")).unwrap();
     let mount = |env: &TestEnv, token: &str| {
         fs::create_dir(env.path(token)).unwrap();
@@ -164,7 +167,8 @@ fn files_are_private_in_a_public_state_directory() {
     let _ = run(&mut env.pumphouse(&["pause", "work"]), "").ok();
     assert_private();
 
-    // A backup was restored, for example. The cache is a link that all tests share.
+    // Make all files public, as restoring a backup might. The next start must make them private
+    // again. Skip the link to the compile cache, which all tests share.
     host.kill();
     entries(&state).iter().filter(|path| !path.is_symlink()).for_each(|path| make_public(path));
     let _host = start();

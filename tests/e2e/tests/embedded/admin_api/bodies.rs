@@ -1,5 +1,6 @@
-//! What a request's body can cost the host. The routes and their fields come from the host's own
-//! description, so these tests also cover new ones.
+//! Checks that a request's body can't make the admin API use much memory. The tests read the routes
+//! and their fields from the host's OpenAPI description, so they also cover routes that are added
+//! later.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -42,7 +43,8 @@ struct Route {
     line: String,
     is_public: bool,
     has_body: bool,
-    /// For each place in its JSON, a body with `@` there. Empty if it takes no JSON.
+    /// One JSON body for each field of the route's schema, with `@` in place of that field's value.
+    /// A test replaces the `@` with an attack. Empty if the route takes no JSON.
     templates: Vec<String>,
 }
 
@@ -104,7 +106,8 @@ impl Route {
         self.send_with(env, token, &format!("content-length: {}", body.len()), body)
     }
 
-    /// Sends the body only if the host asks for it, which it does when it begins to read.
+    /// Sends the request with `expect: 100-continue`, and sends the body only if the host asks for
+    /// it. The host asks when it begins to read, so the answer shows whether it has read the body.
     fn send_with(&self, env: &TestEnv, token: &str, header: &str, body: &str) -> Answer {
         let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
@@ -178,11 +181,12 @@ fn on_linux_no_field_of_any_route_expands_in_memory_or_in_the_answer() {
     let list = |item: &str, count| format!("[{}{item}]", format!("{item},").repeat(count));
     let nested = format!("{}0{}", r#"{"":"#.repeat(100), "}".repeat(100));
     let attacks = [
-        // Below the limit on items, but 60 MiB as untyped JSON.
+        // This stays below the host's limit on JSON items, but would take 60 MiB if the host parsed
+        // it into a generic JSON value.
         ("nested objects", list(&nested, 980)),
         ("short texts", list(r#""\"""#, 1_200_000)),
         ("pairs", list(r#"["a","a"]"#, 600_000)),
-        // An error quotes each of these characters with six bytes.
+        // An error that quoted this text would escape each character with six bytes.
         ("a text to escape", format!("\"{}\"", "\u{7f}".repeat(15_000))),
     ];
 
@@ -210,7 +214,8 @@ fn the_largest_requests_still_fit() {
     let scan = post(&url, &json!({ "filter": { "ids": ids } }));
     assert!(scan.status < 300, "{scan:?}");
 
-    // Brackets and commas in a text aren't items.
+    // The host limits the number of JSON items in a body. Brackets and commas inside a string must
+    // not count towards that limit.
     let message = json!({ "body": "\"[{,".repeat(1 << 20) });
     let published = post(&(env.admin() + "/v1/queues/work/messages"), &message);
     assert_eq!(published.status, 201, "{published:?}");

@@ -1,4 +1,4 @@
-//! The admin API: who may use it, and what a request can cost.
+//! Tests of the admin API: who may use it, and how much a request can cost the host.
 
 pub(crate) mod access;
 pub(crate) mod bodies;

@@ -1,4 +1,4 @@
-//! Checks the admin API and its description with other people's tools.
+//! Checks the admin API and its OpenAPI description with third-party tools (rule D-8).
 
 use std::fs;
 use std::process::Command;
@@ -17,8 +17,9 @@ pumphouse_e2e::tests! {
 /// The tools need seconds, but much longer on a busy machine.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Names that exist, so that requests get further than "not found". Jobs wait for each other,
-/// so a longer `wait_ms` would only slow the test down.
+/// The configuration of Schemathesis. Its parameters are names that exist, so that requests get
+/// further than "not found". Dead-letter jobs wait for each other, so a longer `wait_ms` would only
+/// slow the test down.
 const SCHEMATHESIS_TOML: &str = r#"
 [parameters]
 "path.queue" = "dead"

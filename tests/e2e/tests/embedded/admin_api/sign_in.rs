@@ -1,4 +1,5 @@
-//! `pumphouse ui`, and the codes in its links.
+//! Tests `pumphouse ui`. It prints a link with a one-time code, which the web UI exchanges for a
+//! token.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;

@@ -1,4 +1,4 @@
-//! The admin listener with TLS, and the listener for metrics.
+//! Tests the admin API with TLS, and the separate listener for metrics.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -60,7 +60,8 @@ fn on_linux_only_the_same_machine_may_use_plain_http() {
     let _host = env.start();
     let _ = env.command("status", &[]).ok();
 
-    // For the host, another address is another machine.
+    // Connect from 127.0.0.2. The host takes a client whose address differs from its own for
+    // another machine.
     let client = socket(AddressFamily::INET, SocketType::STREAM, None).unwrap();
     bind(&client, &SocketAddr::from(([127, 0, 0, 2], 0))).unwrap();
     connect(&client, &SocketAddr::from(([127, 0, 0, 1], env.port()))).unwrap();

@@ -1,4 +1,5 @@
-//! What ends a dead-letter job, and what doesn't.
+//! Checks which events end a dead-letter job, and which don't. A job is a redrive, discard or scan
+//! that runs in the host. The command only starts the job and follows its progress.
 
 use std::fs::{self, File};
 use std::process::{Child, Stdio};
@@ -22,13 +23,14 @@ pumphouse_e2e::tests! {
     a_tenants_job_stops_with_its_token_or_its_destination,
 }
 
-/// Another tenant, whose dead letters go to this queue.
+/// The configuration of another tenant, whose dead letters go to this queue.
 fn other_tenant(queue: &str) -> String {
     let config = work(&format!("dead_letter.embedded.queue = \"{queue}\""));
     config.replace("acme", "globex").replace("work", "other")
 }
 
-/// At one a second, the dead letters last longer than any wait of a test.
+/// Starts a host with 100 dead letters. That is enough for a redrive of one per second to outlast
+/// any wait in these tests.
 fn start_with_dead_letters() -> (TestEnv, Host) {
     let env = TestEnv::new(&(work(DEAD_LETTER) + &other_tenant("separate")));
     let host = env.start();
@@ -36,7 +38,8 @@ fn start_with_dead_letters() -> (TestEnv, Host) {
     (env, host)
 }
 
-/// Returns when the job runs, with the command and the job's id.
+/// Starts a redrive of one dead letter per second, and waits until its job runs. Returns the
+/// command's process and the job's id.
 fn spawn_slow_redrive(env: &TestEnv, host: &Host, token: &str) -> (Child, String) {
     let mut command = env.pumphouse(&["dead-letters", "redrive", "--all", "--rate", "1"]);
     command.env("PUMPHOUSE_URL", env.admin()).env("PUMPHOUSE_TOKEN", token);
@@ -62,7 +65,7 @@ fn send(command: &Child, signal: Signal) {
     kill_process(Pid::from_child(command), signal).unwrap();
 }
 
-/// Returns the exit code and the standard error.
+/// Waits for the command to end. Returns its exit code and its standard error.
 fn finish(mut command: Child) -> (Option<i32>, String) {
     wait_until(TIMEOUT, "the command's end", || command.try_wait().unwrap().is_some());
     let output = command.wait_with_output().unwrap();
@@ -110,7 +113,8 @@ fn a_termination_or_a_closed_pipe_cancels_the_job() {
     }
 }
 
-/// Returns when the redrive's only call has begun. It holds the destination.
+/// Starts a redrive whose only call takes ten minutes, and waits until that call has begun. Other
+/// jobs on the same dead-letter queue must wait for this job.
 fn start_with_endless_redrive() -> (TestEnv, Host, Child) {
     let env = TestEnv::new(&work(DEAD_LETTER).replace(r#"deadline = "2s""#, r#"deadline = "10m""#));
     let host = env.start();
@@ -162,7 +166,7 @@ fn a_command_that_loses_contact_says_how_to_stop_its_job() {
     let (env, host) = start_with_dead_letters();
     let token = create_token(&env, "acme/laptop", "operate");
     let (mut command, job) = spawn_slow_redrive(&env, &host, &token);
-    // After its first result, the command knows the job's id.
+    // Wait for the command's first output. By then it knows the job's id.
     std::io::Read::read_exact(command.stdout.as_mut().unwrap(), &mut [0]).unwrap();
 
     host.kill();

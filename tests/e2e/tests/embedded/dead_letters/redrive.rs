@@ -1,4 +1,8 @@
-//! Redrives and pauses with signals, crashes and a full disk, and the HTTP API for them.
+//! Tests redriving, exporting and discarding dead letters, and pausing subscriptions: through the
+//! commands and the HTTP API, and with signals, crashes and a full disk.
+//!
+//! The "index" is the host's own record of the dead letters in the broker's queues. A prefix such
+//! as `d_8_` in a test's name is the number of a rule in `docs/how-it-works/rules.md`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -175,7 +179,7 @@ fn dead_letters_can_be_saved_redriven_and_discarded_on_a_full_disk() {
     let mut body = reject_until_redriven(&done());
     body["padding"] = "x".repeat(200_000).into();
     let ids = poison(&env, &host, &vec![body; 3]);
-    // The index doesn't know these.
+    // These two go straight into the dead-letter queue, so the host's index doesn't know them.
     let unknown = [(); 2].map(|()| publish_to(&env.admin(), "dead", &done()));
     for command in [
         &["export", "--all"][..],
@@ -228,6 +232,8 @@ fn a_stop_says_that_a_redriven_message_may_have_been_handled() {
     );
 }
 
+/// Of the dead letters with one ordering key, the queue shows only the first. So the export is
+/// complete with one dead letter, but must fail once there is a second.
 fn an_export_fails_if_dead_letters_are_hidden_behind_others() {
     let env = TestEnv::new(&work(DEAD_LETTER));
     let _host = env.start();
@@ -295,7 +301,8 @@ fn a_discard_removes_no_hidden_dead_letters_unless_it_saves_them() {
 fn a_discard_that_saves_goes_on_after_a_blocked_removal() {
     let env = TestEnv::new(&work(DEAD_LETTER));
     let host = env.start();
-    // Like those of another host. The second one is hidden, and blocks this host's dead letter.
+    // Add two dead letters with the same ordering key, as another host would. The queue hides the
+    // second behind the first, and this host's own dead letter waits behind both.
     for _ in 0..2 {
         let _ = post(&(env.admin() + "/v1/queues/dead/messages"), &json!({ "ordering_key": "k" }));
     }
@@ -438,7 +445,8 @@ fn the_configuration_pauses_a_subscription_without_costing_a_delivery() {
     env.configure(&work("paused = false"));
     host.wait_until_done(TIMEOUT, &[first]);
 
-    // Now a receive is open.
+    // This time the pause comes while the host has an open receive, which must not take the next
+    // message.
     let _ = run(&mut env.pumphouse(&["pause", "work"]), "").ok();
     let second = env.publish("work", &done());
     let _ = run(&mut env.pumphouse(&["resume", "work"]), "").ok();
@@ -504,7 +512,7 @@ fn d_8_the_description_the_documentation_and_the_api_agree() {
     assert_eq!(env.peek("dead").len(), 1);
 }
 
-/// Compares the documentation's tables of requests and results with the description.
+/// Compares the documentation's tables of requests and results with the OpenAPI description.
 fn assert_documented(api: &Value) {
     let [guide, page] = ["docs/guides/dead-letters.md", "docs/reference/admin-api.md"]
         .map(|path| fs::read_to_string(root().join(path)).unwrap());

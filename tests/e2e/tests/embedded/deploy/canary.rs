@@ -1,4 +1,5 @@
-//! Deploys canaries to a single host.
+//! Deploys canaries to a single host. A canary is a new version on trial, which gets a share of the
+//! messages until the host promotes it or rolls it back.
 
 use std::thread;
 
@@ -32,7 +33,7 @@ max_deliveries = 1
     )
 }
 
-/// A host whose handler has no version yet.
+/// Starts a host whose handler has no version yet.
 fn start() -> (TestEnv, Host) {
     start_with(&config(""))
 }
@@ -118,7 +119,8 @@ fn a_good_canary_survives_a_reload_and_is_promoted() {
     let _ = deploy(&env, ONE, "").ok();
     let options = "--canary 100% --min-time 1s --min-messages 4";
 
-    // For a moment after a reload, the active version gets all messages.
+    // For a moment after a reload, the active version gets all messages. So keep publishing until
+    // the canary gets one.
     let give_two_messages_to_canary = || {
         for _ in 0..2 {
             host.wait_until(TIMEOUT, "a call of the canary", || handling_version(&env, &host) == 2);

@@ -1,5 +1,5 @@
-//! A handler's code and its settings change together. Each message has one delivery, so a single
-//! call of code with the wrong settings leaves a dead letter.
+//! Checks that a handler's code and its settings change together. Each message gets only one
+//! delivery, so a single call with the wrong settings leaves a dead letter, which fails the test.
 
 use std::fs;
 use std::net::TcpListener;
@@ -35,7 +35,8 @@ dead_letter.embedded.queue = "dead"
     )
 }
 
-/// A host with the files `OLD.wasm` and `NEW.wasm`. Each needs the setting with its name.
+/// A host, and two versions of its handler: `OLD.wasm` fails unless the setting `OLD` exists, and
+/// `NEW.wasm` fails unless `NEW` exists.
 struct Setup {
     env: TestEnv,
     host: Host,
@@ -95,7 +96,7 @@ impl Setup {
     /// Publishes during `change`, and checks that every message is handled.
     #[track_caller]
     fn with_traffic(&self, change: impl FnOnce()) {
-        /// Also ends the publishing if `change` fails.
+        /// Stops the publishing thread, even if `change` panics.
         struct StopOnDrop<'a>(&'a AtomicBool);
         impl Drop for StopOnDrop<'_> {
             fn drop(&mut self) {
@@ -126,7 +127,8 @@ impl Setup {
     }
 }
 
-/// The address of a server that accepts connections until it is dropped, and the grant for it.
+/// Starts a server that accepts connections until it is dropped. Returns the server, its address,
+/// and the configuration line that grants access to it.
 fn start_server() -> (TcpListener, String, String) {
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = server.local_addr().unwrap().to_string();
@@ -180,11 +182,13 @@ fn a_setting_that_keeps_the_handler_from_starting_is_refused() {
         });
         assert!(setup.run("settings list").ok().stdout.contains("OLD"));
 
-        // The status shows a forced change's result, although no message arrives.
+        // With `--force`, the change is accepted. The status must show that the handler can't
+        // start, although no message arrives.
         setup.run_all(&["settings unset OLD --force"]);
         setup.wait_for_condition("waiting");
 
-        // If the handler doesn't start anyway, each step of a repair is accepted.
+        // The handler is already broken, so the host accepts a change that doesn't repair it yet. A
+        // repair may need several steps.
         setup.run_all(&["settings set FIRST step", "settings set OLD 2"]);
         setup.wait_for_condition("running");
     }
@@ -218,8 +222,9 @@ fn a_file_and_its_configuration_become_active_together() {
     let handler = |name: &str| format!("component = 'orders.wasm'\ngrants.settings.{name} = '1'");
     let setup = Setup::new(&handler("OLD"));
 
-    // The first change needs a compilation. The later ones find their code in the cache, so it could
-    // be ready before the reload.
+    // Replace the file first, and the configuration a little later. The new code must not run with
+    // the old settings. Only the first change needs a compilation; in later rounds the code is
+    // cached, and so could be ready before the reload.
     for name in ["NEW", "OLD", "NEW", "OLD"] {
         setup.with_traffic(|| {
             setup.env.deploy("orders.wasm", &setup.env.path(&format!("{name}.wasm")));
@@ -229,7 +234,8 @@ fn a_file_and_its_configuration_become_active_together() {
         });
     }
 
-    // The old code doesn't get the new settings if the new code is refused either.
+    // The host refuses the broken file. It must not run the old code with the new settings instead,
+    // so messages wait until the file is repaired.
     fs::write(setup.env.path("orders.wasm"), "broken").unwrap();
     setup.env.configure(&config(&handler("NEW")));
     setup.host.wait_until(TIMEOUT, "the problem", || {
@@ -260,13 +266,15 @@ fn a_handler_that_cannot_start_costs_no_delivery() {
     let _server = TcpListener::bind(&address).unwrap();
     setup.assert_all_handled();
 
-    // The messages also go on if the handler changes.
+    // This time a missing setting keeps the handler from starting. The waiting messages are handled
+    // once the setting is back.
     setup.run_all(&["settings set CHECK_AT_START yes", "settings unset OLD --force"]);
     publish_until_it_waits("OLD is missing");
     setup.run_all(&["settings set OLD 2"]);
     setup.assert_all_handled();
 
-    // If an instance starts, a failure is still the message's.
+    // Now instances start, but the call fails. That counts against the message, which becomes a
+    // dead letter.
     setup.run_all(&["settings unset CHECK_AT_START", "settings unset OLD"]);
     setup.publish();
     setup.host.wait_until(TIMEOUT, "the dead letter", || setup.env.peek("dead").len() == 1);

@@ -10,7 +10,7 @@ pumphouse_e2e::tests! {
     a_bad_component_at_a_reload_delays_only_its_own_messages,
 }
 
-/// A tenant, handler, component and subscription with the same name.
+/// The configuration of a tenant whose handler, component file and subscription all have its name.
 fn tenant(name: &str, limits: &str) -> String {
     format!(
         r#"

@@ -27,7 +27,7 @@ fn versions(extra: &str) -> String {
     )
 }
 
-/// A component that logs its version.
+/// The path of a component that logs its version: 1 for odd numbers, and 2 for even ones.
 fn component(version: usize) -> std::path::PathBuf {
     guest(if version % 2 == 1 { "version_one" } else { "version_two" })
 }
@@ -163,7 +163,7 @@ fn an_incompatible_component_leaves_the_old_version_running() {
     let host = env.start();
     let problem = || host.status_of("handlers", "acme/versions")["problem"].clone();
 
-    // An empty core module.
+    // These bytes are an empty core module: valid WebAssembly, but not a component.
     fs::write(env.path("new"), b"\0asm\x01\0\0\0").unwrap();
     env.deploy("versions.wasm", &env.path("new"));
     host.wait_until(TIMEOUT, "the rejection", || problem().to_string().contains("core module"));

@@ -1,4 +1,4 @@
-//! Secrets that are missing or rotated.
+//! Tests secrets that the operator provides in files, when those files are missing or replaced.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -35,7 +35,8 @@ fn rotate(env: &TestEnv, value: &str) {
     fs::rename(env.path("secret.new"), env.path("secret")).unwrap();
 }
 
-/// The handler rejects each message with the length of its secret.
+/// Waits until the handler has reported these lengths of its secret. It reports a length by
+/// rejecting the message with that number as the error.
 fn wait_for_lengths(env: &TestEnv, host: &Host, expected: &[&str]) {
     host.wait_until(TIMEOUT, &format!("the lengths {expected:?}"), || {
         let copies = env.peek("lengths");
@@ -71,7 +72,8 @@ fn a_missing_secret_stops_only_its_handler_and_a_rotated_one_takes_effect() {
     env.publish("beta", &json!("length"));
     wait_for_lengths(&env, &host, &["10", "12"]);
 
-    // A file that disappears is a problem, but the handler keeps its value, also over a reload.
+    // If the file disappears, the host reports a problem. But the handler keeps the secret's last
+    // value, even after a reload.
     fs::remove_file(env.path("secret")).unwrap();
     host.wait_until(TIMEOUT, "the problem", || {
         host.status_of("handlers", "beta/length")["problem"].is_string()

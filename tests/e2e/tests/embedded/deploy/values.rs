@@ -1,4 +1,5 @@
-//! The settings and secrets that tenants set.
+//! Tests the settings and secrets that tenants set with `pumphouse settings` and
+//! `pumphouse secrets`. "Values" means both.
 
 use std::fs;
 

@@ -95,7 +95,7 @@ impl Setup {
         });
     }
 
-    /// Sends the headers of an upload.
+    /// Sends the headers of an upload, but not its body.
     fn announce(&self, digest: &str, size: usize) -> TcpStream {
         let mut stream = TcpStream::connect(("127.0.0.1", self.env.port())).unwrap();
         stream.set_read_timeout(Some(3 * TIMEOUT)).unwrap();
@@ -108,7 +108,7 @@ impl Setup {
         stream
     }
 
-    /// Returns when the host waits for the body.
+    /// Sends the headers of an upload, and waits until the host asks for the body.
     fn begin_upload(&self, digest: &str, size: usize) -> TcpStream {
         let mut stream = self.announce(digest, size);
         let mut answer = [0; 25];
@@ -118,7 +118,7 @@ impl Setup {
     }
 }
 
-/// Unlike [`TestEnv::start`], accepts handlers without a version.
+/// Starts a host. Unlike [`TestEnv::start`], it doesn't wait until the handlers have a version.
 fn start(env: &TestEnv) -> Host {
     let host = env.spawn();
     host.wait_until(TIMEOUT, "the start", || host.readiness() == 200);
@@ -141,7 +141,7 @@ fn create_token(env: &TestEnv, name: &str, role: &str) -> String {
 #[track_caller]
 fn assert_answer(mut stream: TcpStream, status: u16, text: &str) {
     let mut answer = String::new();
-    // A reset may follow the answer.
+    // Ignores errors, because the host may reset the connection after its answer.
     let _ = stream.read_to_string(&mut answer);
     assert!(answer.starts_with(&format!("HTTP/1.1 {status}")) && answer.contains(text), "{answer}");
 }
@@ -183,7 +183,7 @@ fn a_tenant_deploys_and_rolls_back() {
     let audit = setup.host.log.with_message("handler version changed");
     assert!(audit.len() == 5 && audit[0].field("caller").ends_with("token acme/laptop"));
 
-    // A reload replaces the handler.
+    // Changing a limit makes the reload replace the handler. Rollbacks must still work afterwards.
     setup.env.configure(&config("limits.deadline = \"20s\""));
     setup.host.wait_for_line("configuration reloaded");
     for is_repeated in [false, true] {
@@ -193,7 +193,7 @@ fn a_tenant_deploys_and_rolls_back() {
     }
     setup.wait_until_handled(&setup.publish(), 2);
 
-    // A damaged file is fetched again.
+    // If the version's file on the disk is damaged, the host fetches it from its store again.
     assert_eq!(setup.host.stop(), 0);
     let file = format!("state/components/acme/orders/{}.wasm", digest(&two()));
     fs::copy(one(), setup.env.path(&file)).unwrap();
@@ -254,7 +254,8 @@ fn a_rollback_never_activates_a_canary_that_was_replaced() {
     assert!(table.lines().nth(2).unwrap().ends_with("not promoted"), "{table}");
 }
 
-/// The host has lost the canary's failures, if there were any.
+/// A restart loses the count of the canary's failures. So the canary must run for its whole
+/// `--min-time` again before it is promoted.
 fn a_restart_begins_the_time_of_a_canary_again() {
     let mut setup = Setup::new();
     let _ = setup.deploy(&one()).ok();

@@ -1,4 +1,5 @@
-//! `pumphouse dev`, with a project in C, which builds fastest. `new_project.rs` tries the others.
+//! Tests `pumphouse dev` with a project in C, which builds fastest. `new_project.rs` tries the
+//! other languages.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -110,7 +111,8 @@ fn messages_come_from_lines_files_and_http_and_never_reach_a_running_host() {
     assert_eq!(response.body_mut().read_to_string().unwrap(), "#3 defer, retry in 10ms\n");
     dev.expect("#3 delivery 2\n  │ version 1 got 2 headers\n  ✗ reject");
 
-    // At the end of the input, this message still gets its outcome.
+    // `!2` sends message 2 again. Then the input ends, but `dev` must still show that message's
+    // outcome before it exits.
     dev.type_line("!2");
     drop(dev.child.stdin.take());
     assert_eq!(dev.wait_for_exit(), 0);
@@ -145,7 +147,8 @@ fn dev_and_invoke_compile_a_component_once() {
     let env = project();
     let run =
         |arguments: &[&str]| run_within(BUILD_TIMEOUT, &mut command(&env, arguments), "").ok();
-    // A component that is compiled again gets a new file.
+    // Lists the inodes of the compiled files. Compiling a component again would write a new file,
+    // with another inode.
     let compiled = || -> Vec<u64> {
         let files = fs::read_dir(env.path("user-cache/pumphouse")).unwrap().map(Result::unwrap);
         let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(".cwasm"));
@@ -176,7 +179,8 @@ fn a_handler_publishes_without_a_grant_and_gets_hints() {
     dev.expect("hint: to give the handler a database here, add `--database URL`");
 }
 
-/// A project in the folder `orders`, whose configuration is also that of the test's host.
+/// Creates a project in the folder `orders`. The project and the test's host have the same
+/// configuration.
 pub(crate) fn project() -> TestEnv {
     let mut env = TestEnv::new(CONFIG);
     env.set_var("ORDERS_KEY", "open sesame");
@@ -234,7 +238,7 @@ impl<'a> Dev<'a> {
         output.split_whitespace().find(|word| word.starts_with("http://")).unwrap().to_owned()
     }
 
-    /// The link to the web UI with this index.
+    /// Waits until `dev` has printed the link to the web UI with this index, and returns it.
     fn wait_for_link(&self, index: usize) -> String {
         let find = || {
             let output = self.output();

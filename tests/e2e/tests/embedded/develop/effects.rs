@@ -13,7 +13,7 @@ pumphouse_e2e::tests! {
     invoke_publishes_only_with_commit_and_tail_shows_no_bodies,
 }
 
-/// A handler that may publish to `next`.
+/// The configuration of a handler that may publish to `next`.
 pub(crate) fn publishing() -> String {
     r#"
 [tenants.acme.handlers.work]

@@ -1,4 +1,8 @@
-//! `invoke`, `test`, `dev`, redrives, a reload and a stopping host with a database.
+//! Tests handlers that have a database: with the commands `invoke`, `test` and `dev`, and during
+//! redrives, reloads and a shutdown.
+//!
+//! A prefix such as `t_7_` in a test's name is the number of a rule in
+//! `docs/how-it-works/rules.md`.
 
 use std::{fs, thread};
 
@@ -40,7 +44,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let missing = format!("{:?}", invoke(&env, &insert, &[]));
     assert!(missing.contains("--database URL") && !missing.contains("grants."), "{missing}");
 
-    // The error's statements make a role that works.
+    // The command refuses the administrator's role, and its error suggests SQL statements that
+    // create a suitable one. Run them, to check that they work.
     let refused = invoke(&env, &insert, &["--database", &url]).stderr;
     let advice: String = refused.lines().filter(|line| line.ends_with(';')).collect();
     assert!(advice.contains("CREATE ROLE"), "{refused}");
@@ -51,7 +56,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let text = invoke(&env, &insert, &grants).ok().stdout;
     assert!(text.contains("transaction rolled back; add --commit"), "{text}");
 
-    // Without a running host, the message can't leave, so nothing may be committed.
+    // Without a running host, the handler's message can't be published to the embedded queue. So
+    // the transaction must not be committed either.
     let unreachable = invoke(&env, &insert, &[&grants[..], &["--commit"]].concat());
     assert!(unreachable.stderr.contains("grants.publish.next"), "{unreachable:?}");
 
@@ -69,7 +75,8 @@ fn local_commands_commit_only_if_asked_and_fail_as_a_commit_would() {
     let _ = run(&mut env.pumphouse(&test), "").ok();
     assert_eq!(rows(), 0);
 
-    // The configuration has `grants.database`, so advising it would be wrong.
+    // `test` needs `--database`. The error must not advise adding `grants.database`, because the
+    // configuration already has it.
     let missing = format!("{:?}", run(&mut env.pumphouse(&test[..3]), ""));
     assert!(missing.contains("--database URL") && !missing.contains("grants."), "{missing}");
 
@@ -201,7 +208,8 @@ fn a_stopping_host_ends_a_statement_that_ignores_cancellation() {
     env.set_var("URL", &url.replace("postgres@", "stubborn:a@"));
     let host = env.start();
 
-    // Otherwise, the server would notice that the host is gone.
+    // Turn off PostgreSQL's check for lost clients. With that check, the server would end the
+    // statement without the host's help, and the test would prove nothing.
     let unchecked = "SET client_connection_check_interval = 0";
     let script = sql(unchecked, &[], &sql(STUBBORN, &[], &json!({ "do": "ack" })));
     let _ = publish_to(&env.admin(), "work", &script);
@@ -228,7 +236,10 @@ fn t_7_a_redrive_repeats_a_committed_transaction_only_by_force() {
     let host = env.start();
     host.wait_for_line("table of marks created");
 
-    // The message finds its own mark, as after a crash, with messages that it can't publish.
+    // A mark is the row that records a committed message, together with its outgoing messages.
+    // These defaults make a new mark look like an existing one whose outgoing messages are damaged.
+    // So the host believes that the transaction was committed before a crash, and rejects the
+    // message.
     execute("ALTER TABLE work.pumphouse_marks ALTER messages SET DEFAULT 'damaged'");
     execute("ALTER TABLE work.pumphouse_marks ALTER kept_until SET DEFAULT now()");
     let script = sql("INSERT INTO calls DEFAULT VALUES", &[], &json!({ "do": "ack" }));

@@ -10,7 +10,8 @@ use pumphouse_e2e::{Output, TIMEOUT, TestEnv, binary, run_within, shared_user_ca
 
 use crate::support::snapshots::{JAVASCRIPT, PYTHON};
 
-// The tests of the pages wait for the first two.
+// The first two tests start first, because the tests of the documentation's pages wait for the
+// interpreter snapshots that they build (see `support/snapshots.rs`).
 pumphouse_e2e::tests! {
     a_new_python_project_builds_and_runs: python,
     a_new_javascript_project_builds_and_runs: javascript,
@@ -58,12 +59,14 @@ fn a_new_javascript_project_builds_and_runs() {
         shell(&env, env.path("orders"), &format!("{commands} || true")).stdout_without_progress()
     };
 
-    // A change to the source needs neither a new snapshot nor the compiler.
+    // After a change to the source, the build reuses the interpreter's snapshot, and `invoke`
+    // compiles nothing.
     let printed = rebuild("import os from 'os'; export const handler = async () => os.EOL;");
     assert!(printed.starts_with("created orders.wasm"), "{printed}");
     assert!(printed.ends_with("\nack\n") && !printed.contains("compiling"), "{printed}");
 
-    // A computed name finds a folder's files, but hidden ones stay out of the component.
+    // An import with a computed name makes the build bundle a folder's files, but not the hidden
+    // ones.
     fs::create_dir(env.path("orders/stages")).unwrap();
     fs::write(env.path("orders/stages/live.json"), r#""public-value""#).unwrap();
     fs::write(env.path("orders/stages/.local.json"), r#""hidden-password""#).unwrap();
@@ -75,7 +78,8 @@ fn a_new_javascript_project_builds_and_runs() {
     let component = fs::read(env.path("orders/orders.wasm")).unwrap();
     assert!(!String::from_utf8_lossy(&component).contains("hidden-password"));
 
-    // NestJS finds the class that validates a message in the metadata of decorators.
+    // The build must emit the metadata of decorators. NestJS reads it to find the class that
+    // validates a message.
     let options = r#"{"experimentalDecorators": true, "emitDecoratorMetadata": true}"#;
     fs::write(env.path("orders/tsconfig.json"), format!(r#"{{"compilerOptions": {options}}}"#))
         .unwrap();
@@ -92,7 +96,7 @@ fn a_new_javascript_project_builds_and_runs() {
         fs::remove_file(env.path(name)).unwrap();
     }
 
-    // A Cloud Run function needs no entry point if it is the only one.
+    // If a project registers exactly one Cloud Run function, the build needs no `--entry`.
     for (code, expected) in [
         ("cloudEvent('a', (event) => console.log(event.type));", "messagePublished"),
         ("cloudEvent('a', () => {}); cloudEvent(`b`, () => {});", "registers a, b; choose one"),
@@ -113,7 +117,8 @@ fn a_new_javascript_project_builds_and_runs() {
     let printed = rebuild("export { handler } from 'fast';");
     assert!(printed.starts_with("error: fast is a native addon; "), "{printed}");
 
-    // Only an optional import may lead to a library that can't be bundled.
+    // A library whose own import is missing can't be bundled. That fails the build, because the
+    // handler's import of the library isn't optional.
     fs::create_dir_all(env.path("orders/node_modules/incomplete")).unwrap();
     fs::write(env.path("orders/node_modules/incomplete/index.js"), "import 'absent';").unwrap();
     let printed = rebuild("import 'incomplete'; export const handler = () => {};");
@@ -126,7 +131,8 @@ fn a_new_javascript_project_builds_and_runs() {
     let advice = "\"absent\" (../shared.js:2); add its package to package.json";
     assert!(printed.contains(advice), "{printed}");
 
-    // A needed patch must fit the package's code, and not only a comment.
+    // The build patches the package `tarn`. It must fail if the text that the patch looks for
+    // appears only in a comment.
     let build_with_tarn = |code: &str| {
         let tarn = env.path("orders/node_modules/tarn");
         fs::create_dir_all(tarn.join("dist")).unwrap();
@@ -165,12 +171,14 @@ fn a_new_python_project_builds_and_runs() {
     let error = run("! pumphouse build --entry consumer.main 2>&1");
     assert!(error.contains("consumer.py:3: 'return' outside function"), "{error}");
 
-    // Another function with other imports keeps the code, so the host has nothing to compile.
+    // Building another function with other imports must leave the component's WebAssembly code
+    // unchanged, so that the host has nothing to compile.
     write("consumer.py", LAMBDA_FUNCTION);
     write("message.json", r#"{"body": "done"} {"body": "later"}"#);
     fs::remove_file(env.path("orders/pumphouse.toml")).unwrap();
     run("pumphouse build --entry consumer.main");
-    // The project remembers that function, but not one that is built into another file.
+    // The project remembers its last `--entry`, so `dev` runs `consumer.main`. A build with
+    // `--output` doesn't change what it remembers.
     run("pumphouse build --entry handler.handle --output other.wasm");
     let tried = run("echo done | pumphouse dev");
     assert!(tried.contains("✓ ack"), "{tried}");
@@ -215,7 +223,8 @@ fn is_installed(tool: &str) -> bool {
     command.status().is_ok_and(|status| status.success())
 }
 
-/// The README's commands up to `pumphouse dev`, which gets a message.
+/// The README's commands up to `pumphouse dev`. That last command is changed to read one message
+/// and exit.
 fn steps(readme: &str) -> Vec<String> {
     let commands: Vec<_> = readme.lines().filter_map(|line| line.strip_prefix("    ")).collect();
     let last = commands.iter().position(|line| line.starts_with("pumphouse dev")).unwrap();

@@ -27,7 +27,8 @@ fn suggested_commands_lead_from_new_to_a_rollback_and_a_redrive() {
     };
 
     let created = shell(&env, env.path(""), "pumphouse new orders --lang c");
-    // Only the port and the state folder differ from the template.
+    // Replace the template's first paragraph with the test's `[host]` table, which has a separate
+    // port and state folder. The rest stays as `pumphouse new` wrote it.
     let config = env.path("orders/pumphouse.toml");
     let text = fs::read_to_string(&config).unwrap();
     fs::write(config, env.text(text.split_once("\n\n").unwrap().1)).unwrap();

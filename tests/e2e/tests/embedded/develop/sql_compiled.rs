@@ -1,4 +1,5 @@
-//! SQL in Rust, Go and C. Each probe checks its SDK against PostgreSQL, and publishes "passed".
+//! Tests SQL in Rust, Go and C. Each language has a probe: a handler that checks its SDK against
+//! PostgreSQL, and publishes "passed".
 
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv, guest, root};
 use pumphouse_test_brokers::Postgres;
@@ -52,7 +53,8 @@ fn handlers_in_rust_go_and_c_use_sql() {
         assert_eq!(take_notes(), expected_notes, "{language} {check}");
     }
 
-    // Both `overlap` and `error` write outside of a transaction, and then fail.
+    // Both `overlap` and `error` write outside a transaction and then fail, so the host rolls back
+    // what looked committed to them. It must warn about that only once.
     host.wait_until(TIMEOUT, "the warning", || warnings() > 0);
     assert_eq!(warnings(), 1);
     host.stop();
@@ -92,7 +94,9 @@ on_fault = "reject"
     )
 }
 
-/// Returns what the probe published, or its fault. Both inherit the check's ordering key.
+/// Runs one check of a probe. Returns the message that the probe published, or else the error in
+/// its dead letter. Both inherit the ordering key of the check's message, which is how this
+/// function finds them.
 fn run_check(env: &TestEnv, host: &Host, language: &str, check: &str) -> String {
     let key = format!("{language}-{check}");
     env.publish_with(language, &["--key", &key], &json!(check));

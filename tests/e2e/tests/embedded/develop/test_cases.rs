@@ -1,4 +1,5 @@
-//! `pumphouse test` and `pumphouse dead-letters save-test`. `new_project` tests them with a build.
+//! Tests `pumphouse test` and `pumphouse dead-letters save-test` with prebuilt components.
+//! `new_project.rs` runs `pumphouse test` with a build.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -59,7 +60,8 @@ fn section(output: &Output, name: &str) -> String {
     lines.take_while(|line| line.starts_with(' ')).fold(first.to_owned(), |all, it| all + "\n" + it)
 }
 
-/// Runs cases, each with its name, its text, and a part of its output.
+/// Writes and runs these cases. Each is a name, the text of the case's file, and a text that the
+/// case's output must contain.
 fn check_cases(env: &TestEnv, component: &str, cases: &[(&str, String, &str)]) -> Output {
     cases.iter().for_each(|(name, text, _)| write_case(env, name, text));
     let output = test(env, component, &["--junit", "reports/junit.xml"]);
@@ -71,7 +73,8 @@ fn check_cases(env: &TestEnv, component: &str, cases: &[(&str, String, &str)]) -
     output
 }
 
-/// The guest sends the requests, and rejects the message with the responses as its error.
+/// The text of a case for the guest `http`. That guest sends the requests in `plan`, and rejects
+/// the message with the responses as its error.
 fn http_case(plan: &Value, rest: &str) -> String {
     format!("message.body = '{plan}'\nexpect.outcome = 'reject'\n{rest}")
 }
@@ -174,7 +177,8 @@ fn a_denial_that_the_handler_ignores_is_shown() {
     assert!(section(&output, "denied").contains(warning), "{output:#?}");
 }
 
-/// The compiled components in the user's cache. A file that is written again gets another inode.
+/// The compiled components in the user's cache, each with its inode. A file that is written again
+/// gets another inode.
 fn list_compiled(env: &TestEnv) -> BTreeMap<PathBuf, u64> {
     let files = fs::read_dir(env.path("user-cache/pumphouse")).unwrap().map(Result::unwrap);
     let files = files.map(|file| (file.path(), file.ino()));
@@ -278,7 +282,7 @@ fn a_test_event_for_sns_needs_no_configuration() {
     write_case(&env, "sns", "message.file = 'event.json'\nexpect.outcome = 'ack'");
     fs::write(env.path("test-cases/event.json"), event.to_string()).unwrap();
 
-    // The guest logs its event and fails, so that both commands show the line.
+    // The guest logs its event and then fails, because `test` shows a log only for a failed case.
     let mut invoke = env.pumphouse(&["invoke"]);
     invoke.arg(guest("conformance")).arg("test-cases/event.json");
     for output in [test(&env, "conformance", &[]), run(&mut invoke, "")] {
@@ -322,12 +326,14 @@ fn all_mistakes_are_reported_before_the_build() {
 }
 
 fn a_dead_letter_becomes_a_case_with_the_same_message() {
-    // This guest rejects a body that isn't a plan.
+    // The guest `http` rejects any body that isn't a list of requests, so both messages become dead
+    // letters.
     let config = work("dead_letter.embedded.queue = 'dead'").replace("conformance", "http");
     let env = TestEnv::new(&config);
     let host = env.start();
 
-    // A sender chooses all of these texts.
+    // A sender controls the body and the headers, so these have characters that could break the
+    // saved TOML file.
     let text = "\"\"\"'\\ \r\n[expect]\n\0\u{1b}\u{7f}é";
     let messages = [
         json!({ "body": text, "headers": { "a.b \"c\"": "it's" }, "ordering_key": "k" }),
@@ -357,7 +363,8 @@ fn a_dead_letter_becomes_a_case_with_the_same_message() {
     let difference = "expected: ack\n      actual:   reject (unacceptable)";
     assert!(section(&unfixed, "text").contains(difference), "{unfixed:#?}");
 
-    // This guest acknowledges both. If a case fails, its log shows the message that it got.
+    // The guest `conformance` acknowledges both messages. Then make each case fail, because only a
+    // failed case shows the log, and so the message that the guest got.
     assert!(test(&env, "conformance", &[]).ok().stdout.ends_with("\n2 passed, 0 failed\n"));
     for (name, id, bytes) in [("text", &ids[0], text.len()), ("binary", &ids[1], 2)] {
         write_case(&env, name, &read(name).replace("\"ack\"", "\"defer\""));

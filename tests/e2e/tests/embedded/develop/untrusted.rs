@@ -1,4 +1,5 @@
-//! The commands with a stranger's project, and with a hostile sender's messages.
+//! Checks that the commands are safe to run in a stranger's project, and on messages from a hostile
+//! sender.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -51,7 +52,8 @@ fn a_build_refuses_links_among_its_intermediate_results() {
     }
 }
 
-/// Also returns the dead letter's id.
+/// Starts a host, and has its handler reject this message. The returned string is the dead letter's
+/// id.
 fn start_with_dead_letter(mut message: Value) -> (TestEnv, Host, String) {
     let env = TestEnv::new(&work(r#"dead_letter.embedded.queue = "dead""#));
     let host = env.start();

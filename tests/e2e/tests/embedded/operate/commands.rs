@@ -142,7 +142,7 @@ fn publish_and_peek_reach_the_running_host() {
         printed.contains("rejectionReason: None") && printed.ends_with("1 shown\n"),
         "{printed}"
     );
-    // C-7: these headers are reserved for dead letters.
+    // `publish` refuses headers that are reserved for the metadata of dead letters (rule C-7).
     let output =
         env.command("publish", &["work", "--body", "x", "--header", "rejectionReason=None"]);
     assert_eq!(output.code, 1, "{output:#?}");
@@ -209,7 +209,8 @@ fn a_dead_letter_can_be_invoked_and_published_again() {
     );
     let seen = invoke(&["-", "--keep-rejection"], &dead).stderr;
     assert!(seen.contains("count=2") && seen.contains("rejectionReason"), "{seen}");
-    // A fixed component is in no configuration, so the dead letter decides whose grants it gets.
+    // The configuration has two handlers, and neither uses `fixed.wasm`. So `invoke` takes the
+    // grants of the handler that the dead letter names.
     std::fs::copy(&component, env.path("fixed.wasm")).unwrap();
     let other = "[tenants.other.handlers.other]\ncomponent = \"other.wasm\"\n";
     let config = std::fs::read_to_string(env.config()).unwrap();

@@ -30,7 +30,7 @@ fn an_unknown_key_prevents_the_start() {
     for part in [&location, "subscriptions.work.max_delivery", "did you mean `max_deliveries`?"] {
         assert!(output.stderr.contains(part), "{part} in {output:#?}");
     }
-    // The host creates this file when it starts.
+    // A host creates this file when it starts, so its absence shows that none has started.
     assert!(!env.path("state/host.lock").exists());
 }
 
@@ -69,7 +69,9 @@ fn check_and_the_start_warn_about_a_file_without_subscriptions() {
     assert!(printed.contains("no subscriptions") && printed.contains("1 warning"), "{printed}");
 }
 
-/// S-1, F-4, F-5, F-6: `check` prints warnings but still succeeds.
+/// `check` prints warnings but still succeeds. Their codes, such as F-4, are defined in
+/// `docs/how-it-works/rules.md`. With `--verbose`, it also prints the delivery guarantee (rule
+/// S-1).
 fn check_prints_subscriptions_and_warnings() {
     let text = work("max_deliveries = 3\nretry = { backoff = \"0s\" }\nordering = \"key\"");
     let env = TestEnv::new(&(text + &subscription("endless", "e", "e-dead")));
@@ -91,7 +93,7 @@ fn check_prints_subscriptions_and_warnings() {
     assert_eq!(json["findings"].as_array().unwrap().len(), 5, "{json:#}");
     let subscriptions = json["subscriptions"].as_array().unwrap();
     let work = subscriptions.iter().find(|entry| entry["subscription"] == "work").unwrap();
-    // The deadline of 2 s and a margin.
+    // The lease is the deadline of 2 s plus a margin of 10 s.
     assert_eq!(work["lease"], "12s", "{work:#}");
     // `check` doesn't start the host.
     assert!(!env.path("state/host.lock").exists());

@@ -13,7 +13,8 @@ const NARROWED: &str =
     r#"handlers = ["acme/billing", { handler = "acme/broken", when.headers.type = "none" }]"#;
 const BILLING_ALONE: &str = r#"handler = "acme/billing""#;
 
-/// `acme/broken` misses its deadline for the messages of [`publish_half_done`].
+/// A configuration with this list of handlers. `acme/broken` misses its deadline for the messages
+/// of [`publish_half_done`].
 fn configuration(handlers: &str) -> String {
     format!(
         r#"
@@ -47,7 +48,8 @@ fn called(env: &TestEnv, id: &str) -> Vec<String> {
     calls.map(|line| line.field("handler").to_owned()).collect()
 }
 
-/// Returns the message's id when `acme/billing` is done with it.
+/// Publishes a message, and waits until `acme/billing` is done with it and `acme/broken` has been
+/// called. Returns the message's id.
 fn publish_half_done(env: &TestEnv, host: &Host) -> String {
     let id = env.publish("orders", &done_after(400));
     host.wait_until(TIMEOUT, "the second handler", || {
@@ -79,14 +81,16 @@ fn c_20_a_changed_list_repeats_no_handler_that_is_done() {
     reload(&env, &host, BILLING_ALONE);
     assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
 
-    // A second reload doesn't forget the change of the first one.
+    // Change the list while the subscription is paused, and resume it with a second reload. The
+    // host must still remember that `acme/billing` is done.
     reload(&env, &host, WITH_BROKEN);
     let id = publish_half_done(&env, &host);
     reload(&env, &host, &format!("{NARROWED}\npaused = true"));
     reload(&env, &host, NARROWED);
     assert_handled_once_by(&env, &host, &id, &["acme/billing"]);
 
-    // After a restart, only the store shows that there was another handler.
+    // Change the list during a restart. Now only the store shows that the message once had two
+    // handlers, and that `acme/billing` is done.
     reload(&env, &host, WITH_BROKEN);
     let id = publish_half_done(&env, &host);
     host.kill();

@@ -21,7 +21,8 @@ pumphouse_e2e::tests! {
 /// Much longer than a lease, which is 12 s.
 const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// C-1, C-3, C-19, S-6: kills the host twice while it handles messages.
+/// Kills the host twice while it handles messages. Delivery counts must keep rising, delays must
+/// last, and each key must stay in order (rules C-1, C-3, C-19 and S-6).
 fn counts_delays_and_order_survive_a_kill() {
     let env = TestEnv::new(&work("concurrency = 8\nretry = { backoff = \"100ms\" }"));
     let defer_once = sequence(&[json!({ "do": "defer", "ms": 4_000 }), done()]);
@@ -62,8 +63,9 @@ fn counts_delays_and_order_survive_a_kill() {
     for id in &all {
         let calls: Vec<_> = calls.iter().filter(|call| call.id == *id).collect();
         assert!(calls.is_sorted_by(|a, b| a.count < b.count), "{calls:?}");
-        // A kill before the call skips the delivery that defers. A kill between the call and its
-        // settlement loses the delay: the broker delivers the message as soon as it is back.
+        // Check the delay only if the handler asked for it and the broker stored it. A kill before
+        // the first call skips the delivery that defers. A kill between that call and its
+        // settlement loses the delay, so the broker delivers the message as soon as it is back.
         if deferred.contains(id) && settled.contains(id) && calls[0].count == 0 {
             assert!(calls[1].since(calls[0]) >= Duration::from_millis(3_900), "{calls:?}");
         }
@@ -93,9 +95,10 @@ fn assert_order(env: &TestEnv, ids: &[String]) {
     }
 }
 
-/// C-9, C-19, S-5: a kill may come between a confirmed copy and the removal of the original, or
-/// between the mark for deduplication and the acknowledgement. The message is redelivered, and the
-/// host recognises its copy or its mark.
+/// A kill may come after the host has stored a dead letter (a copy) but before it has removed the
+/// original. It may also come after the host has marked a message as handled but before it has
+/// acknowledged it. The message is then delivered again, and the existing dead letter or mark is
+/// recognised (rules C-9, C-19 and S-5).
 fn kills_during_rejection_and_deduplication_lose_nothing() {
     let env = TestEnv::new(&work(
         "concurrency = 8\ndead_letter = { embedded.queue = \"dead\" }\ndeduplicate = {}\nretry = { backoff = \"100ms\" }",
@@ -178,7 +181,8 @@ fn on_linux_a_killed_worker_is_replaced_and_a_killed_host_leaves_none() {
     let names_both = |line: &str| line.starts_with("acme ") && line.contains("it was killed");
     assert!(status.lines().any(names_both), "{status}");
 
-    // The host may die while it has paused a worker.
+    // The host sometimes pauses a worker with SIGSTOP. Even a paused worker must end when its host
+    // dies.
     let worker = find_worker();
     kill_process(worker, Signal::STOP).unwrap();
     host.signal(Signal::KILL);

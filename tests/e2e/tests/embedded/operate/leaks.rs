@@ -15,13 +15,15 @@ pumphouse_e2e::tests! {
 /// `PUMPHOUSE_LEAK_MESSAGES`.
 const MESSAGES: usize = 20;
 const MAX_DRAIN: Duration = Duration::from_secs(120);
-/// Measurements until caches, pools and buffers are filled.
+/// How many measurements are ignored at the start, while caches, pools and buffers fill.
 const WARM_UP: usize = 4;
 const SAMPLES: usize = 3;
-/// Memory that the allocator may keep.
+/// How many bytes the memory may grow without counting as a leak, because the allocator keeps some
+/// freed memory.
 const MAX_GROWTH: u64 = 10 << 20;
 
-/// The messages end in different ways. Each measurement also restarts the subscription.
+/// Each round sends messages that end in every way, and restarts the subscription with a reload.
+/// The lowest measurement of the last rounds must not exceed that of the rounds before.
 fn on_linux_a_busy_host_leaks_neither_memory_nor_files() {
     let env = TestEnv::new(&configuration(1));
     let host = env.start();
@@ -59,7 +61,8 @@ fn handle(env: &TestEnv, host: &Host, round: usize) -> (u64, usize) {
     (host.memory_with_workers(), lasting_files(host))
 }
 
-/// Counts several times, because the host may not have closed the test's last connection yet.
+/// The number of the host's open files. Takes the lowest of several counts, because the host may
+/// not have closed the test's last connection yet.
 fn lasting_files(host: &Host) -> usize {
     let count = |_| {
         std::thread::sleep(Duration::from_millis(20));

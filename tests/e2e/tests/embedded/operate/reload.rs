@@ -117,7 +117,7 @@ fn sighup_reloads_the_configuration() {
     let host = env.start();
     let ids = env.publish_all("removed", &[], &vec![done_after(1_000); 3]);
     host.wait_until(TIMEOUT, "calls", || env.calls().len() == 3);
-    // The signal comes before the host has noticed the change.
+    // Send the signal immediately, before the host's watcher notices the changed file.
     let changed = configuration(&["changed", "unchanged"])
         .replace("[subscriptions.changed]", "[subscriptions.changed]\nconcurrency = 2");
     env.configure(&changed);
@@ -139,7 +139,8 @@ fn sighup_reloads_the_configuration() {
     assert_eq!(host.stop(), 0);
 }
 
-/// Only the stop aborts the call, although a reload has replaced its subscription long before.
+/// A reload restarts the subscription while one of its calls runs for minutes. Other messages must
+/// go on meanwhile, and only the shutdown aborts the call.
 fn a_reload_neither_aborts_a_long_call_nor_waits_for_it() {
     let text = |concurrency: u32| {
         let text = configuration(&["long", "other"]).replace("30s", "10m");

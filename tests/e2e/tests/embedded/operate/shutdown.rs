@@ -13,7 +13,8 @@ pumphouse_e2e::tests! {
     an_idle_host_does_not_wait_for_the_shutdown_timeout,
 }
 
-/// The lease is longer than any wait here, so a message comes back only if the host releases it.
+/// Creates an environment whose lease is longer than any wait here, so a message comes back only if
+/// the host releases it.
 fn setup(shutdown_timeout: &str) -> TestEnv {
     let subscription = "[subscriptions.work]\nsource.embedded.queue = \"work\"\nhandler = \"acme/work\"\nconcurrency = 16\n";
     TestEnv::with_host(

@@ -1,5 +1,6 @@
-//! A host continues from the state of release 0.1, and refuses the state of a newer one. The
-//! script `record.sh` next to the samples shows what they contain.
+//! Checks that a host continues from the state of release 0.1, and refuses the state of a newer
+//! release. The recorded state is in `tests/frozen/release-0.1`, where the script `record.sh` shows
+//! what it contains.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -36,7 +37,8 @@ fn create_env(host_keys: &str, extra: &str) -> TestEnv {
     env
 }
 
-/// `kind` is the folder of the sample.
+/// Creates a SQLite file in the state folder from its recorded dump. `kind` is the dump's folder:
+/// `single` or `shared`.
 fn restore_file(env: &TestEnv, kind: &str, file: &str) {
     let path = env.path("state").join(file);
     let dump = sample(&format!("{kind}/{}.sql", path.file_name().unwrap().display()));
@@ -54,7 +56,7 @@ fn restore_single_host() -> TestEnv {
     env
 }
 
-/// Objects may have more fields than they had.
+/// Whether `new` equals `old`, except that its objects may have additional fields.
 fn includes(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(new), Value::Object(old)) => {
@@ -83,7 +85,9 @@ fn start_and_continue(env: &TestEnv, kind: &str) -> Host {
     let caller = get_with_token(&format!("{}/v1/caller", env.admin()), token.trim());
     assert_eq!(caller.unwrap().status, 200);
 
-    // One message waits behind a duplicate, and another one needs only its second handler.
+    // Two recorded messages are unfinished. One waits in the paused subscription, behind a
+    // duplicate that the host must skip. The other has two handlers, and needs only the second. A
+    // handler logs "repeated" if the host repeats finished work.
     let _ = env.command("resume", &["orders"]).ok();
     host.wait_until(TIMEOUT, "both messages", || env.done_ids().len() >= 2);
     let _ = env.dead_letters(&["redrive", "--all"]).ok();
@@ -100,7 +104,8 @@ fn a_single_host_continues_from_release_0_1() {
     assert_eq!(start_and_continue(&env, "single").stop(), 0);
 }
 
-/// Doesn't follow the link to the compile cache, which other tests change.
+/// The digest of each file in and below the folder. Doesn't follow the link to the compile cache,
+/// which other tests change.
 fn digests_in(folder: &Path) -> BTreeMap<PathBuf, String> {
     let mut digests = BTreeMap::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -126,7 +131,8 @@ fn assert_refused(env: &TestEnv, error: &str) {
 
 fn a_newer_file_stops_the_start_and_no_file_changes() {
     for file in FILES {
-        // After a crash, only the write-ahead log has the new version.
+        // After a crash, the newer schema version is only in SQLite's write-ahead log, and not yet
+        // in the main file.
         for has_crashed in [false, true] {
             let env = restore_single_host();
             let state = env.path("state");
@@ -147,7 +153,7 @@ fn a_newer_file_stops_the_start_and_no_file_changes() {
 fn a_newer_file_stops_the_start_while_another_program_has_it_open() {
     let env = restore_single_host();
     let other = Connection::open(env.path("state/tenants.db")).unwrap();
-    // In this mode, even an idle connection holds a lock.
+    // In WAL mode, even an idle connection holds a lock on the file.
     other.pragma_update(None, "journal_mode", "WAL").unwrap();
     other.pragma_update(None, "user_version", 999).unwrap();
 
@@ -219,7 +225,8 @@ pub(crate) mod shared {
         restore_file(&env, "shared", BROKER_FILE);
         let host = start_and_continue(&env, "shared");
 
-        // A duplicate publishes the message in its mark again, with the same idempotency key.
+        // The recorded mark of order 1 contains the event that its handler published. A duplicate
+        // of the order makes the host publish that event again, with the same idempotency key.
         env.publish_with("ledger", &["--header", "order=1"], &done());
         host.wait_until(TIMEOUT, "the mark's message", || env.peek("events").len() == 2);
         let events = env.peek("events");

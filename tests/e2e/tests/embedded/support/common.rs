@@ -1,4 +1,4 @@
-//! Shared code of these tests.
+//! Helpers that the tests with the embedded broker share.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,8 @@ use pumphouse_e2e::TestEnv;
 use pumphouse_e2e::script::handler;
 use serde_json::Value;
 
-/// The handler `acme/work` and the subscription `work`. `extra` adds lines to the subscription.
+/// The configuration of the handler `acme/work` and the subscription `work`. `extra` adds lines to
+/// the subscription.
 pub(crate) fn work(extra: &str) -> String {
     handler("2s")
         + &format!(
@@ -23,7 +24,7 @@ pub(crate) fn header<'a>(message: &'a Value, name: &str) -> &'a str {
     message["headers"][name].as_str().unwrap_or_default()
 }
 
-/// The ids of the original messages whose copies are in a queue.
+/// For each dead letter in a queue, the id of its original message.
 pub(crate) fn originals(env: &TestEnv, queue: &str) -> Vec<String> {
     let waiting = env.peek(queue);
     waiting.iter().map(|copy| header(copy, "originalMessageId").to_owned()).collect()

@@ -1,8 +1,10 @@
-//! Shares the snapshots of the interpreters between projects.
+//! Shares the snapshots of the interpreters between projects. A snapshot is the component with an
+//! initialized Python or JavaScript interpreter that `pumphouse build` makes for a project.
 //!
-//! No two snapshots are the same, so each is compiled again, which takes a minute for Python. The
-//! tests of `pumphouse new` build from nothing, and the tests of the pages start with their
-//! snapshots. A build still checks that a snapshot fits its project, and replaces it otherwise.
+//! No two builds make the same snapshot, so a host compiles each one again, which takes a minute
+//! for Python. To save that time, only the tests of `pumphouse new` build from nothing. The tests
+//! of the documentation's pages copy the resulting snapshots into their projects. A build still
+//! checks that a snapshot fits its project, and replaces it otherwise.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -37,7 +39,8 @@ pub(crate) struct Snapshot {
 struct SavedFile {
     name: PathBuf,
     bytes: Vec<u8>,
-    /// A build compares it.
+    /// The copy must keep this time, because a build compares it to decide whether the snapshot is
+    /// current.
     modified: SystemTime,
 }
 
@@ -54,7 +57,8 @@ impl Snapshot {
         *contents = self.names.iter().flat_map(|name| read_all(&work, Path::new(name))).collect();
     }
 
-    /// Waits for a test that is creating the snapshot. Copies nothing if no test has created it.
+    /// Copies the snapshot into a project. Waits if another test is creating it, and copies nothing
+    /// if no test has created it.
     pub(crate) fn copy_to(&self, project: &Path) {
         let contents = self.contents.lock();
         for SavedFile { name, bytes, modified } in contents.iter() {
@@ -66,7 +70,8 @@ impl Snapshot {
         }
     }
 
-    /// Runs `deploy`. Later deployments wait for the first, and find its code in the hosts' cache.
+    /// Runs `deploy`. The first deployment compiles the snapshot. Later ones wait for it, and then
+    /// find the compiled code in the cache that the tests' hosts share.
     pub(crate) fn deploy<T>(&self, deploy: impl Fn() -> T) -> T {
         let mut result = None;
         self.first_deployment.get_or_init(|| result = Some(deploy()));

@@ -27,7 +27,7 @@ pub(crate) fn code_blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
     page.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap())
 }
 
-/// The real ids, by those in the documentation.
+/// Maps each id that the documentation shows to the id that the command really printed.
 type Ids = HashMap<String, String>;
 
 pub(crate) struct Terminal<'a> {
@@ -52,7 +52,8 @@ impl<'a> Terminal<'a> {
         }
     }
 
-    /// The project that `cd` enters gets this snapshot.
+    /// Creates a terminal that copies this interpreter snapshot into each project that `cd` enters,
+    /// which makes the project's build faster.
     pub(crate) fn with_snapshot(env: &'a TestEnv, snapshot: &'static Snapshot) -> Self {
         Self { snapshot: Some(snapshot), ..Self::new(env) }
     }
@@ -98,7 +99,8 @@ impl<'a> Terminal<'a> {
             .iter()
             .any(|start| expected.iter().any(|line| line.starts_with(*start)));
 
-        // A reader is slower than this test, so commands that only look may be repeated.
+        // A person would run the next command later than this test does, when the host has caught
+        // up. So a command that changes nothing is repeated until its output matches.
         let only_looks = matches!(command, "pumphouse status" | "pumphouse dead-letters");
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -176,7 +178,8 @@ impl<'a> Terminal<'a> {
     }
 }
 
-/// Compares lines or words. If they match, returns `ids` and the ids that they add.
+/// Compares two lists of lines or of words, where `…` in `expected` matches any number of items. If
+/// they match, returns `ids` plus any new pairs of a documented and a real id.
 fn match_all(
     expected: &[&str],
     actual: &[&str],

@@ -1,4 +1,5 @@
-//! How much a tenant may store, and what remains when it is reset or removed.
+//! Checks how much a tenant may store, and what remains of its data when it is reset, removed or
+//! erased.
 
 use std::collections::BTreeSet;
 
@@ -182,7 +183,8 @@ fn an_upload_beyond_the_quota_is_refused() {
     let refused = deploy(&env, "version_two");
     assert!(refused.stderr.contains("limits.storage"), "{refused:?}");
 
-    // The first version counts compressed.
+    // The stored first version counts only with its compressed size, so the quota needn't be twice
+    // as large.
     reload(&env, &host, &limited(larger * 7 / 4));
     let _ = deploy(&env, "version_two").ok();
 }

@@ -156,7 +156,7 @@ fn a_handler_waits_until_its_component_fits_its_limits() {
 }
 
 /// The handler reveals its secret in its log, its settings, an error, a panic, an exit and a
-/// rejection. Logs, copies, metrics, the API and `check` must not show the value.
+/// rejection. Logs, dead letters, metrics, the API and `check` must not show the value.
 fn secrets_are_never_shown() {
     const SECRET: &str = "e2e-s3cr3t-7f3a91c0";
     let mut env = TestEnv::with_host(
@@ -218,7 +218,8 @@ dead_letter = { embedded.queue = "dead" }
     assert_eq!(host.stop(), 0);
 }
 
-/// After the reload, the next request to the removed host fails. The process doesn't restart.
+/// After a reload removes the grant for a server, the handler's next request to that server fails.
+/// The host doesn't restart.
 fn removing_a_grant_affects_the_next_call() {
     let text = |grants: &str| {
         format!(
@@ -250,7 +251,7 @@ dead_letter = {{ embedded.queue = "dead" }}
         let copies = env.peek("dead");
         header(&copies[times - 1], "rejectionMessage").to_owned()
     };
-    // No grant opens the host's own admin address.
+    // A handler can't reach its own host's admin API, even with a grant for that address.
     let response = send_request(env.port(), 1);
     assert!(response.contains("Prohibited") && !response.contains("alive"), "{response}");
     let response = send_request(other.port(), 2);
@@ -268,8 +269,8 @@ dead_letter = {{ embedded.queue = "dead" }}
     assert_eq!(host.stop(), 0);
 }
 
-/// C-18: the rate applies to both subscriptions of the tenant together. Other tenants aren't
-/// affected.
+/// The rate applies to both subscriptions of the tenant together, and other tenants aren't
+/// affected. The host doesn't receive messages that would have to wait (rule C-18).
 fn c_18_a_tenant_receives_no_faster_than_its_rate() {
     let handler = |tenant: &str, limits: &str| {
         format!(
@@ -355,8 +356,8 @@ fn invoke_takes_grants_from_the_command_line() {
     let output = invoke("http", &http, &[]);
     assert!(output.stderr.contains("grants.http"), "{output:#?}");
     assert!(!output.stderr.contains("handler loaded"), "{output:#?}");
-    // The guest doesn't know this body, because it is quoted. The answer repeats the body but not
-    // the secret.
+    // The body has JSON's quotes around it, so the guest doesn't recognise it as a command. The
+    // guest's answer repeats the body, but must not contain the secret.
     let granted = ["--setting", "url=x", "--secret", "token=env:ACME_TOKEN"];
     let output = invoke("secrets", &json!("length"), &granted).ok();
     assert!(output.stdout.contains("unknown") && !output.stdout.contains(SECRET), "{output:#?}");

@@ -1,4 +1,5 @@
-//! A tenant publishes to its own subscription. `tokens.rs` tries that of another tenant.
+//! Tests that a tenant can publish test messages to its own subscription. `tokens.rs` checks that
+//! it can't publish to another tenant's.
 
 use pumphouse_e2e::script::done;
 use pumphouse_e2e::{Response, TIMEOUT, TestEnv, request};

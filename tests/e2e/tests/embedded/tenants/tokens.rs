@@ -1,4 +1,4 @@
-//! What a tenant's token can do, and what it can't.
+//! Checks what a tenant's token can do, and what it can't.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -65,7 +65,8 @@ fn unacceptable() -> Value {
     json!({ "do": "reject", "reason": "unacceptable", "text": "on purpose" })
 }
 
-/// The names that a request can contain.
+/// The names and ids of one tenant, which the test puts into the paths, queries and bodies of
+/// requests.
 struct Names {
     /// The tenant, and the beginning of all its names.
     tenant: &'static str,
@@ -139,14 +140,17 @@ impl Names {
         }
     }
 
-    /// The answer without the names that the request had, and without its own job's id or code.
+    /// The answer's status and text, with placeholders for these names, and for the id of a job or
+    /// the sign-in code that the request has created. Answers about different tenants can then be
+    /// compared.
     fn anonymize(&self, response: &Response) -> String {
         let Self { tenant, dead_letter, job } = self;
         let mut text = response.text.replace(dead_letter, "ID").replace(job, "JOB");
         if let Some(own_job) = response.json()["id"].as_str() {
             text = text.replace(own_job, "OWN JOB");
         }
-        // The caller's own total moves with the clock.
+        // In the activity of the last hour, the caller's own total changes with the clock. So
+        // compare only the subscriptions.
         if response.json()["start"].is_string() {
             text = response.json()["subscriptions"].to_string();
         }
@@ -174,7 +178,7 @@ fn state_of_victim(env: &TestEnv) -> Vec<Value> {
     let paths = paths.map(str::to_owned).into_iter().chain(of_handler);
 
     let mut state = Vec::from_iter(paths.map(|path| get(&(env.admin() + &path)).unwrap().json()));
-    // The rates fall without any request.
+    // Leave out the rates, because they fall over time even if nothing happens.
     for subscription in state[0]["subscriptions"].as_array_mut().unwrap() {
         subscription["messages_per_second"].take();
     }
@@ -182,7 +186,7 @@ fn state_of_victim(env: &TestEnv) -> Vec<Value> {
     state
 }
 
-/// The victim has uploaded two versions, a setting and a secret.
+/// Starts a host on which the tenant `victim` has two versions, a setting and a secret.
 fn start_with_uploads() -> (TestEnv, Host) {
     let config = TENANTS.replacen("component = ", "# component = ", 1);
     let mut env = TestEnv::with_host(r#"secrets_key.env = "KEY""#, &config);
@@ -201,7 +205,8 @@ fn start_with_uploads() -> (TestEnv, Host) {
     (env, host)
 }
 
-/// Each answer about the victim's names must be the same as that about names that nobody has.
+/// An attacker calls every operation twice: with the victim's names, and with names that don't
+/// exist. Both answers must be the same, and the victim's state must not change.
 fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     let (env, host) = start_with_uploads();
     let own_token = create_token(&env, "victim/victim_name", "operate");
@@ -236,8 +241,9 @@ fn another_tenant_learns_and_changes_nothing_with_any_operation() {
     }
     assert_eq!(state_of_victim(&env), before);
 
-    // The same requests reach something with the victim's own token. Reads come first, and jobs last.
-    // Signing in takes a code instead of a token.
+    // Check that those requests were meaningful: with the victim's own token, they must not be
+    // refused. Reads come first and jobs last, so that no request removes what a later one needs.
+    // Signing in is left out, because it takes a code instead of a token.
     operations.retain(|(_, path, _)| path != "/v1/sign-in");
     operations.sort_by_key(|(method, ..)| ["GET", "DELETE"].map(|first| method != first));
     for operation in &operations {
@@ -306,7 +312,7 @@ fn a_role_includes_only_the_roles_before_it() {
     assert_eq!(again.status, 409);
 }
 
-/// A request whose body never arrives.
+/// Opens a request, and never sends its body.
 fn open_request(env: &TestEnv, token: &str) -> TcpStream {
     let mut stream = TcpStream::connect(("127.0.0.1", env.port())).unwrap();
     let head = format!(
@@ -395,7 +401,8 @@ fn a_tenant_cannot_lift_the_operators_pause() {
     let _ = env.command("pause", &["work"]).ok();
     assert_eq!(host.stop(), 0);
 
-    // If the tenant could pause it again, that pause would be its own.
+    // The tenant may neither resume nor pause. A new pause would replace the operator's, and the
+    // tenant could then lift it.
     let host = env.start();
     for command in ["pause", "resume"] {
         let output = tenant(command);

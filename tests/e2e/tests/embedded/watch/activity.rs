@@ -1,4 +1,5 @@
-//! The rates and the last hour of a single host.
+//! Checks the message rates that a single host reports, and its counts for each minute of the last
+//! hour.
 
 use pumphouse_e2e::script::{done, reject};
 use pumphouse_e2e::{Host, TIMEOUT, TestEnv, digest, get, get_with_token, guest};

@@ -26,7 +26,8 @@ fn message_bodies_are_never_logged() {
         json!({ "do": "reject", "reason": "unacceptable", "text": "no", "mark": MARKER }),
         json!({ "do": "reject", "reason": "delivery-error", "text": "no", "mark": MARKER }),
         json!({ "do": "trap", "text": "on purpose", "mark": MARKER }),
-        // On a busy machine, a loop counts as starved, which never rejects a message.
+        // On a busy machine, a loop can count as starved of processor time, which never rejects a
+        // message. So later deliveries sleep past the deadline instead.
         sequence(&[json!({ "do": "loop", "mark": MARKER }), done_after(600_000)]),
         Value::from(format!("plain {MARKER}")),
     ] {
@@ -35,7 +36,7 @@ fn message_bodies_are_never_logged() {
     host.wait_until(TIMEOUT, "everything settled", || {
         env.peek("work").is_empty() && env.peek("dead").len() == 4
     });
-    // The copies do contain the body.
+    // The dead letters contain the marker, which shows that the bodies really had it.
     assert!(env.peek("dead").iter().all(|copy| copy.to_string().contains(MARKER)));
     assert_eq!(host.stop(), 0);
     let text = env.logs()[0].text();

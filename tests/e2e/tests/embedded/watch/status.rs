@@ -22,7 +22,8 @@ pub(crate) fn assert_line(text: &str, parts: &[&str]) {
     assert!(lines.any(|line| parts.iter().all(|part| line.contains(part))), "{parts:?} in\n{text}");
 }
 
-/// Returns the process, which ends with the host, and a function that reads its output.
+/// Starts `pumphouse tail`. Returns its process, which ends with the host, and a function that
+/// reads its output.
 pub(crate) fn start_tail(env: &TestEnv, host: &Host) -> (Child, impl Fn() -> String + use<>) {
     let path = env.path("tail");
     let file = File::create(&path).unwrap();
@@ -155,7 +156,8 @@ fn messages_in_a_renamed_queue_are_reported() {
     };
     env.configure(&text.replace("queue = \"work\"", "queue = \"renamed\""));
     assert_reported(host);
-    // Also after a restart, even if nothing uses the embedded broker any more.
+    // The host also reports the queue after a restart, even if nothing uses the embedded broker any
+    // more.
     env.configure("");
     assert_reported(env.spawn());
 }

@@ -1,4 +1,4 @@
-//! `pumphouse logs`.
+//! Tests `pumphouse logs`, which shows the log lines that the host stores for a handler.
 
 use std::fs::{self, File};
 use std::process::Stdio;
@@ -66,7 +66,7 @@ fn a_line_can_be_read_as_soon_as_its_message_is_handled() {
     let env = TestEnv::new(&work(""));
     let host = env.start();
 
-    // A single line could be written in time by chance.
+    // Try three times, because a single line could be stored in time by chance.
     for text in ["first line", "second line", "third line"] {
         env.publish("work", &log(text));
         host.wait_until(TIMEOUT, "an empty queue", || env.peek("work").is_empty());
@@ -79,7 +79,8 @@ fn dropped_lines_are_counted_and_a_stopping_host_writes_its_last_ones() {
     let env = TestEnv::new(&work("").replace("limits = {", "limits = { log_rate = '1KiB',"));
     let host = env.start();
 
-    // Each call logs two lines. The limit allows about seven long ones.
+    // Each call logs two lines, so there are 80. The limit allows only about seven long ones, and
+    // every other line must be counted as dropped.
     env.publish_all("work", &[], &vec![log(&"x".repeat(4_000)); 40]);
     host.wait_until(TIMEOUT, "an empty queue", || env.peek("work").is_empty());
     assert_eq!(host.stop(), 0);

@@ -1,4 +1,5 @@
-//! The embedded broker, through the host's API. In the end, the test reads its file.
+//! Adapts the embedded broker to the random test. The test sends and counts messages through the
+//! host's API. After the host has ended, it reads the broker's SQLite file.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -57,7 +58,8 @@ impl Broker for Embedded {
         messages.iter().take_while(is_confirmed).count()
     }
 
-    /// A peek shows at most 100 messages. The status has the full number, but an older one.
+    /// Counts with a peek, which is current but shows at most 100 messages. For longer queues, uses
+    /// the number in the status, which may be a little old.
     fn depth(&self, queue: Queue) -> usize {
         let get_json = |url: &str| get(url).expect("a running host").json();
         let peeked = get_json(&self.url(queue))["messages"].as_array().unwrap().len();
@@ -82,7 +84,8 @@ impl Broker for Embedded {
     }
 }
 
-/// Each header has one byte for its kind, then its name and its value.
+/// Decodes the broker's column `headers`. Each header has one byte for its kind, then its name and
+/// its value.
 fn decode_headers(mut bytes: &[u8]) -> BTreeMap<String, String> {
     let mut headers = BTreeMap::new();
     while bytes.split_off_first().is_some() {

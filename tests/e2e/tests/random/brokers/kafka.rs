@@ -1,4 +1,5 @@
-//! Kafka. Each run has its own servers, because it crashes one. The test uses Java's clients.
+//! Adapts Kafka to the random test. Each run has its own servers, because it may crash one. The
+//! test sends and reads with Java's clients.
 
 use parking_lot::Mutex;
 use pumphouse_e2e::TestEnv;
@@ -14,17 +15,22 @@ use crate::sender::{KEY_HEADER, Message};
 pub(super) const KIND: BrokerKind =
     BrokerKind { name: "kafka", keeps_order: true, can_crash: true, connect };
 
-/// Fewer than the hosts of some runs, so that a host may have none.
+/// The partitions of each topic. Some runs have more hosts than this, so that a host may get no
+/// partition.
 const PARTITIONS: u32 = 2;
-/// Parts of the requests that commit, and that publish an event.
+/// The bytes by which a proxy recognizes a request that commits offsets: the host starts each
+/// commit's metadata with them.
 const COMMIT: &[u8] = b"pumphouse-1:";
+/// The bytes by which a proxy recognizes a request that publishes a handler's event: every event
+/// has this header.
 const PUBLISH: &[u8] = b"idempotency-key";
 
 struct Topics {
-    /// The test locks it for each request, and so waits during a crash.
+    /// The test locks the cluster for each of its own requests, so those wait while a server is
+    /// down.
     cluster: Mutex<Kafka>,
     protocol: &'static str,
-    /// One for each server. An outage hits only the first.
+    /// One proxy for each server. A simulated outage affects only the first.
     proxies: Vec<TcpProxy>,
     events_proxies: Vec<TcpProxy>,
 }
@@ -87,7 +93,8 @@ impl Broker for Topics {
         block_on(self.cluster.lock().send(queue.name(), &records)).unwrap().len()
     }
 
-    /// Too high while a record is deferred, but 0 exactly if all are settled.
+    /// The group's lag. It also counts finished records behind a deferred one, but it is 0 exactly
+    /// if all are settled.
     fn depth(&self, queue: Queue) -> usize {
         block_on(self.cluster.lock().lag(queue.name(), queue.name())).unwrap() as usize
     }

@@ -1,4 +1,9 @@
-//! The brokers. Hosts reach one through proxies, and the test reaches it directly.
+//! The trait `Broker`, through which the random test uses every broker, and the queues of a run.
+//! Hosts reach the broker through proxies that can simulate faults, and the test reaches it
+//! directly.
+//!
+//! "Orders" are the messages of the main subscription, and "events" are the messages that its
+//! handlers publish.
 
 mod embedded;
 mod kafka;
@@ -21,7 +26,8 @@ use crate::features::Features;
 use crate::plan::Plan;
 use crate::sender::Message;
 
-/// SQS appears twice, because some features exist only there.
+/// The brokers from which a run chooses. SQS appears twice so that it is chosen more often, because
+/// some features exist only there.
 pub(crate) const ALL: &[&BrokerKind] = &[
     &embedded::KIND,
     &sqs::KIND,
@@ -69,7 +75,7 @@ pub(crate) enum Queue {
 impl Queue {
     pub(crate) const DESTINATIONS: [Self; 3] = [Self::DeadLetters, Self::Invalid, Self::Events];
 
-    /// The handler of a source other than the orders.
+    /// The name of the handler that reads this source. Not for `Orders`, which may have several.
     pub(crate) fn handler(self) -> &'static str {
         if self == Self::Twin { Self::Sibling.name() } else { self.name() }
     }
@@ -115,8 +121,8 @@ pub(crate) trait Broker: Sync {
     /// The broker's section of a host's configuration. Each connection gets the line `provision`.
     fn section(&self, host: usize, provision: &str) -> String;
 
-    /// Creates the missing queues as another program would, with the broker's defaults if the hosts
-    /// accept them.
+    /// Creates the missing queues as another program would. They get the broker's default settings,
+    /// unless the hosts would refuse those.
     fn create_queues(&self, _: &Plan) {
         unreachable!("only a host creates queues on this broker")
     }
@@ -146,12 +152,13 @@ pub(crate) trait Broker: Sync {
         unreachable!("this broker has no network")
     }
 
-    /// When the hosts' streams from Pub/Sub ended.
+    /// The times at which a host's stream from Pub/Sub ended. Empty on other brokers.
     fn stream_ends(&self) -> Vec<Timestamp> {
         Vec::new()
     }
 
-    /// Lets the broker do its next few requests, but loses the answers.
+    /// Makes the proxies lose the answers to the next few requests. The broker still carries them
+    /// out.
     fn lose_answers(&self) {
         unreachable!("this broker has no network")
     }
@@ -164,7 +171,8 @@ pub(crate) trait Broker: Sync {
     /// Ends [`lose_answers`](Self::lose_answers) and [`refuse_events`](Self::refuse_events).
     fn repair(&self) {}
 
-    /// Kills the server or the orders' leader, calls `while_down`, and starts it again.
+    /// Kills the server, calls `while_down`, and starts the server again. In a cluster, kills the
+    /// node that leads the orders' queue.
     fn crash(&self, _while_down: &mut dyn FnMut()) {
         unreachable!("this broker's server is shared with other runs")
     }
@@ -174,12 +182,14 @@ pub(crate) trait Broker: Sync {
         unreachable!("this broker has no alarms")
     }
 
-    /// Shuts a node down, calls `while_down`, and starts it again. It may be drained first.
+    /// Shuts a node down, calls `while_down`, and starts the node again. If `drains` is set, the
+    /// node is drained first.
     fn restart_node(&self, _node: usize, _drains: bool, _while_down: &mut dyn FnMut()) {
         unreachable!("this broker has no cluster")
     }
 
-    /// The URL with which a function deletes its order.
+    /// The URL of the orders' queue, for a handler that deletes its own message like a function for
+    /// Lambda.
     fn orders_url(&self) -> String {
         unreachable!("functions can't delete messages on this broker")
     }

@@ -1,4 +1,5 @@
-//! Queues in PostgreSQL. Each run has its own server, because it crashes it.
+//! Adapts queues in PostgreSQL to the random test. Each run has its own server, because it may
+//! crash it.
 
 use std::fs;
 
@@ -18,12 +19,13 @@ use crate::sender::{KEY_HEADER, Message};
 pub(super) const KIND: BrokerKind =
     BrokerKind { name: "pgmq", keeps_order: true, can_crash: true, connect };
 
-/// The start of a `text[]` parameter, which publishes and settlements have. The request for a
-/// prepared statement contains no SQL.
+/// The bytes by which a proxy recognizes a request that publishes or settles messages: the start of
+/// a `text[]` parameter. The proxy can't look for the SQL, because a request that runs a prepared
+/// statement contains none.
 const TEXT_ARRAY: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 25];
 
 struct Pgmq {
-    /// The test locks it for each request, and so waits during a crash.
+    /// The test locks the server for each of its own requests, so those wait during a crash.
     server: Mutex<Postgres>,
     database: Database,
     is_ordered: bool,

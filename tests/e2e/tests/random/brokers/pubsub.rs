@@ -1,4 +1,5 @@
-//! Pub/Sub. Each run has a project, in which a queue is a topic and a subscription.
+//! Adapts Pub/Sub to the random test. Each run has a separate project, in which each of the test's
+//! queues is a topic with a subscription.
 
 use std::sync::LazyLock;
 
@@ -20,7 +21,7 @@ use crate::sender::{KEY_HEADER, Message};
 pub(super) const KIND: BrokerKind =
     BrokerKind { name: "pubsub", keeps_order: true, can_crash: false, connect };
 
-/// What a host needs in addition to its handlers' deadlines.
+/// A host requires a subscription's ack deadline to exceed its handlers' deadlines by this much.
 const ACK_MARGIN_SECONDS: u64 = 10;
 
 static SERVER: LazyLock<PubsubEmulator> =
@@ -55,7 +56,8 @@ fn connect(features: &Features, _: &TestEnv) -> Box<dyn Broker> {
 }
 
 impl Pubsub {
-    /// Returns its full name.
+    /// Creates a topic, and a second subscription through which the test counts its messages.
+    /// Returns the topic's full name.
     fn create_topic(&self, queue: Queue) -> Value {
         let mut topic = self.call("PUT", &format!("topics/{}", queue.name()), json!({}));
         block_on(self.backlog(queue).create_probe()).unwrap();
@@ -130,7 +132,8 @@ impl Broker for Pubsub {
         }
     }
 
-    /// The messages of one request must have the same ordering key.
+    /// Sends a separate request whenever the ordering key changes, because the messages of one
+    /// request must have the same key.
     fn send(&self, queue: Queue, messages: &[Message]) -> usize {
         for batch in messages.chunk_by(|a, b| a.ordering_key == b.ordering_key) {
             let batch = batch.iter().map(|message| {

@@ -1,4 +1,5 @@
-//! RabbitMQ. Each run has its own nodes, because it crashes them. The test uses pika.
+//! Adapts RabbitMQ to the random test. Each run has its own nodes, because it may crash them. The
+//! test sends and reads with pika, a client for Python.
 
 use std::collections::BTreeMap;
 
@@ -16,21 +17,25 @@ use crate::sender::{KEY_HEADER, Message};
 pub(super) const KIND: BrokerKind =
     BrokerKind { name: "rabbitmq", keeps_order: false, can_crash: true, connect };
 
-/// The lowest that the host accepts with the highest budget and the most handlers of a run.
+/// RabbitMQ's own limit on deliveries for the orders' queue. It is the lowest that the host accepts
+/// in a run with the highest `max_deliveries` and the most handlers.
 const DELIVERY_LIMIT: u32 = 9;
-/// The starts of the frames that publish and that settle.
+/// The bytes by which a proxy recognizes the AMQP frames that publish and that settle a message.
 const FRAMES: [&[u8]; 2] = [b"\x00\x53\x14", b"\x00\x53\x15"];
 
 struct Rabbitmq {
-    /// The test locks it for each request, and so waits while a node stops or starts.
+    /// The test locks the cluster for each of its own requests, so those wait while a node stops or
+    /// starts.
     cluster: Mutex<RabbitMqCluster>,
-    /// The keys that let the main connection read policies.
+    /// The configuration keys that let the hosts' main connection read policies from the management
+    /// API.
     login: String,
     is_classic: bool,
-    /// One for each node. An outage hits only the first.
+    /// One proxy for each node. A simulated outage affects only the first.
     proxies: Vec<TcpProxy>,
     events_proxies: Vec<TcpProxy>,
-    /// A host expects the same `management_port` on all nodes, but ours share an IP address.
+    /// One port that leads to the management API of any running node. A host expects the same
+    /// `management_port` on all nodes, which ours can't have, because they share an IP address.
     _management_proxy: TcpProxy,
 }
 
@@ -63,7 +68,8 @@ fn connect(features: &Features, env: &TestEnv) -> Box<dyn Broker> {
     })
 }
 
-/// If the host accepts it, the orders' queue has a policy that would drop messages.
+/// Whether the orders' queue gets a delivery limit, after which RabbitMQ would drop messages. The
+/// host accepts that only if `max_deliveries` is set, and classic queues have no such limit.
 fn has_delivery_limit(features: &Features) -> bool {
     !features.is_classic && matches!(features.retry_limit, RetryLimit::Deliveries(_))
 }
@@ -83,7 +89,8 @@ impl Rabbitmq {
 }
 
 impl Broker for Rabbitmq {
-    /// Each host prefers another node, so some reach a queue through a follower.
+    /// Each host lists a different node first, so some hosts reach a queue through a node that
+    /// isn't its leader.
     fn section(&self, host: usize, provision: &str) -> String {
         let keys = |proxies: &[TcpProxy]| {
             let mut addresses = Vec::from_iter(proxies.iter().map(TcpProxy::address));
@@ -104,7 +111,8 @@ impl Broker for Rabbitmq {
         ))
         .unwrap();
 
-        // The hosts refuse the default limit for dead letters and for unlimited retries.
+        // Remove RabbitMQ's default delivery limit where the hosts would refuse it: on queues for
+        // dead letters, and on sources without `max_deliveries`.
         let (cluster, no_limit) = (self.cluster.lock(), json!({ "delivery-limit": -1 }));
         for queue in plan.features.queues() {
             let keeps_limit = queue == Queue::Events

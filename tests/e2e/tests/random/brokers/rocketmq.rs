@@ -1,4 +1,5 @@
-//! RocketMQ. Each source is a topic and a consumer group with the same name.
+//! Adapts RocketMQ to the random test. Each source is a topic and a consumer group with the same
+//! name.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -23,7 +24,7 @@ const QUEUES: u32 = 8;
 const REVIVE_QUEUES: u32 = 2;
 const DEAD_LETTER_GROUP: &str = "pumphouse-dead-letters";
 
-/// Looks for expired leases more often than by default.
+/// The server that all runs share. It looks for expired leases more often than by default.
 static SERVER: LazyLock<RocketMq> = LazyLock::new(|| {
     let setup = Setup::default()
         .setting("reviveQueueNum", &REVIVE_QUEUES.to_string())
@@ -41,7 +42,8 @@ static LOG: LazyLock<Arc<Log>> =
 struct Rocketmq {
     prefix: String,
     is_ordered: bool,
-    /// Each remembers how far it has read its source.
+    /// Counts the unfinished messages of each source. These are kept between counts, because each
+    /// remembers how far it has read.
     backlogs: BTreeMap<Queue, Backlog>,
     proxy: RemotingProxy,
     events_proxy: RemotingProxy,

@@ -1,4 +1,5 @@
-//! SQS, with standard or FIFO queues. The events may go through an SNS topic.
+//! Adapts SQS to the random test, with standard or FIFO queues. The events that handlers publish
+//! may go through an SNS topic.
 
 use std::sync::LazyLock;
 
@@ -69,7 +70,8 @@ impl Sqs {
         assert_eq!(answer.status, 200, "{answer:?}");
     }
 
-    /// The topic has the name of the events' queue. Hosts create no subscription for a destination.
+    /// Creates the events' queue and an SNS topic with the same name, and subscribes the queue to
+    /// the topic. The test must do that, because a host creates no subscription for a destination.
     fn create_topic(&self) {
         let call = |action, parameters: &[(&str, &str)]| {
             let answer = block_on(raw::sns(&SERVER.endpoint(), action, parameters)).unwrap();

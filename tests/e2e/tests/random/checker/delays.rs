@@ -1,27 +1,34 @@
-//! A restart doesn't end a message's delay, and costs it no delivery.
+//! Checks that a host's restart neither shortens the delay that a handler has asked for, nor costs
+//! the waiting message a delivery. The step in `steps/delays.rs` causes these restarts.
 
 use super::Checker;
 use crate::evidence::History;
 use crate::journal::Period;
 use crate::protocol::{Call, Failure};
 
-/// Brokers round delays, and a host doesn't pass on the last half second of one.
+/// How much shorter than requested a delay may be. Brokers round delays, and a stopping host
+/// doesn't preserve a delay that has less than half a second left.
 const ROUNDING_SECONDS: i64 = 1;
 
-/// S-2. Only one step sends such messages, and no fault happens until they are done.
+/// Checks each call that asked for a delay against the message's next call (rule S-2). Only one
+/// step sends such messages, and it allows no fault until they are done.
 pub(super) fn check(checker: &mut Checker<'_>, history: &History) {
     for [deferred, next] in history.calls.array_windows() {
         let Some(Failure::Delay { seconds }) = deferred.failure else { continue };
-        // B-3: the answer of a batch that has failed doesn't count.
+        // If a batch has failed, its answers don't count, and each message is called again
+        // immediately (rule B-3).
         let is_repeat_after_batch = deferred.batch_size > 1 && next.count == deferred.count;
         if is_repeat_after_batch || checker.evidence.is_repeat_after_abort(deferred, next) {
             continue;
         }
         let wait = Period { from: deferred.time(), to: next.time() };
 
-        // After a missed deadline, the usual backoff applies. A failed shutdown is like a crash.
+        // A shutdown that has failed may lose the delay, as a crash does.
         let has_crashed = checker.journal.restarts_in(wait).any(|restart| !restart.is_clean);
-        // A deferral after `retry.window` rejects. `retries.rs` checks that it wasn't too early.
+        // The delay also can't be checked in two other cases. After a fault such as a missed
+        // deadline, the usual backoff applies instead. And a deferral after `retry.window` rejects
+        // the message, so the next call is a redrive; `retries.rs` checks that this wasn't too
+        // early.
         if has_crashed || next.is_redriven || checker.evidence.has_failed_call(next) {
             checker.figures.add("unchecked delays", 1);
         } else {
@@ -46,7 +53,8 @@ fn restarts_cost_no_delivery(
     deferred: &Call,
     next: &Call,
 ) {
-    // C-18: once the message is due, a stopping host or its last long poll may receive it.
+    // Once the message is due, a stopping host or its last long poll may receive it without calling
+    // the handler. That costs a delivery, which is allowed (rule C-18).
     let due = Period { from: delay.to, to: next.time() };
     let exposed = due.widen(checker.features.long_poll_seconds(), 0);
     let may_have_paid = checker.journal.restarts_in(exposed).next().is_some();

@@ -1,4 +1,4 @@
-//! Deploying and undoing are safe under stress.
+//! Checks the promise that deploying and rolling back are safe, also during faults.
 
 use super::Checker;
 use crate::journal::{Effect, HandlerChange};
@@ -21,8 +21,9 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 }
 
-/// A message that is sent after an exit code 0 never gets an earlier version. Unlike a host's
-/// status, this is what the handler itself says.
+/// Once a deployment or rollback has exited with code 0, a message that is sent later must never
+/// reach an earlier version. This check uses the version that the handler itself logged, so it
+/// doesn't rely on a host's status.
 fn a_replaced_version_gets_no_new_messages(
     checker: &mut Checker<'_>,
     changes: &[&HandlerChange],

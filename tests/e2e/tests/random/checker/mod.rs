@@ -1,6 +1,9 @@
-//! Judges a run by its evidence. Each promise has a module.
+//! Judges a run of the random test by its evidence: what the handlers logged, and what the queues
+//! and databases contain. Each of the five promises in `docs/how-it-works/delivery.md` has a
+//! module.
 //!
-//! No rule knows a particular step. It knows only the [`Effect`]s that steps declare.
+//! A step is a fault or an operator's command during the run. No check refers to a particular step.
+//! The checks know only the [`Effect`]s that steps declare, such as "may interrupt calls".
 
 mod delays;
 mod deploying;
@@ -19,7 +22,7 @@ use crate::journal::{Effect, Journal, Period, Promise, Violation};
 use crate::protocol::Call;
 pub(crate) use report::Figures;
 
-/// How long a step can still be felt after its end: clients wait before they try again.
+/// How long a step's effects can outlast the step, because clients wait before they try again.
 const RECOVERY_SECONDS: i64 = 6;
 /// How long a busy host may take to notice that a worker has failed.
 const NOTICE_SECONDS: i64 = 2;
@@ -66,7 +69,8 @@ impl<'a> Checker<'a> {
         self.evidence.histories.values()
     }
 
-    /// Whether the host commits the handler's calls.
+    /// Whether the host commits this handler's transaction on ack. False if the handler has no
+    /// database, or uses manual transactions.
     fn commits_on_ack(&self, history: &History) -> bool {
         self.features.handlers_with_database.contains(&history.handler.as_str())
             && !self.features.has_manual_transactions

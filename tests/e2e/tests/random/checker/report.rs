@@ -1,4 +1,5 @@
-//! The figures of a run, and the text that explains its failure.
+//! The figures (named counts) that the random test prints for a run, and the text that explains a
+//! failed run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +8,7 @@ use crate::evidence::{DeadLetter, Evidence, History};
 use crate::journal::{Effect, Violation};
 use crate::protocol::Call;
 
-/// For each kind of violation.
+/// How many examples the report shows for each kind of violation.
 const MAX_EXAMPLES: usize = 2;
 const MAX_CALLS: usize = 12;
 const TIME: &str = "%H:%M:%S%.3f";
@@ -112,7 +113,7 @@ fn describe_history(history: &History) -> Vec<String> {
         lines.push(format!("{time} {number} is {place}: {error}"));
     }
 
-    // Each line starts with its time.
+    // Each line starts with its time, so this sorts them chronologically.
     lines.sort();
     if history.calls.len() > MAX_CALLS {
         lines.push(format!("{} calls in all", history.calls.len()));

@@ -1,13 +1,14 @@
-//! A result says what happened, and a redrive does only what is missing. The rules in `state.rs`
-//! notice if a redrive does more.
+//! Checks the promise that a command's result says what happened, and that a redrive does all the
+//! work that is missing. The checks in `state.rs` notice if a redrive repeats finished work.
 
 use super::Checker;
 use crate::evidence::History;
 use crate::journal::{Effect, Period, Redriven, Suspicion};
 use crate::protocol::{PERMANENT, Until};
 
-/// From a rejection until its copy is in the queue.
+/// The longest time from a rejection until its dead letter is in the queue.
 const COPY_SECONDS: i64 = 5;
+/// How long the dead letters that an interrupted redrive or discard had received may stay hidden.
 const JOB_LEASE_SECONDS: i64 = 75;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
@@ -25,8 +26,10 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 
     for Suspicion { excuse, period, what, detail } in &checker.journal.suspicions {
-        // A deployment may fail with the worker that checks it, but then it must say so. An
-        // interrupted call must not count against a canary.
+        // A suspicion is a command's failure that only a fault can excuse. A failed worker also
+        // excuses a deployment that this worker was checking, if the error names the worker. It
+        // doesn't excuse an error about "this call", because an interrupted call must not count
+        // against a canary.
         let has_lost_worker = *excuse == Effect::Interrupts
             && checker.is_affected(Effect::FailsWorker, *period)
             && detail.contains("worker")
@@ -68,7 +71,8 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
         return;
     }
 
-    // The operator names no handlers: neither for what the broker has moved, nor after a rename.
+    // The last redrive names no handler, so it can't repair a dead letter whose handler is unclear.
+    // Skip those: the broker has moved them (they have no error), or their handler was renamed.
     for left in history.dead_letters.iter().filter(|it| it.error.is_some()) {
         let is_renamed =
             checker.is_affected(Effect::Renames, checker.period_since_sent(left.number, last.to));
@@ -83,8 +87,9 @@ fn the_last_redrive_repairs_everything<'a>(checker: &mut Checker<'a>, history: &
     }
 }
 
-/// Whether a job could read all dead letters. With order, one that stays hides the later ones of
-/// its key. And the leases of an interrupted job hide them for a while.
+/// Whether the redrive or discard that ran during `job` could read all dead letters. It can't on an
+/// ordered source, where a dead letter that stays hides the later ones with its key. It also can't
+/// soon after an interrupted job, whose leases hide dead letters for a while.
 fn can_reach_everything(checker: &Checker<'_>, job: Period) -> bool {
     let jobs = checker.journal.redrives.iter().chain(&checker.journal.discards);
     let mut recent = jobs.filter(|other| job.widen(JOB_LEASE_SECONDS, 0).contains(other.to));

@@ -1,4 +1,8 @@
-//! Every retry is bounded, and the right party pays for it.
+//! Checks the promise about retries: a failing message stops at its limit, and no message is
+//! rejected or loses deliveries for a failure that isn't its own.
+//!
+//! A step is a fault or command during the run. The "neighbour" is a second tenant that must not be
+//! affected. Codes such as C-4 are rules in `docs/how-it-works/rules.md`.
 
 use super::{Checker, NOTICE_SECONDS, delays};
 use crate::brokers::{Queue, REFUSAL};
@@ -8,10 +12,12 @@ use crate::features::{LONG_POLL_SECONDS, RetryLimit};
 use crate::journal::{Effect, Period};
 use crate::protocol::{Call, FIRST_BROKEN_VERSION, Failure};
 
-/// The neighbour stood still if one of its messages waited longer. This is above the delays of a
-/// busy machine, and below the duration of a slow call.
+/// The longest wait for one of the neighbour's messages. This is above the delays of a busy
+/// machine, and below the duration of a slow call, so the check fails if the neighbour has waited
+/// for such a call.
 const MAX_NEIGHBOUR_WAIT_SECONDS: f64 = 12.0;
-/// ADR 62: the second failure of a worker makes a message a suspect, and the third counts.
+/// How often a worker must fail during a message's calls before the host may blame the message. The
+/// second failure makes it a suspect, and the third counts against it (ADR 62).
 const FAILURES_UNTIL_BLAME: usize = 3;
 
 pub(super) fn check(checker: &mut Checker<'_>) {
@@ -34,7 +40,8 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 }
 
-/// The engine stops everything that the handler does, so only a step can make a worker fail.
+/// Checks that a step explains each failure of a worker. The test's handler can't cause one,
+/// because the WebAssembly engine contains all of its misbehaviour.
 fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
     let evidence = checker.evidence;
     for line in &evidence.worker_failures {
@@ -50,7 +57,7 @@ fn workers_fail_only_from_outside(checker: &mut Checker<'_>) {
     }
 }
 
-/// B-3.
+/// Checks that retries and redrives never run in a batch (rule B-3).
 fn only_first_deliveries_share_a_call(checker: &mut Checker<'_>, history: &History) {
     for call in history.calls.iter().filter(|call| call.batch_size > 1) {
         // `--via source` publishes a new message, which has a first delivery.
@@ -63,12 +70,13 @@ fn only_first_deliveries_share_a_call(checker: &mut Checker<'_>, history: &Histo
     }
 }
 
-/// The calls for a message from its source.
+/// The calls for a message that came from its source, which leaves out redrives.
 fn delivered_calls(history: &History, number: usize) -> Vec<&Call> {
     history.calls.iter().filter(|call| call.number == number && !call.is_redriven).collect()
 }
 
-/// C-4: a rejection, or a failure in the last delivery, is the end.
+/// Checks that a handler isn't called again after it has rejected the message or has failed in the
+/// last allowed delivery, unless a fault explains it (rule C-4).
 fn the_limit_ends_retries(checker: &mut Checker<'_>, calls: &[&Call]) {
     let features = checker.features;
     let limit = match features.retry_limit {
@@ -97,7 +105,8 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     let message = &checker.evidence.messages[first.number];
     let wait = Period { from: message.sent_at.max(checker.journal.ready_at), to: first.time() };
 
-    // A reload gives up a receive that the broker answers late. Its messages wait for their leases.
+    // A reload abandons a receive that the broker answers late. The messages in that answer return
+    // only when their leases expire, which excuses a long wait.
     let has_lost_delivery = first.count > 0 && checker.is_affected(Effect::Releases, wait);
     if message.queue == Queue::Neighbour
         && !has_lost_delivery
@@ -113,8 +122,9 @@ fn other_subscriptions_go_on(checker: &mut Checker<'_>, calls: &[&Call]) {
     }
 }
 
-/// C-18 and C-20: each step can cost a message one delivery. Only the embedded broker's count is
-/// exact.
+/// Checks that a message's delivery count rises only with its calls, except that each step may cost
+/// it one delivery (rules C-18 and C-20). Only the embedded broker's count is exact enough for this
+/// check.
 fn no_delivery_is_wasted(checker: &mut Checker<'_>, calls: &[&Call]) {
     let Some(first) = calls.first().filter(|_| checker.features.is_on("embedded")) else { return };
 
@@ -124,7 +134,8 @@ fn no_delivery_is_wasted(checker: &mut Checker<'_>, calls: &[&Call]) {
         let steps = checker.journal.count(Effect::Releases, period)
             + checker.journal.count(Effect::Interrupts, period)
             + checker.worker_faults(&call.handler, period);
-        // With a new name or without the store, a handler that was done is called again.
+        // If a handler is renamed or the store is lost, the host forgets which handlers were done.
+        // It then calls such a handler again, with a count that has risen meanwhile.
         let has_restarted =
             [Effect::Renames, Effect::LosesStore].iter().any(|it| checker.journal.has(*it, period));
 
@@ -142,7 +153,8 @@ fn nothing_is_rejected_early(
 ) {
     let (features, number) = (checker.features, dead_letter.number);
     let (Some(error), Some(rejected_at)) = (&dead_letter.error, dead_letter.rejected_at) else {
-        // The broker's own limit counts every delivery.
+        // A dead letter without metadata was moved by the broker's own limit. That limit counts
+        // every delivery, so it can't be too early, but only some runs have one.
         if !matches!(features.retry_limit, RetryLimit::Native(_)) {
             checker.fail("a dead letter has no metadata", number, &history.handler);
         }
@@ -162,13 +174,14 @@ fn nothing_is_rejected_early(
         history.calls.iter().filter(|call| call.number == number && life.contains(call.time()));
     let last_failure =
         calls.rfind(|call| call.failure.is_some() && call.version < FIRST_BROKEN_VERSION);
-    // On a busy machine, or behind a frozen host's locks, any call can miss its deadline. In a frozen
-    // worker, it can do so before its first log line.
+    // A missed deadline may be no error of the host. Any call can miss it on a busy machine, or
+    // while it waits for a frozen host's database locks. In a frozen worker, that can happen before
+    // the call's first log line.
     let was_slow = error.contains("deadline")
         && (history.calls.len() > history.rows.len()
             || features.has_manual_transactions
             || worker_faults > 0);
-    // C-17.
+    // The host may reject a message if hosts have died during three of its calls (rule C-17).
     let has_killed_hosts =
         history.calls.len() >= 3 && checker.journal.count(Effect::Interrupts, life) >= 3;
     if was_slow || has_killed_hosts || error.contains(REFUSAL) {

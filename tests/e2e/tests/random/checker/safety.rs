@@ -1,4 +1,7 @@
-//! Nothing is acknowledged or removed before its work is safe.
+//! Checks the promise that no message is acknowledged or removed before its work is safe.
+//!
+//! Each call of the test's handler may write a row and publish an event. A step is a fault or
+//! command during the run. Codes such as T-1 are rules in `docs/how-it-works/rules.md`.
 
 use std::collections::HashMap;
 
@@ -9,7 +12,8 @@ use crate::protocol::{Call, Failure};
 
 pub(super) fn check(checker: &mut Checker<'_>) {
     for history in checker.histories() {
-        // Otherwise, the run has already failed, and messages are still in their source.
+        // An incomplete run has already failed. Its sources still have messages, which would look
+        // lost.
         if checker.journal.is_complete {
             nothing_is_lost(checker, history);
         }
@@ -60,7 +64,9 @@ fn replies_stay_with_their_calls(checker: &mut Checker<'_>, history: &History) {
     }
 }
 
-/// An instance holds the work of at most one call, so each loss needs its own report.
+/// Each successful call leaves background work in its instance. Checks that a host has done that
+/// work before a clean stop, or has reported its loss. An instance holds the work of at most one
+/// call, so each loss needs a separate report.
 fn background_work_is_done_or_reported(checker: &mut Checker<'_>) {
     for work in &checker.evidence.clean_stops {
         checker.figures.add("background work done before a stop", work.done);
@@ -72,14 +78,14 @@ fn background_work_is_done_or_reported(checker: &mut Checker<'_>) {
     }
 }
 
-/// T-1.
+/// Checks that only a call that acknowledges has its transaction committed (rule T-1).
 fn failed_calls_commit_nothing(checker: &mut Checker<'_>, history: &History) {
     for row in history.rows.iter().filter(|row| !history.successes.contains(row)) {
         checker.fail_call("a call that didn't acknowledge has committed", row);
     }
 }
 
-/// T-8.
+/// With manual transactions, checks that exactly the handler's own commits stay (rule T-8).
 fn only_own_commits_stay(checker: &mut Checker<'_>, history: &History) {
     for call in history.own_commits.iter().filter(|call| !history.rows.contains(call)) {
         checker.fail_call("a handler's own commit was undone", call);
@@ -94,7 +100,7 @@ fn only_own_commits_stay(checker: &mut Checker<'_>, history: &History) {
     }
 }
 
-/// P-1.
+/// Checks that only a successful call has its event published (rule P-1).
 fn failed_calls_publish_nothing<'a>(checker: &mut Checker<'a>, history: &'a History) {
     for event in &history.events {
         if !checker.applied(history).contains(&event.call) {
@@ -103,7 +109,8 @@ fn failed_calls_publish_nothing<'a>(checker: &mut Checker<'a>, history: &'a Hist
     }
 }
 
-/// P-3: a receiver would drop the second event as a repeat.
+/// Checks that the events of different messages or handlers have different idempotency keys.
+/// Otherwise a receiver would drop the second event as a repeat (rule P-3).
 fn new_work_has_new_identities(checker: &mut Checker<'_>) {
     let mut owners = HashMap::new();
     for (owner, history) in &checker.evidence.histories {
@@ -115,7 +122,8 @@ fn new_work_has_new_identities(checker: &mut Checker<'_>) {
     }
 }
 
-/// S-6: a handler gets a message only after its first success with each earlier one of that key.
+/// Checks that a handler gets a message only after its first success with each earlier message of
+/// the same ordering key (rule S-6).
 fn keys_stay_in_order(checker: &mut Checker<'_>) {
     for handler in checker.features.handlers {
         let mut latest: HashMap<&str, &Call> = HashMap::new();
@@ -141,9 +149,13 @@ fn keys_stay_in_order(checker: &mut Checker<'_>) {
     }
 }
 
-/// When a stream ends, Pub/Sub's emulator pushes a key's later messages to another stream, although
-/// an earlier one is still leased or delayed. `stream/overtaking.rs` in that broker's tests shows it
-/// with a raw client. So a step must have ended a stream while the earlier message was waiting.
+/// Fails the run because `later` overtook `earlier`, unless a fault of Pub/Sub's emulator explains
+/// it.
+///
+/// When a stream ends, the emulator pushes a key's later messages to another stream, although an
+/// earlier one is still leased or delayed. `stream/overtaking.rs` in that broker's tests shows this
+/// with a raw client. So overtaking is excused only if a step has ended a stream while the earlier
+/// message was waiting.
 fn report_overtaking(checker: &mut Checker<'_>, earlier: &Call, later: &Call) {
     let wait = checker.period_since_sent(earlier.number, later.time());
     let has_step = checker.is_interrupted(wait) || checker.is_affected(Effect::Releases, wait);

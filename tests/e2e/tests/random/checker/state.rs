@@ -1,4 +1,10 @@
-//! Missing state isn't taken for a first start: work is repeated only if `docs/how-it-works/delivery.md` says so.
+//! Checks the promise that a host doesn't carry on as if lost state had never existed. Above all,
+//! work may be repeated only in the cases that `docs/how-it-works/delivery.md` lists.
+//!
+//! To deduplicate, a host leases a message's key in its store, calls the handler, and then writes a
+//! "mark" that records the key as handled. If the host commits the handler's transactions, the mark
+//! is in the handler's database instead. Codes such as C-9 are rules in
+//! `docs/how-it-works/rules.md`.
 
 use super::{Checker, NOTICE_SECONDS};
 use crate::config::MAX_CONCURRENCY;
@@ -9,11 +15,12 @@ use crate::protocol::Call;
 
 /// From the beginning of a call until its message is settled, on a busy machine.
 const SETTLE_SECONDS: i64 = 10;
-/// The usual deadline.
+/// The deadline that most handlers have in this test.
 const CALL_SECONDS: i64 = 3;
-/// A mark's life begins a little before its call.
+/// A mark's time to live starts up to this long before the handler logs its call.
 const MARK_LEAD_SECONDS: f64 = 1.0;
-/// The messages of one host: those in calls, and about as many that it is settling.
+/// How many messages one fault can interrupt: those in a host's calls, and about as many that it is
+/// settling.
 const MAX_IN_FLIGHT: usize = 2 * MAX_CONCURRENCY;
 
 const AFTER_FAULTS: &str = "repeats after faults";
@@ -79,12 +86,14 @@ fn has_overtaken(checker: &Checker<'_>, call: &Call) -> bool {
     })
 }
 
-/// C-9.
+/// Checks that a message has two dead letters from one handler only if a fault, a rename or
+/// separate stores explain it (rule C-9).
 fn repeated_dead_letters_have_a_cause(checker: &mut Checker<'_>, history: &History) {
     let mut copies = Vec::from_iter(
         history.dead_letters.iter().filter_map(|it| Some((it.number, it.rejected_at?))),
     );
-    // A discard may save a copy and then fail to remove it, so the same copy can appear twice.
+    // A discard may save a dead letter and then fail to remove it, so the same dead letter can
+    // appear twice.
     copies.sort();
     copies.dedup();
 
@@ -106,10 +115,12 @@ fn repeated_dead_letters_have_a_cause(checker: &mut Checker<'_>, history: &Histo
     }
 }
 
-/// P-3.
+/// Checks that an event that is published again has the same idempotency key (rule P-3).
 fn repeated_events_keep_their_identity(checker: &mut Checker<'_>, history: &History) {
     for [first, second] in history.events.array_windows() {
-        // A duplicate may get a new identity once its mark is gone. A redelivery must keep its own.
+        // The key may change if the handler was renamed, or if the second event comes from a
+        // duplicate whose original's mark is gone. A redelivery of the same message must keep its
+        // key.
         let may_differ = first.call.current_name != second.call.current_name
             || (history.messages.len() > 1
                 && is_forgotten(checker, history, &first.call, &second.call));
@@ -122,7 +133,8 @@ fn repeated_events_keep_their_identity(checker: &mut Checker<'_>, history: &Hist
     }
 }
 
-/// S-5, as the shared store saw it.
+/// Checks the history that the shared store has recorded for a key: a host leases the key before it
+/// calls the handler, the same host then marks it, and nothing follows the mark (rule S-5).
 fn keys_are_marked_once(checker: &mut Checker<'_>, history: &History) {
     let Some(changes) = &history.key_changes else { return };
     let mut fail = |what| checker.fail(what, history.messages[0].body.number, &history.handler);
@@ -138,7 +150,8 @@ fn keys_are_marked_once(checker: &mut Checker<'_>, history: &History) {
         _ => {}
     }
 
-    // A canary and the active version share one lease.
+    // Each success needs a lease. Count the calls of each version separately, because a canary and
+    // the active version can both be called under one lease.
     for call in &history.successes {
         let is_alike = |other: &&Call| (other.host, other.version) == (call.host, call.version);
         let leases = changes.iter().filter(|change| !change.is_mark && change.host == call.host);
@@ -179,7 +192,8 @@ fn may_have_lost_answer(checker: &Checker<'_>, first: &Call, second: &Call) -> b
 }
 
 fn is_after_fault(checker: &Checker<'_>, first: &Call, second: &Call) -> bool {
-    // An earlier fault may have doubled the dead letter (C-9).
+    // With a redrive, any fault since the message was sent explains the repeat. The fault may have
+    // left two dead letters, which were both redriven (rule C-9).
     if first.is_redriven || second.is_redriven {
         return checker.is_interrupted(checker.period_since_sent(first.number, second.time()));
     }

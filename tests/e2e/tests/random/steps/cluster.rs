@@ -1,4 +1,5 @@
-//! Faults of one node of a broker's cluster. The hosts must go on without it.
+//! Steps of the random test that take down one node of a broker's cluster. The hosts must go on
+//! without that node.
 
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -24,7 +25,8 @@ pub(super) fn restart_nodes(run: &Run<'_>, random: &mut StdRng) {
     }
 }
 
-/// Gives the hosts something to settle and publish during the election.
+/// Starts slow calls, so that the hosts have something to settle and publish while the cluster
+/// elects a new leader.
 fn begin_calls(run: &Run<'_>, random: &mut StdRng) {
     for _ in 0..SLOW_ORDERS {
         run.sender.lock().send_good(&*run.broker, Queue::Orders, SLOW_ORDER_MS);

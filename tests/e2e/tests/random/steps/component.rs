@@ -1,4 +1,4 @@
-//! Makes versions of the handler.
+//! Makes versions of the random test's handler, by patching the built component.
 
 use std::fs;
 use std::sync::LazyLock;
@@ -8,7 +8,8 @@ use pumphouse_e2e::wasm::{COMPONENT, CORE_MODULE, custom_section, section};
 
 use crate::protocol::VERSION_MARKER;
 
-/// Bundled files. Zeros are an empty archive.
+/// The custom section that has a component's bundled files, as an archive. Zeros are a valid, empty
+/// archive, so this section can serve as padding.
 const FILES_SECTION: &str = "pumphouse:files";
 
 const EMPTY_COMPONENT: &[u8] = b"\0asm\x0d\0\x01\0";
@@ -22,16 +23,19 @@ static GUEST: LazyLock<(Vec<u8>, usize)> = LazyLock::new(|| {
     (bytes, start + VERSION_MARKER.find('0').unwrap())
 });
 
-/// Components that differ only in their padding have different digests, but behave the same.
+/// Returns a component that logs this version, with `padding` additional bytes. Components that
+/// differ only in their padding have different digests, but behave the same.
 pub(super) fn build(version: u32, padding: usize) -> Vec<u8> {
     let (mut bytes, digits) = GUEST.clone();
     bytes[digits..][..4].copy_from_slice(format!("{version:04}").as_bytes());
 
     let mut files = if padding > 0 { custom_section(FILES_SECTION, padding) } else { Vec::new() };
-    // The host runs these versions as composed components, although nothing calls their second part.
+    // Odd versions get an empty nested component. Nothing calls it, but it makes the host treat
+    // them as composed components.
     if version % 2 == 1 {
         let mut part = [EMPTY_COMPONENT, &section(CORE_MODULE, EMPTY_MODULE)].concat();
-        // In half of them, that part has the files, as a handler inside middleware does.
+        // In half of those versions, the files are in the nested component, as they are when a
+        // handler is wrapped in middleware.
         if version % 4 == 3 {
             part.append(&mut files);
         }

@@ -1,4 +1,4 @@
-//! The operator redrives, corrects and discards dead letters.
+//! Steps of the random test in which the operator redrives, corrects and discards dead letters.
 
 use std::fs;
 
@@ -16,7 +16,8 @@ use crate::machine::Machine;
 use crate::protocol::{Body, PERMANENT, TEMPORARY};
 use crate::run::Run;
 
-/// Also asks for things that are unsafe with some features. The host must refuse those.
+/// Redrives with random options. Some options are unsafe with some of the run's features, and the
+/// host must refuse those.
 pub(super) fn redrive(run: &Run<'_>, random: &mut StdRng) {
     let mut arguments = match random.random_bool(0.5) {
         true => vec!["--all", "--to", "orders"],
@@ -29,7 +30,8 @@ pub(super) fn redrive(run: &Run<'_>, random: &mut StdRng) {
     run_redrive(run, run.any_machine(random), &arguments);
 }
 
-/// The checker expects that this leaves no message that a redrive could repair.
+/// Redrives all dead letters at the end of a run. The checker expects that afterwards none is left
+/// that a redrive could repair.
 pub(super) fn redrive_the_rest(run: &Run<'_>, random: &mut StdRng) {
     run_redrive(run, run.any_machine(random), &["--all", "--to", "orders"]);
 }
@@ -73,14 +75,16 @@ fn run_redrive(run: &Run<'_>, machine: &Machine, arguments: &[&str]) {
     }
 }
 
-/// A job fails if a handler fails again, or if it can't see all dead letters.
+/// Runs `pumphouse dead-letters`. Exit code 1 is accepted, because the command fails if a handler
+/// fails again, or if it can't see all dead letters.
 fn run_job(machine: &Machine, arguments: &[&str]) -> Output {
     let output = machine.command(&[&["dead-letters"], arguments].concat(), "");
     assert!(output.code <= 1, "{output:#?}");
     output
 }
 
-/// Returns the ids of the first dead letters in the index, and remembers which messages they are.
+/// Returns the ids of the first 1,000 dead letters that the host knows. Also remembers the message
+/// and the handler of each, so that a redrive's results can be matched to them.
 fn list(run: &Run<'_>, machine: &Machine) -> Vec<String> {
     let page = machine.get("/v1/dead-letters?limit=1000");
     let known = &mut run.operator.lock().dead_letters;

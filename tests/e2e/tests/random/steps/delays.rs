@@ -1,4 +1,5 @@
-//! The operator restarts the hosts in turn while orders wait for a long delay.
+//! A step of the random test: the operator restarts the hosts in turn, while messages of the main
+//! subscription (orders) wait for a long delay. `checker/delays.rs` checks that the delays survive.
 
 use jiff::Timestamp;
 use rand::rngs::StdRng;
@@ -11,13 +12,16 @@ use crate::journal::{Period, Restart};
 use crate::protocol::{Failure, Until};
 use crate::run::Run;
 
-/// More than RabbitMQ passes on to a quorum queue without waiting.
+/// The number of delayed orders. It is more than RabbitMQ passes on to a quorum queue without
+/// waiting.
 const ORDERS: usize = 40;
-/// If a restart takes longer, the checker can judge less.
+/// The time that the delay allows for each restart. If restarts take longer, the delay ends before
+/// the last one, and the run checks less.
 const RESTART_SECONDS: i64 = 4;
 
 pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
-    // The first host restarts twice, so it also passes on delays that it has only taken over.
+    // The first host restarts twice, so it must also preserve delays that it has taken over from
+    // another host.
     let restarts = run.machines.len() + 1;
     delay_orders(run, restarts as i64 * RESTART_SECONDS + run.features.long_poll_seconds());
 
@@ -29,16 +33,18 @@ pub(super) fn restart_hosts(run: &Run<'_>, _: &mut StdRng) {
         wait_until_working(run);
     }
 
-    // The delays end within this round, so that no fault can excuse anything.
+    // Stop the sender and wait until the delayed orders are done. Otherwise a fault in a later
+    // round could excuse a lost delay.
     let _sender = run.sender.lock();
     run.wait_for_depth(Queue::Orders, 0);
 }
 
 /// Sends orders that ask for this delay, and waits until their first calls have ended.
 fn delay_orders(run: &Run<'_>, seconds: i64) {
-    // There, a deferred message holds back other keys too.
+    // On RocketMQ with order, a deferred message holds back other keys too, so send only one.
     let count = if run.features.is_on("rocketmq") && run.features.is_ordered { 1 } else { ORDERS };
-    // The others are done by then, so they need no further delivery.
+    // Only the last handler defers. The other handlers are done by then, so they cause no further
+    // delivery.
     let handler = run.features.handlers.last().unwrap();
 
     let mut sender = run.sender.lock();
@@ -51,7 +57,8 @@ fn delay_orders(run: &Run<'_>, seconds: i64) {
     });
     assert!(are_called, "these orders got no call: {waiting:?}");
 
-    // A shutdown may abort a call, and then the message has no delay.
+    // Wait until the calls have ended. A shutdown could abort a running call, whose message would
+    // then have no delay.
     for machine in &run.machines {
         let is_idle = || machine.status_of("subscriptions", "orders")["in_flight"] == 0;
         assert!(happens_within(RECOVERY_TIMEOUT, is_idle), "the calls don't end");

@@ -1,5 +1,6 @@
-//! The tenants deploy, roll back and try canaries. After each step, the test knows which version is
-//! active: if a command leaves that open, the tenant deploys again.
+//! Steps of the random test in which the tenants deploy, roll back and try canaries. After each
+//! step, the test must know which version is active. If a failed command leaves that unclear, the
+//! tenant deploys again.
 
 use std::collections::BTreeSet;
 use std::{fs, thread};
@@ -21,13 +22,14 @@ use crate::run::Run;
 const CANARY: [&str; 8] =
     ["--canary", "50%", "--min-time", "4s", "--min-messages", "5", "--timeout", "10s"];
 
-/// Several chunks in the store, and an upload that takes a while.
+/// The padding of a large component. It takes several chunks in the store, and its upload takes
+/// long enough to be interrupted.
 const LARGE_BYTES: usize = 4 << 20;
 
 /// A host allows 30 deployments in a minute.
 const DEPLOY_INTERVAL_MS: u64 = 2_000;
 
-/// The documented limits of a history.
+/// The documented limits of a handler's history: how many entries and how many components it keeps.
 const MAX_ENTRIES: usize = 50;
 const MAX_COMPONENTS: usize = 10;
 
@@ -36,7 +38,8 @@ enum Kind {
     Good,
     /// Only its bundled files are new.
     SameCode,
-    /// The cache that all runs share is unlikely to have its code.
+    /// A version that a host must compile, because its random number is unlikely to be in the cache
+    /// that all runs share.
     Uncompiled,
     Large,
     Broken,
@@ -96,12 +99,16 @@ impl<'a> Tenant<'a> {
         run_within(RECOVERY_TIMEOUT, command.args(["--handler", &name]), input)
     }
 
-    /// Runs a command that should activate this version, and records the result. An upload gets its
-    /// own setting, and then removes those of all other versions. So a rollback must restore them.
+    /// Runs a command that should activate this version, and records the result.
+    ///
+    /// Each version needs a separate setting. An upload sets it first, and afterwards removes the
+    /// settings of all other versions. So a rollback works only if it restores the old version's
+    /// setting.
     fn change(&self, version: &Version, arguments: &[&str]) -> Output {
         let (is_upload, setting) = (arguments[0] == "deploy", setting_of(version.number));
         if is_upload {
-            // This host may still be compiling the version of an interrupted deployment.
+            // Use `--force` and retry, because this host may still be compiling the version of an
+            // interrupted deployment.
             self.retry_until_success(|| {
                 self.command(&["settings", "set", &setting, "", "--force"], "")
             });
@@ -130,7 +137,8 @@ impl<'a> Tenant<'a> {
         output
     }
 
-    /// A command may fail during a fault. The next upload then tries again.
+    /// Removes all settings except `kept`. Ignores failures, which a fault may cause, because the
+    /// next upload tries again.
     fn unset_all_but(&self, kept: &str) {
         let history = self.history();
         for name in history["settings"].as_object().unwrap().keys().filter(|name| *name != kept) {
@@ -206,8 +214,9 @@ impl<'a> Tenant<'a> {
             }
             self.roll_back_again();
         } else if output.code != 0 {
-            // Behind a backlog, the canary may get too few messages for a verdict. If that comes
-            // during the next deployment, the host refuses the deployment as a conflict.
+            // The command has ended without a verdict, for example because the canary got too few
+            // messages behind a backlog. Deploy a new version to end the canary. If the verdict
+            // comes during that deployment, the host refuses it as a conflict, so try again.
             let next = Version::build(self.run, Kind::Good);
             if self.change(&next, &["deploy", &next.file]).code != 0 {
                 self.deploy(&next);
@@ -293,8 +302,8 @@ pub(super) fn roll_back(run: &Run<'_>, random: &mut StdRng) {
     }
 }
 
-/// Deploys more versions than a history keeps. Then returns to the oldest that is left, with a
-/// tenant's token from another host.
+/// Deploys more versions than a handler's history keeps. Then rolls back to the oldest that is
+/// left, with a tenant's token that another host may have created.
 pub(super) fn fill_history(run: &Run<'_>, random: &mut StdRng) {
     let tenant = Tenant::choose(run, random);
     let mut versions = Vec::new();
@@ -371,8 +380,9 @@ pub(super) fn kill_during_deploy(run: &Run<'_>, random: &mut StdRng) {
     }
 }
 
-/// Every host runs the last confirmed version, and has no other file, not even a part of an upload.
-/// The store keeps only the components of a short history.
+/// Checks that every host runs the last confirmed version, and has no other file, not even a part
+/// of an upload. Also checks that the store keeps only the components that the limited history
+/// names.
 pub(super) fn check_stored_versions(run: &Run<'_>) {
     for handler in run.all_handlers().into_iter().filter(|_| run.features.takes_uploads) {
         let history = Tenant { run, machine: &run.machines[0], handler, token: None }.history();

@@ -1,4 +1,5 @@
-//! Faults of machines, databases and brokers. Each has ended when its function returns.
+//! Steps of the random test that cause faults of machines, databases and brokers. Each fault has
+//! ended when its function returns. "Orders" are the messages of the main subscription.
 
 use std::time::Duration;
 
@@ -13,9 +14,10 @@ use crate::journal::Promise;
 use crate::machine::Machine;
 use crate::run::Run;
 
-/// How long a fault waits for its moment, which may never come if the orders are paused.
+/// How long a fault waits for the moment that it aims at, such as a running call. That moment may
+/// never come if the orders are paused.
 const MAX_WAIT: Duration = Duration::from_secs(3);
-/// Longer than the lease of a key.
+/// Longer than the lease that a host takes on a message's deduplication key during a call.
 const LONG_FREEZE_MS: u64 = 16_000;
 pub(super) const SLOW_ORDER_MS: u64 = 600;
 
@@ -45,8 +47,8 @@ pub(super) fn freeze(run: &Run<'_>, random: &mut StdRng) {
     machine.signal(Signal::CONT);
 }
 
-/// Another host takes over the key of a frozen call. That call then tries to finish with a lease
-/// that it has lost.
+/// Freezes a host during a call, until another host can take over the message's deduplication key.
+/// The frozen call then continues, and tries to finish with a lease that it has lost.
 pub(super) fn long_freeze(run: &Run<'_>, random: &mut StdRng) {
     let (machine, number) = begin_slow_order(run, random);
     machine.signal(Signal::STOP);
@@ -67,7 +69,7 @@ pub(super) fn long_freeze(run: &Run<'_>, random: &mut StdRng) {
     });
 }
 
-/// Sometimes a host restarts while the database is away.
+/// Crashes and restarts PostgreSQL. Sometimes a host also restarts while the database is away.
 pub(super) fn crash_database(run: &Run<'_>, random: &mut StdRng) {
     let machine = busy_machine(run, random);
     let mut server = run.databases().server.lock();
@@ -83,8 +85,8 @@ pub(super) fn crash_database(run: &Run<'_>, random: &mut StdRng) {
     });
 }
 
-/// Ends connections after their commit, before its answer. A missing synchronous replica delays the
-/// answer.
+/// Ends database connections after their commit, but before its answer. To catch that moment, it
+/// makes PostgreSQL wait for a synchronous replica that doesn't exist, which delays the answer.
 pub(super) fn lose_commit_answers(run: &Run<'_>, _: &mut StdRng) {
     const TERMINATE: &str = "
         SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity
@@ -101,7 +103,8 @@ pub(super) fn lose_commit_answers(run: &Run<'_>, _: &mut StdRng) {
     require_replica("");
 }
 
-/// Sometimes a host restarts while the broker blocks publishing.
+/// Raises RabbitMQ's memory alarm, which blocks publishing. Sometimes a host also restarts
+/// meanwhile.
 pub(super) fn alarm(run: &Run<'_>, random: &mut StdRng) {
     let machine = busy_machine(run, random);
     std::thread::scope(|scope| {
@@ -134,7 +137,8 @@ pub(super) fn lose_answers(run: &Run<'_>, _: &mut StdRng) {
     run.broker.repair();
 }
 
-/// Sometimes stops or kills a host that has committed but can't publish.
+/// Cuts the connections through which handlers publish. Sometimes it also stops or kills a host
+/// that has committed but can't publish.
 pub(super) fn destination_outage(run: &Run<'_>, random: &mut StdRng) {
     let network = run.broker.network(Queue::Events);
     let machine = busy_machine(run, random);
@@ -184,7 +188,7 @@ pub(super) fn call_fields(number: usize, handler: &str) -> String {
     format!(r#"\"number\":{number},\"handler\":\"{handler}"#)
 }
 
-/// Returns whether the shutdown has succeeded.
+/// Shuts a host down, and returns whether the shutdown has succeeded.
 ///
 /// A host may fail to settle its messages in time, but then it must say so.
 pub(super) fn stop_host(run: &Run<'_>, machine: &Machine) -> bool {

@@ -1,4 +1,5 @@
-//! Most orders fail for a while, and then succeed again. The host's health must follow.
+//! A step of the random test: most messages of the main subscription (orders) fail for a while, and
+//! then most succeed again. The health that the host reports must follow.
 
 use rand::rngs::StdRng;
 
@@ -9,7 +10,8 @@ use crate::protocol::{Failure, Until};
 use crate::run::Run;
 
 pub(super) fn fail_and_recover(run: &Run<'_>, random: &mut StdRng) {
-    // No other orders arrive meanwhile, and these outnumber all earlier ones.
+    // Holding the sender keeps other orders from arriving. The failing orders outnumber all earlier
+    // messages, so they are the majority.
     let mut sender = run.sender.lock();
     let count = sender.messages.len() + 10;
     let handler = one_of(random, run.features.handlers);
@@ -22,7 +24,8 @@ pub(super) fn fail_and_recover(run: &Run<'_>, random: &mut StdRng) {
     expect_health(run, true, "a subscription stays unhealthy although most orders succeed");
 }
 
-/// Judges only when the source is empty, so that a moment of the right health isn't enough.
+/// Checks the reported health once the source is empty and all calls have ended. Waiting for the
+/// expected health instead would accept one that appears only for a moment.
 fn expect_health(run: &Run<'_>, is_healthy: bool, violation: &'static str) {
     run.wait_for_depth(Queue::Orders, 0);
     let status = || run.machines[0].status_of("subscriptions", "orders");

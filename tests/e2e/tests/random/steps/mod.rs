@@ -1,4 +1,6 @@
-//! What can happen during a run. Each round has one of the operator's commands, and maybe a fault.
+//! The steps that a run of the random test can take. Each round has one of the operator's commands,
+//! and maybe a concurrent fault. Each step has a name, a weight, a function, and the effects that
+//! it may have on messages.
 
 mod cluster;
 mod component;
@@ -92,7 +94,8 @@ pub(crate) const COMMANDS: &[Step] = &[
         .alone_if(|_| true),
 ];
 
-/// The first round of some runs. With several hosts, each would judge only its share of the orders.
+/// The first round of some runs. It needs a single host, because with several, each would judge its
+/// health by only its share of the messages.
 pub(crate) const CHECK_HEALTH: Step =
     Step::new("health", 0, health::fail_and_recover, &[]).only_if(|it| it.is_on("embedded"));
 
@@ -101,7 +104,7 @@ pub(crate) const RESTART_HOSTS: Step =
     Step::new("restart-hosts", 0, delays::restart_hosts, &[Interrupts])
         .only_if(|it| it.retry_limit != RetryLimit::Deliveries(1));
 
-/// Joins one round of some runs.
+/// Runs `pumphouse check --connect` in addition to the other steps of one round.
 pub(crate) const REHEARSE: Step = Step::new("rehearse", 0, operating::rehearse, &[]);
 
 /// The last step of every run, when the sources are empty.
@@ -149,7 +152,8 @@ fn can_refuse_events(features: &Features) -> bool {
     features.is_on("sqs") && features.publishes
 }
 
-/// After a fault in a job, the next job would wait for five minutes.
+/// Whether a redrive or discard leases its dead letters for long. If a fault interrupted such a
+/// job, the next job would have to wait five minutes.
 fn has_long_job_leases(features: &Features) -> bool {
     features.is_on("rocketmq")
 }

@@ -1,4 +1,6 @@
-//! The operator changes the configuration, secrets and state of running hosts.
+//! Steps of the random test in which the operator changes the configuration, secrets and state of
+//! running hosts. "Orders" are the messages of the main subscription, and the "neighbour" is a
+//! second tenant that must not be affected.
 
 use std::thread::sleep;
 
@@ -16,7 +18,8 @@ use crate::journal::{Period, Promise};
 use crate::machine::Machine;
 use crate::run::Run;
 
-/// If a reload waited for such a call, the neighbour would wait too long.
+/// The duration of the slow call. It is longer than the checker lets the neighbour's messages wait,
+/// so the run fails if a reload waits for this call.
 const SLOW_CALL_MS: u64 = 15_000;
 /// The length of the first secret. Each rotation adds a letter.
 const SECRET_LENGTH: usize = 16;
@@ -26,7 +29,8 @@ pub(super) fn send_test_messages(run: &Run<'_>, random: &mut StdRng) {
     let machine = run.any_machine(random);
     let issuer = if run.features.shares_store { run.any_machine(random) } else { machine };
     // On Pub/Sub, the test counts messages with a second subscription of the topic. The host takes
-    // it for another reader, so only the operator may publish.
+    // that for another reader, and so refuses a tenant's test messages. Use the operator's token
+    // there.
     let token = match run.features.is_on("pubsub") {
         true => Some(machine.env.token()),
         false => create_tenant_token(run, issuer),
@@ -58,7 +62,8 @@ pub(super) fn rehearse(run: &Run<'_>, random: &mut StdRng) {
     const CONFIGURATION_ERROR: i32 = 78;
     run.expect_success(|| {
         let output = run.any_machine(random).command(&["check", "--connect"], "");
-        // That step drops the store's database for a moment.
+        // The step `empty-store` drops the store's database for a moment, which rightly counts as a
+        // mistake.
         let lacks_store = run.plan.has("empty-store") && output.stdout.contains("host.store: data");
         if output.code == CONFIGURATION_ERROR && !lacks_store {
             run.report(
@@ -90,7 +95,8 @@ pub(super) fn reload(run: &Run<'_>, _: &mut StdRng) {
     }
 }
 
-/// The checker notices if the call is aborted, or if the neighbour waits for it.
+/// Reloads while a slow call runs. The checker notices if the call is aborted, or if the neighbour
+/// waits for it.
 pub(super) fn reload_during_slow_call(run: &Run<'_>, random: &mut StdRng) {
     run.sender.lock().send_good(&*run.broker, Queue::Sibling, SLOW_CALL_MS);
     sleep_ms(1_000);
@@ -140,7 +146,8 @@ pub(super) fn pause(run: &Run<'_>, random: &mut StdRng) {
     assert!(happens_within(RECOVERY_TIMEOUT, || send("resume")), "can't resume");
 }
 
-/// Waits until a handler on every busy host has seen the new secret.
+/// Replaces the operator's secret. Waits until a handler has seen the new one on every host that
+/// gets messages.
 pub(super) fn rotate_secret(run: &Run<'_>, _: &mut StdRng) {
     run.operator.lock().secret_rotations += 1;
     let field = format!(r#"\"secret_length\":{},"#, write_secret(run));
@@ -158,7 +165,8 @@ pub(super) fn rotate_secret(run: &Run<'_>, _: &mut StdRng) {
     }
 }
 
-/// Returns its length.
+/// Writes the current secret on every machine, and returns its length. Handlers log only that
+/// length, because the log would mask the value.
 pub(super) fn write_secret(run: &Run<'_>) -> usize {
     let length = SECRET_LENGTH + run.operator.lock().secret_rotations;
     for machine in &run.machines {
@@ -167,7 +175,7 @@ pub(super) fn write_secret(run: &Run<'_>) -> usize {
     length
 }
 
-/// Gives each handler its other role, and locks the old one out.
+/// Switches each handler to its other database role, and locks the old role out.
 pub(super) fn rotate_role(run: &Run<'_>, _: &mut StdRng) {
     let execute = |statements: &str| {
         let ledger = &run.databases().ledger;
@@ -196,7 +204,8 @@ pub(super) fn write_database_urls(run: &Run<'_>) {
     }
 }
 
-/// Lets all marks expire, and sends new orders with some of their keys.
+/// Waits until the host has forgotten all handled deduplication keys, and sends new orders with
+/// some of those keys.
 pub(super) fn reuse_keys(run: &Run<'_>, _: &mut StdRng) {
     let mut sender = run.sender.lock();
     if run.wait_for_depth(Queue::Orders, 0) {

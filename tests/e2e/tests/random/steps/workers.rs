@@ -1,4 +1,5 @@
-//! Faults and resets of the workers of the orders' tenant. The neighbour must not notice them.
+//! Steps of the random test that kill, freeze or reset the workers (the processes that run
+//! handlers) of the tenant `acme`. The other tenant must not be affected.
 
 use pumphouse_e2e::Signal;
 use rand::RngExt;
@@ -13,10 +14,12 @@ use crate::run::Run;
 
 const TENANT: &str = "acme";
 
-/// Every call can still meet its deadline.
+/// After a freeze this short, every call can still meet its deadline.
 const MAX_SHORT_FREEZE_MS: u64 = 1_200;
-/// Calls miss the usual deadline, but the worker continues before the host would kill it.
+/// After a freeze this long, calls miss the usual deadline, but the worker continues before the
+/// host would kill it.
 const PAST_DEADLINE_MS: u64 = 3_200;
+/// During a freeze this long, the host kills the worker as unresponsive.
 const PAST_WATCHDOG_MS: u64 = 6_000;
 
 pub(super) fn kill(run: &Run<'_>, random: &mut StdRng) {
@@ -33,7 +36,8 @@ pub(super) fn long_freeze(run: &Run<'_>, random: &mut StdRng) {
     freeze_for(busy_machine(run, random), milliseconds);
 }
 
-/// Waits until every host that uses the same store has ended its workers.
+/// Runs `pumphouse tenants reset`, and waits until every host that uses the same store has ended
+/// the tenant's old workers.
 pub(super) fn reset_tenant(run: &Run<'_>, random: &mut StdRng) {
     let machine = busy_machine(run, random);
     let machines = match run.features.shares_store {

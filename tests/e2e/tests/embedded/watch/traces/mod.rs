@@ -1,4 +1,4 @@
-//! The spans that a host exports.
+//! Checks the spans that a host exports through OpenTelemetry.
 
 mod receiver;
 
@@ -23,10 +23,11 @@ pumphouse_e2e::tests! {
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const SENDER: &str = "00f067aa0ba902b7";
-/// In bodies, statements, URLs and headers.
+/// The test puts this text into bodies, SQL statements, URLs and headers. No span may contain it.
 const PRIVATE: &str = "confidential";
 
-/// The second handler sends a request, and then always rejects.
+/// Two handlers in a row: `work` publishes to `notify`, which sends HTTP requests and then always
+/// rejects.
 const PIPELINE: &str = r#"
 [tenants.acme.handlers.work]
 component = "{guests}/conformance.wasm"
@@ -50,7 +51,8 @@ dead_letter.embedded.queue = "dead"
 handler = "acme/notify"
 "#;
 
-/// The first transaction that calls the function has a conflict.
+/// Creates a role, and a function whose first call fails with a serialization conflict, so that the
+/// host repeats the handler's call.
 const SCHEMA: &str = "
     CREATE ROLE traced LOGIN PASSWORD 'traced' IN ROLE pg_write_all_data;
     CREATE SEQUENCE calls;
@@ -251,7 +253,8 @@ fn spans_are_limited_and_show_how_a_delivery_ended() {
     assert_eq!(trees, expected);
     assert_eq!(attribute(&processes[0].attributes, "pumphouse.dropped_spans"), "30");
 
-    // The message had no trace, so the log has the one that the host started.
+    // The message had no `traceparent`, so the host started a trace. The log lines must have that
+    // trace's id.
     let lines = env.lines();
     let trace = hex(&process_of(&ids[3]).unwrap().trace_id);
     let in_trace: Vec<_> = lines.iter().filter(|line| line.field("trace_id") == trace).collect();
@@ -262,7 +265,7 @@ fn spans_are_limited_and_show_how_a_delivery_ended() {
 fn messages_flow_while_the_collector_hangs() {
     const MESSAGES: usize = 50;
 
-    // It never answers, and the export's timeout is much longer than the test's.
+    // This collector never answers, and the export's timeout is much longer than the test's.
     let collector = TcpListener::bind("127.0.0.1:0").unwrap();
     collector.set_nonblocking(true).unwrap();
     let address = collector.local_addr().unwrap().to_string();
