@@ -9,7 +9,8 @@ use crate::run::root;
 /// A broker that needs a server. Its folder, its group of tests and its package share their name.
 pub(crate) struct Broker {
     pub(crate) name: &'static str,
-    /// The folders in its `tests/servers`. Empty if `tests/brokers` has its servers instead.
+    /// The names of its test servers, which are the folders in its `tests/servers`. Empty if the
+    /// crate in `tests/brokers` provides its servers instead.
     pub(crate) servers: Vec<&'static str>,
 }
 
@@ -22,7 +23,7 @@ pub(crate) static ALL: LazyLock<Vec<Broker>> = LazyLock::new(|| {
     names.map(read).collect()
 });
 
-/// The sorted names. Empty if the folder doesn't exist.
+/// The sorted names of a folder's subfolders. Empty if the folder doesn't exist.
 fn subfolders(folder: &Path) -> Vec<&'static str> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let names =

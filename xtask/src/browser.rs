@@ -1,4 +1,4 @@
-//! Installs Playwright and a browser, and runs the tests of the web UI alone.
+//! Installs Playwright and a browser, and runs only the tests of the web UI.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -29,7 +29,7 @@ pub(crate) fn test(arguments: &[&str]) -> Result<()> {
     install().context(tools::BROWSER.advice)?;
     run(Command::new("npm").args(["run", "build"]).current_dir(root().join(UI)))?;
     guests::build()?;
-    // The minimal build has the program that starts servers.
+    // The minimal build is needed too, because it has the program that starts the tests' servers.
     Build::Minimal.build_binaries()?;
     Build::Full.build_binaries()?;
 
@@ -75,7 +75,7 @@ fn installed_browser() -> Option<PathBuf> {
     env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.is_file())
 }
 
-/// Returns a script that starts the unpacked browser.
+/// Downloads and unpacks Chromium from Debian's packages. Returns a script that starts it.
 fn unpack_chromium() -> Result<PathBuf> {
     let packages = Packages::new(cache().join(CHROMIUM))?;
     packages.download(&PACKAGES)?;

@@ -1,5 +1,5 @@
-//! The two builds of the workspace. The test commands share them, because cargo compiles many
-//! crates again for any other selection of packages.
+//! The two builds of the workspace, minimal and full. All test commands use one of these two,
+//! because any other selection of packages would make cargo compile many crates again.
 
 use std::fs;
 use std::path::PathBuf;
@@ -17,7 +17,8 @@ fn only_in_full_build() -> Vec<String> {
     names.map(|name| format!("pumphouse-{name}")).collect()
 }
 
-/// The packages that have default features.
+/// The packages that have default features. The minimal build compiles them without those features,
+/// and the full build with them.
 const IN_BOTH_BUILDS: &[&str] =
     &["pumphouse", "pumphouse-conformance", "pumphouse-e2e", "pumphouse-fuzzing"];
 
@@ -46,14 +47,15 @@ impl Build {
         command
     }
 
-    /// Builds `pumphouse` and the other binaries. `--test` enables the features of the
-    /// dev-dependencies, so cargo reuses the build of the tests.
+    /// Builds `pumphouse` and the other binaries. It also builds one small test, because only then
+    /// does cargo enable the features of the dev-dependencies. With the same features, it reuses
+    /// the crates that it has compiled for the tests.
     pub(crate) fn build_binaries(self) -> Result<()> {
         run(&mut self.cargo(&["build", "--bins", "--test", "repository"]))?;
         self.save_pumphouse()
     }
 
-    /// This build's `pumphouse`, after [`Self::save_pumphouse`].
+    /// The path of this build's `pumphouse`. The file exists after [`Self::save_pumphouse`].
     pub(crate) fn pumphouse(self) -> PathBuf {
         match self {
             Self::Minimal => target().join("debug/pumphouse-minimal"),
@@ -61,7 +63,8 @@ impl Build {
         }
     }
 
-    /// Hard-links the `pumphouse` that cargo has just built, because both builds write to that path.
+    /// Keeps the `pumphouse` that cargo has just built under a separate name, as a hard link. Both
+    /// builds write to `debug/pumphouse`, so the other build would replace it.
     pub(crate) fn save_pumphouse(self) -> Result<()> {
         let link = self.pumphouse();
         // The link may not exist yet.

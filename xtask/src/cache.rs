@@ -22,8 +22,8 @@ pub(crate) fn search_path() -> Result<OsString> {
     Ok(env::join_paths(iter::once(cache().join("bin")).chain(env::split_paths(&path)))?)
 }
 
-/// Links only this program. The others in its folder, such as `python3`, must not hide the
-/// system's.
+/// Puts a program on the tests' search path, by a link with this name. It doesn't add the program's
+/// whole folder, because other programs there, such as `python3`, would hide the system's.
 pub(crate) fn add_to_search_path(program: &Path, name: &str) -> Result<()> {
     let links = cache().join("bin");
     fs::create_dir_all(&links)?;

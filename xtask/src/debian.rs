@@ -8,7 +8,8 @@ use anyhow::Result;
 
 use crate::run::{check, output};
 
-/// A folder with dedicated lists of packages, because only root can update the system's.
+/// A folder to download packages into. It has its own copy of apt's package lists, because only
+/// root can update the system's.
 pub(crate) struct Packages {
     folder: PathBuf,
 }
@@ -21,7 +22,8 @@ impl Packages {
         fs::create_dir_all(folder.join("apt/lists/partial"))?;
 
         let packages = Self { folder };
-        // This also fails if an unrelated source is unreachable. The download then still works.
+        // Ignores errors: the update also fails if an unrelated source is unreachable, and the
+        // download then still works.
         let _ = check(packages.apt().arg("update"));
         Ok(packages)
     }
@@ -57,8 +59,9 @@ impl Packages {
     }
 }
 
-/// Reads lines like `Inst libogg0 (1.3.5-3 …)`. An upgrade has the old version in brackets instead,
-/// and is skipped: a second C library wouldn't match the system's loader.
+/// The libraries that apt's simulated installation would add, from lines like
+/// `Inst libogg0 (1.3.5-3 …)`. It skips upgrades, whose lines have the old version in square
+/// brackets, because a second C library wouldn't match the system's loader.
 fn missing_libraries(plan: &str) -> Vec<&str> {
     let installs = plan.lines().filter_map(|line| line.strip_prefix("Inst ")?.split_once(' '));
     let new = installs.filter(|(_, version)| !version.starts_with('[')).map(|(name, _)| name);

@@ -60,7 +60,7 @@ fn build() -> Result<PathBuf> {
     let mut build = cargo(&["build", "--locked", "--release", "--package", "pumphouse"]);
     build.args(["--features", FEATURES]).env("LIBZ_SYS_STATIC", "1");
     if cfg!(target_os = "macos") {
-        // The C libraries would otherwise need this machine's version.
+        // Without this, the compiled C libraries would require this machine's version of macOS.
         build.env("MACOSX_DEPLOYMENT_TARGET", "11.0");
     }
     run(build.arg("--target-dir").arg(&target))?;

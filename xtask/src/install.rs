@@ -9,21 +9,24 @@ use crate::cache::{add_to_search_path, cache, search_path};
 use crate::debian::Packages;
 use crate::run::{cargo, check, root, target};
 
-/// Installs servers by their names in `tests/brokers`. As a dependency, that crate would have to be
-/// compiled before every command of xtask, so this calls its program.
+/// Installs servers by their names in the crate `tests/brokers`. It runs that crate's program
+/// instead of depending on the crate, because a dependency would have to be compiled before any
+/// command of xtask could run.
 pub(crate) fn servers(names: &[&str]) -> Result<()> {
     let program = target().join("debug/pumphouse-test-brokers");
     names.iter().try_for_each(|name| check(Command::new(&program).args(["install", name])))
 }
 
-/// Creates the same namespaces as the tests, and mounts a disk in them.
+/// Checks that this machine allows the tests' namespaces, by creating the same ones and mounting a
+/// disk in them.
 pub(crate) fn check_namespaces() -> Result<()> {
     let script = r#"[ "$(id -u)" = 0 ] || user=--map-root-user
         unshare $user --mount --pid --fork --mount-proc mount -t tmpfs tmpfs /tmp"#;
     check(Command::new("sh").args(["-c", script]))
 }
 
-/// Unpacks Debian's package, because installing it needs root and starts a server.
+/// Provides `promtool`. It only unpacks Debian's package, because installing the package needs root
+/// and starts a server.
 pub(crate) fn promtool() -> Result<()> {
     let path = search_path()?;
     let check_version = || check(Command::new("promtool").arg("--version").env("PATH", &path));
@@ -32,14 +35,15 @@ pub(crate) fn promtool() -> Result<()> {
     }
 
     let packages = Packages::new(cache().join("promtool"))?;
-    // Debian 12 has no separate package.
+    // On Debian 12, `promtool` is part of the package `prometheus`.
     packages.download(&["promtool"]).or_else(|_| packages.download(&["prometheus"]))?;
 
     add_to_search_path(&packages.unpack()?.join("usr/bin/promtool"), "promtool")?;
     check_version()
 }
 
-/// The same as in `docs/guides/components.md`, but without optimizations, which take minutes.
+/// Installs `wac` as `docs/guides/components.md` does, but without optimizations, which take
+/// minutes to compile.
 pub(crate) fn wac() -> Result<()> {
     let folder = cache().join("wac");
     // Does nothing if this version is installed.

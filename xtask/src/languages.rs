@@ -1,4 +1,5 @@
-//! Builds the example handler in languages other than Rust, with `pumphouse build`.
+//! Builds the example handler and the probes (handlers that test an SDK) in languages other than
+//! Rust, with `pumphouse build`.
 //!
 //! A component is only built if its sources or tools changed.
 
@@ -17,11 +18,13 @@ const SHARED: [&str; 3] = ["wit", "host/build", "xtask/src/languages.rs"];
 
 pub(crate) struct Language {
     name: &'static str,
-    /// Checks the language's programs. `pumphouse build` installs the rest.
+    /// Checks that the programs that the language needs are installed. `pumphouse build` installs
+    /// the rest.
     check_tools: fn() -> Result<()>,
     /// The folder whose files affect the components.
     sources: &'static str,
-    /// Builds the probes, and the example into this file.
+    /// Builds the language's probes and its example. The argument is the path for the example's
+    /// component.
     build_components: fn(&Path) -> Result<()>,
 }
 
@@ -87,7 +90,8 @@ pub(crate) fn build_project(project: &Path, component: &Path) -> Result<()> {
     check(&mut build_command(project, component))
 }
 
-/// `pumphouse build`. The tests of new projects share its tools and caches.
+/// Prepares `pumphouse build`. It uses the same cache of compilers as the tests that create new
+/// projects.
 fn build_command(project: &Path, component: &Path) -> Command {
     let mut build = Command::new(Build::Minimal.pumphouse());
     build.args(["build", "-C"]).arg(project).arg("--output").arg(component);
@@ -110,7 +114,8 @@ fn go(component: &Path) -> Result<()> {
     build_project(&root().join("guests/go/examples/orders"), component)
 }
 
-/// Builds the probe for each of its entries. The components have the same code.
+/// Builds the JavaScript probe once for each of its entry points. All these components have the
+/// same WebAssembly code.
 fn javascript(component: &Path) -> Result<()> {
     let sources = folder().join("js");
     for part in ["examples", "tests"] {
@@ -145,6 +150,7 @@ fn fingerprint(paths: impl Iterator<Item = PathBuf>) -> Result<String> {
     let mut files = Vec::new();
     paths.into_iter().try_for_each(|path| collect(&path, &mut files))?;
     files.sort();
+    // The hash is 64-bit FNV-1a.
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     for file in files {
         let bytes = fs::read(&file).with_context(|| format!("{}", file.display()))?;

@@ -60,7 +60,8 @@ pub(crate) fn quick() -> Result<()> {
     checks.extend(python::linters(&sources));
     checks.push(c::linter(&sources));
     failed.extend(run_all(checks));
-    // Concurrent runs would each compile the standard library.
+    // Run the `go vet` checks one after another. Concurrent runs would each compile Go's standard
+    // library.
     failed.extend(go::linters()?.into_iter().flat_map(|vet| run_all(vec![vet])));
 
     let advice = "`cargo xtask lint --fix` corrects the formatting";
@@ -78,7 +79,8 @@ pub(crate) fn fix() -> Result<()> {
     Ok(())
 }
 
-/// Returns the names of the installers that failed. The other languages can still be checked.
+/// Installs the linters from npm and PyPI, and returns the names of the installers that failed. A
+/// failure doesn't end the command, because the other languages can still be checked.
 fn install_tools() -> Vec<&'static str> {
     thread::scope(|scope| {
         let npm = scope.spawn(|| report_failure("npm", tools::install_from_npm()));

@@ -1,5 +1,5 @@
-//! Commands that take minutes: all conformance trials, measuring the hostile guests, running all
-//! libraries, the comparison with the real runtimes, the random test, the attack on the memory budget, idle hosts, and fuzzing.
+//! The commands that take minutes: `conformance`, `hostile`, `libraries`, `runtimes`, `random`,
+//! `memory`, `idle` and `fuzz`. The usage text in `main.rs` describes each.
 
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -15,8 +15,8 @@ use crate::{brokers, guests, install, programs, tools};
 const RUNS: &str = "20";
 const SECONDS: &str = "60";
 
-/// Runs all conformance trials of these groups, or of all brokers, and writes their columns of the
-/// table.
+/// Runs all conformance trials of these groups, or of all brokers, and writes their columns in
+/// `docs/results/conformance.md`.
 pub(crate) fn conformance(named: &[&str]) -> Result<()> {
     let known = Vec::from_iter([QUICK].into_iter().chain(brokers::ALL.iter().map(|it| it.name)));
     let groups = if named.is_empty() { &known } else { named };
@@ -58,8 +58,9 @@ pub(crate) fn hostile(named: Option<&str>) -> Result<()> {
     run(&mut suite)
 }
 
-/// Runs the jobs of all libraries, and follows the guide to components with other toolchains than
-/// Rust's. `named` selects tests by a part of their name. A complete run writes the libraries' table.
+/// Runs the tests of all third-party libraries. It also follows `docs/guides/components.md` with
+/// toolchains other than Rust's. `named` selects tests by a part of their name. A complete run
+/// writes `docs/results/libraries.md`.
 pub(crate) fn libraries(named: &[&str]) -> Result<()> {
     install::wac()?;
     let programs = ["test", "--no-fail-fast", "--test", "libraries", "--test", "embedded"];
@@ -79,7 +80,7 @@ fn run_libraries(suite: &mut Command, named: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_LIBRARIES", "1").env("PATH", search_path()?))
 }
 
-/// `[--write] [NAME]`
+/// Compares handlers with the real runtimes. Takes `[--write] [NAME]`.
 pub(crate) fn runtimes(arguments: &[&str]) -> Result<()> {
     let (writes, named): (Vec<&str>, Vec<&str>) =
         arguments.iter().partition(|it| **it == "--write");
@@ -94,7 +95,7 @@ pub(crate) fn runtimes(arguments: &[&str]) -> Result<()> {
     run(suite.env("PUMPHOUSE_ALL_RUNTIMES", "1"))
 }
 
-/// `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`
+/// Runs the random test. Takes `[--runs N] [--seed N] [--with TAG,…] [--messages N] [--jobs N]`.
 pub(crate) fn random(arguments: &[&str]) -> Result<()> {
     let mut test = Build::Full.cargo(&["test", "--test", "random"]);
     test.arg("--");
@@ -120,7 +121,7 @@ pub(crate) fn random(arguments: &[&str]) -> Result<()> {
     run(&mut test)
 }
 
-/// `[--seconds N]`
+/// Attacks hosts that have little memory. Takes `[--seconds N]`.
 pub(crate) fn memory(arguments: &[&str]) -> Result<()> {
     let seconds: u64 = match arguments {
         [] => 120,
@@ -137,7 +138,7 @@ pub(crate) fn memory(arguments: &[&str]) -> Result<()> {
     run(test.env("PUMPHOUSE_MEMORY_SECONDS", seconds.to_string()))
 }
 
-/// `[--seconds N]`
+/// Checks that idle hosts log nothing and stay connected. Takes `[--seconds N]`.
 pub(crate) fn idle(arguments: &[&str]) -> Result<()> {
     let seconds: u64 = match arguments {
         [] => 600,
@@ -152,7 +153,7 @@ pub(crate) fn idle(arguments: &[&str]) -> Result<()> {
     run(test.env("PUMPHOUSE_IDLE_SECONDS", seconds.to_string()))
 }
 
-/// `[TARGET] [--seconds N]`
+/// Fuzzes one target, or all in turn. Takes `[TARGET] [--seconds N]`.
 pub(crate) fn fuzz(arguments: &[&str]) -> Result<()> {
     let (only, seconds) = match arguments {
         [] => (None, SECONDS),
@@ -176,7 +177,8 @@ pub(crate) fn fuzz(arguments: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Starts with the committed inputs, and saves new ones in a folder that isn't committed.
+/// Prepares the command that fuzzes one target. It starts with the committed inputs, and saves new
+/// ones in a folder that isn't committed.
 fn fuzz_one(target: &str, seconds: u64) -> Command {
     let found = format!("fuzz/target/corpus/{target}");
     let committed = format!("fuzz/corpus/{target}");

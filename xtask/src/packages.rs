@@ -27,7 +27,7 @@ pub(crate) fn test() -> Result<()> {
     let bases = BaseImages::from_env();
     let result = run_steps(&bases, &folder);
     if result.is_err() {
-        // The first error matters more.
+        // Ignores a failure to print the logs, because the test's own error matters more.
         let _ = docker::print_logs();
     }
     result.and(docker::remove_all())?;

@@ -1,4 +1,6 @@
-//! Builds the test programs, and finds the group of each test.
+//! Builds the test programs, and finds the group of each test. A group, such as `kafka` or
+//! `python`, is a set of tests that need the same tools (see `groups.rs`). `builds.rs` describes
+//! the minimal and the full build.
 
 use std::env::consts::OS;
 use std::path::{Path, PathBuf};
@@ -12,8 +14,9 @@ use crate::groups::{self, FEATURES, QUICK};
 use crate::job::Job;
 use crate::run::{at_low_priority, output};
 
-/// The programs whose tests are in several groups. A test's path names its group, as in
-/// `libraries::python::a_test`. Elsewhere, a module with such a name has no special meaning.
+/// The programs whose tests are in several groups. In these, a test's path names its group, as
+/// `python` does in `libraries::python::a_test`. In other programs, a module with a group's name
+/// has no special meaning.
 const GROUPED_BY_PATH: &[&str] = &[
     "e2e/cloud",
     "e2e/embedded",
@@ -28,7 +31,7 @@ const GROUPED_BY_PATH: &[&str] = &[
     STORE_TESTS,
 ];
 
-/// Its tests need PostgreSQL, unless their path names another group.
+/// The tests of this program are in the group `postgres`, unless their path names another group.
 const STORE_TESTS: &str = "test-store/store";
 
 /// These tests reach more code in the full build, so the group `features` runs them again. Each
@@ -40,9 +43,10 @@ const RUN_IN_BOTH_BUILDS: &[&str] = &[
     "e2e/embedded operate::configuration::",
 ];
 
-/// A program of this name selects its own trials, because it compares their results with a table.
+/// The end of a conformance suite's name. Such a program gets the names of the groups, and selects
+/// its trials itself, because it compares their results with a table.
 const CONFORMANCE: &str = "/conformance";
-/// The one that also runs in a cloud.
+/// The conformance suite that `cargo xtask conformance --cloud` runs.
 const SHARED_CONFORMANCE: &str = "conformance/conformance";
 
 /// A broker's crate has its tests with a server in a program of this name. They mostly wait, so more
@@ -98,7 +102,8 @@ fn list_tests(mut command: Command) -> Result<Vec<String>> {
     Ok(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
 }
 
-/// The name must say that a test needs Linux, because ignored tests run too.
+/// Whether a test can run on this operating system. A test that needs Linux has a name that starts
+/// with `on_linux_`. Marking it as ignored wouldn't do, because xtask also runs ignored tests.
 fn runs_on(system: &str, test: &str) -> bool {
     system == "linux" || !test.split("::").any(|name| name.starts_with("on_linux_"))
 }
@@ -123,7 +128,7 @@ pub(crate) fn jobs(minimal: &[Program], full: &[Program], groups: &[&str]) -> Re
 }
 
 impl Program {
-    /// Reads one of cargo's messages.
+    /// Reads one of cargo's JSON messages. `None` unless it describes a test program.
     fn parse(message: &Value, build: Build) -> Option<Self> {
         if !message.pointer("/profile/test")?.as_bool()? {
             return None;
@@ -150,7 +155,8 @@ impl Program {
         })
     }
 
-    /// Only a test that the minimal build has can be quick, so `--all` can't miss one.
+    /// The name of a test's group. A test is in the group `quick` only if the minimal build has it,
+    /// because that group runs only the minimal build. Otherwise `--all` would never run the test.
     fn group_of(&self, test: &str, minimal: &[Self]) -> &'static str {
         let name = self.name.as_str();
         let in_path = groups::first_in(test.split("::"));
@@ -167,7 +173,7 @@ impl Program {
         if minimal.iter().any(has_test) && !runs_again {
             return QUICK;
         }
-        // For example `kafka/suite` or `e2e/browser`.
+        // The program's name may contain a group, as in `kafka/suite` or `e2e/browser`.
         groups::first_in(name.split(['/', '-'])).unwrap_or(FEATURES)
     }
 
@@ -207,7 +213,7 @@ impl Program {
         command
             .current_dir(&self.folder)
             .env("CARGO_MANIFEST_DIR", &self.folder)
-            // Tests build new projects with equal names, which must not share a folder.
+            // Tests build new Rust projects with equal names, which must not share a build folder.
             .env_remove("CARGO_BUILD_BUILD_DIR")
             // Otherwise the tests would build `pumphouse`.
             .env("PUMPHOUSE_BINARY", self.build.pumphouse());

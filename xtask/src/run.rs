@@ -68,7 +68,7 @@ fn wrap(program: &str, arguments: &[&str], command: &Command) -> Command {
 }
 
 /// Removes the variables that describe xtask's own package. Build scripts read them, so cargo would
-/// compile many packages again whenever it is started without xtask.
+/// otherwise recompile many packages whenever somebody switches between xtask and plain cargo.
 pub(crate) fn remove_package_variables(command: &mut Command) {
     for (name, _) in std::env::vars_os() {
         if PACKAGE_VARIABLES
@@ -107,7 +107,7 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Runs the command. Its output is only part of the error.
+/// Runs the command silently. If it fails, the error includes its standard error.
 pub(crate) fn check(command: &mut Command) -> Result<()> {
     output(command).map(drop)
 }

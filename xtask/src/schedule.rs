@@ -1,4 +1,4 @@
-//! Decides which jobs run at the same time.
+//! Decides which jobs run at the same time. A job is one test program or other check.
 //!
 //! Many tests mostly wait for leases, so they should overlap. But brokers fail on a machine that is
 //! overloaded: leases expire, RocketMQ doesn't start in time, and the Pub/Sub emulator never catches
@@ -28,7 +28,7 @@ struct Stage {
 
 pub(crate) const QUICK: Schedule = Schedule {
     stages: &[
-        // These measure how handlers share the processors.
+        // These run alone, because they measure how handlers share the processors.
         Stage { concurrency: 1, jobs: &["sandbox/sandbox", "sandbox/isolation", "hostile/"] },
         // `conformance` and `e2e/embedded` each keep two cores busy, so they have separate stages.
         Stage { concurrency: 2, jobs: &["e2e/random", "conformance/"] },
@@ -44,7 +44,7 @@ pub(crate) const OTHERS: Schedule = Schedule {
         // These mostly wait.
         Stage { concurrency: 2, jobs: &["e2e/cloud", "test-store/", "pubsub/"] },
         Stage { concurrency: 2, jobs: &["e2e/random", "sqs/", "embedded/"] },
-        // Kafka's tests start four servers, and the others measure time.
+        // These run alone: Kafka's tests start four servers, and the other two measure time.
         Stage { concurrency: 1, jobs: &["kafka/", "sandbox/", "hostile/"] },
         Stage {
             concurrency: 2,

@@ -92,7 +92,7 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
-    /// Whether the command succeeds.
+    /// Fails if a job has failed, or if a missing tool kept a group from running.
     pub(crate) fn verdict(&self) -> Result<()> {
         let failed = self.reports.iter().filter(|report| report.failure.is_some());
         let failed = Vec::from_iter(failed.map(|report| report.job.as_str()));

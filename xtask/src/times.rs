@@ -13,10 +13,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(crate) struct Times {
     pub(crate) wall: Duration,
-    /// Of the program, and of the processes that it has waited for. This leaves out a server that
-    /// its tests share, because that ends after the program.
+    /// The processor time of the program, and of the processes that it has waited for. This leaves
+    /// out a server that its tests share, because that ends after the program.
     pub(crate) processor: Option<Duration>,
-    /// Of all cores of the machine, while the program ran.
+    /// The idle time of all the machine's cores together, while the program ran.
     pub(crate) idle: Option<Duration>,
 }
 
@@ -45,7 +45,8 @@ impl Display for Times {
     }
 }
 
-/// Waits until the process has ended. Linux keeps its figures until `Child::wait` collects it.
+/// Waits until the process has ended, and returns its processor time. Linux keeps the figures of an
+/// ended process until `Child::wait` collects it, so call this first.
 fn wait_for_processor_time(process: u32) -> Option<Duration> {
     loop {
         let line = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;

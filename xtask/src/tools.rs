@@ -24,7 +24,7 @@ pub(crate) struct Tool {
 /// Finds a tool, or installs it without root.
 #[derive(Debug)]
 enum Installer {
-    /// The names that the program in `tests/brokers` knows.
+    /// Installs the servers with these names, through the program in `tests/brokers`.
     Servers(&'static [&'static str]),
     Function(fn() -> Result<()>),
 }

@@ -35,8 +35,9 @@ pub(crate) fn require_newest_patches() -> Result<()> {
     Ok(())
 }
 
-/// Lets cargo choose the versions for an empty crate. In our workspace, `cargo update` would
-/// silently skip a patch that needs a newer version of another locked dependency.
+/// Finds the newest compatible version of each library, by letting cargo choose the versions for an
+/// empty crate. `cargo update` in our workspace wouldn't do: it silently skips a patch that needs a
+/// newer version of another locked dependency.
 fn find_newest(current: &Versions) -> Result<Versions> {
     let mut manifest = "[workspace]\n[package]\nname = 'updates'\nedition = '2024'\n".to_owned();
     manifest += "[lib]\npath = 'lib.rs'\n[dependencies]\n";

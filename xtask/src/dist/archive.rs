@@ -1,4 +1,4 @@
-//! The archive: the program with its completions and source.
+//! Makes the release's `.tar.gz`: the program, its shell completions and its source.
 
 use std::path::Path;
 use std::process::Command;
@@ -25,7 +25,8 @@ pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<(
     }
 
     let mut tar = Command::new("tar");
-    // If root unpacks the archive, the files get the owner that it names.
+    // Record root as the owner. If root unpacks the archive, the files get the recorded owner,
+    // which must not be the user who built it.
     if cfg!(target_os = "macos") {
         tar.args(["--uid=0", "--gid=0"]);
     } else {

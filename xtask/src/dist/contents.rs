@@ -13,9 +13,9 @@ use crate::run::{output, root};
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 pub(super) const LICENSE: &str = env!("CARGO_PKG_LICENSE");
 pub(super) const SUMMARY: &str = "Runs message handlers as sandboxed WebAssembly components";
-/// The links of the repository's README wouldn't work in a package.
+/// The packages have a separate README, because the links in the repository's wouldn't work there.
 pub(super) const README: &str = include_str!("../../dist/README.md.in");
-/// The program has these in addition to its default features.
+/// The Cargo features that the released program has in addition to its default ones.
 pub(super) const FEATURES: &str = "vendored-openssl";
 
 pub(super) struct Contents {

@@ -43,12 +43,13 @@ pub(super) fn collect() -> Result<String> {
     Ok(lines.join("\n"))
 }
 
-/// Cargo's metadata of each crate. Build dependencies count, because OpenSSL's source is one.
+/// Cargo's metadata of each third-party crate in the program. Build dependencies count, because
+/// OpenSSL's source is one.
 fn dependencies() -> Result<Vec<Value>> {
     let program = ["--locked", "--manifest-path=host/cli/Cargo.toml", "--features", FEATURES];
     let mut tree = cargo(&["tree", "--edges=no-dev", "--prefix=none", "--target=host-tuple"]);
     let tree = output(tree.args(program))?;
-    // The metadata also has the crates that only tests use.
+    // The metadata also lists crates that only tests use, so keep only those in the tree above.
     let mut metadata = cargo(&["metadata", "--format-version=1", "--filter-platform=host-tuple"]);
     let metadata: Value = serde_json::from_str(&output(metadata.args(program))?)?;
 
@@ -64,7 +65,8 @@ fn dependencies() -> Result<Vec<Value>> {
     Ok(dependencies)
 }
 
-/// Also searches the subfolders, where a crate may have a C library with another licence.
+/// The licence files of a crate. Also searches its subfolders, where it may have a C library with
+/// another licence.
 fn license_files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -99,7 +101,7 @@ mod tests {
     fn licences_are_found_in_subfolders_and_code_is_left_out() {
         let files = license_files(&root().join("host/admin")).unwrap();
         assert!(files.contains(&root().join("host/admin/ui/public/licenses.txt")), "{files:?}");
-        // This file's name starts like a notice.
+        // `notices.rs` starts like `NOTICE`, but must not count as a licence.
         assert!(license_files(&root().join("xtask/src")).unwrap().is_empty());
     }
 }

@@ -1,7 +1,9 @@
-//! The npm packages. Both are named `pumphouse`, and have the SDK's types.
+//! Makes the release's two npm packages. Both are named `pumphouse`, and contain the SDK's types.
 //!
-//! A version such as `0.1.0-linux-x64` has the program, and works alone. The plain version is for
-//! the registry: it depends on those of all platforms, and starts the one that npm has installed.
+//! One has a version such as `0.1.0-linux-x64`. It contains the program for that platform, and
+//! works alone. The other has the plain version, and is the one that users install from the
+//! registry. It has each platform's package as an optional dependency, and starts the program that
+//! npm has installed.
 
 use std::path::Path;
 use std::process::Command;
@@ -55,7 +57,8 @@ fn pack_folder(folder: &Path, mut fields: Vec<(&str, Value)>, dist: &Path) -> Re
     run(npm.args(["pack", "--loglevel=warn", "--pack-destination"]).arg(dist).current_dir(folder))
 }
 
-/// The SDK's types as a module. A second `declare module` would conflict with the project's copy.
+/// The SDK's types, without the `declare module` around them. Projects have their own copy of that
+/// declaration, and a second one would conflict with it.
 fn types() -> Result<&'static str> {
     include_str!("../../../guests/javascript/sdk/pumphouse.d.ts")
         .strip_prefix("declare module \"pumphouse\" {\n")

@@ -30,7 +30,8 @@ pub(super) struct Platform {
 }
 
 impl Platform {
-    /// Fails if the program needs a library that a user's machine may lack.
+    /// Finds the platform's names, and the oldest system that can run the program. Fails if the
+    /// program needs a library that a user's machine may lack.
     pub(super) fn inspect(program: &Path) -> Result<Self> {
         let (node_cpu, apple_cpu) = match ARCH {
             "x86_64" => ("x64", "x86_64"),

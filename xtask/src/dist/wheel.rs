@@ -1,4 +1,5 @@
-//! The wheel: the program, and the Python SDK for editors and unit tests.
+//! Makes the release's Python wheel. It contains the program, and the Python SDK for editors and
+//! unit tests.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,7 +10,8 @@ use super::contents::{Contents, LICENSE, README, SUMMARY, VERSION, copy_tracked,
 use crate::run::{check, root, run};
 
 pub(super) fn pack(contents: &Contents, staging: &Path, dist: &Path) -> Result<()> {
-    // Python's tools read `0.1.0rc.1` as the pre-release `0.1.0-rc.1`.
+    // A wheel's version can't contain a hyphen. Python's tools read `0.1.0rc.1` as the pre-release
+    // `0.1.0-rc.1`.
     let version = VERSION.replace('-', "");
     let folder = staging.join("wheel");
     contents.add_program(&folder.join(format!("pumphouse-{version}.data/scripts")))?;

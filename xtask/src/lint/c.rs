@@ -1,4 +1,4 @@
-//! clang-format and clang-tidy.
+//! Formats and lints our C code, with clang-format and clang-tidy.
 
 use super::check::Check;
 use super::sources::Sources;
@@ -10,8 +10,8 @@ pub(super) fn formatter(sources: &Sources, writes: bool) -> Check {
         .args(sources.find("", &["c", "h"]))
 }
 
-/// Leaves out the probes, which have faults on purpose. clang-tidy has no headers for WASI, so it
-/// doesn't see the code after `#ifdef __wasm__`.
+/// Lints the SDK and the examples, but not the test handlers, which have faults on purpose.
+/// clang-tidy has no headers for WASI, so it doesn't see the code after `#ifdef __wasm__`.
 pub(super) fn linter(sources: &Sources) -> Check {
     Check::new("clang-tidy", pip_program("clang-tidy"), &["--quiet"])
         .args(sources.find("guests/c/sdk", &["c"]))

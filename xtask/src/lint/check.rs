@@ -15,7 +15,8 @@ const CONCURRENT_CHECKS: usize = 2;
 pub(super) struct Check {
     name: &'static str,
     pub(super) command: Command,
-    /// gofmt lists the files that it would change, but succeeds.
+    /// Whether any output counts as a failure. gofmt needs this: it lists the files that it would
+    /// change, but still succeeds.
     fails_on_output: bool,
 }
 

@@ -1,4 +1,4 @@
-//! gofmt and `go vet`.
+//! Formats and lints our Go code, with gofmt and `go vet`.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -17,10 +17,12 @@ pub(super) fn formatter(sources: &Sources, writes: bool) -> Check {
         .failing_on_output()
 }
 
-/// Leaves out `platform/`, the trigger for Lambda and the entry files. They compile only with the
-/// standard library that `pumphouse build` makes.
+/// The `go vet` checks for `guests/go`. They leave out `platform/`, the trigger for Lambda and the
+/// entry files, because those compile only with the modified standard library that
+/// `pumphouse build` makes.
 pub(super) fn linters() -> Result<Vec<Check>> {
-    // The trigger imports its packages by the paths that `pumphouse build` gives them.
+    // The trigger for Cloud Run imports its packages by the paths that `pumphouse build` gives
+    // them. So vet it in a temporary module that has the same paths.
     let module = recreate_folder("lint/go")?;
     fs::write(module.join("go.mod"), "module 0pumphouse\n\ngo 1.25\n")?;
     symlink(root().join("guests/go/triggers/cloud-run"), module.join("google"))?;
@@ -28,7 +30,8 @@ pub(super) fn linters() -> Result<Vec<Check>> {
     let vet_trigger = vet("go vet for Cloud Run", &module).args(packages);
 
     let tests = root().join("guests/go/tests");
-    // This module imports the example, which links to the SDK.
+    // Vet the SDK from the module `tests/sql`. That module imports the example `orders`, whose
+    // folder has a link to the SDK.
     let sdk = [".", "orders", "orders/pumphouse", "orders/pumphouse/sqldriver"];
     let vet_sdk = vet("go vet for the SDK", &tests.join("sql")).args(sdk);
     let vet_probes = vet("go vet for the probes", &tests.join("probes")).args(["./..."]);
@@ -37,9 +40,11 @@ pub(super) fn linters() -> Result<Vec<Check>> {
 
 fn vet(name: &'static str, module: &Path) -> Check {
     let mut vet = Check::new(name, "go", &["vet"])
-        // The host passes addresses as numbers.
+        // The host passes memory addresses as numbers, so our code must convert numbers to
+        // pointers.
         .args(["-unsafeptr=false"])
-        // The first run compiles the standard library, but needs only its types.
+        // Turn off optimizations and debug information. The first run compiles the standard
+        // library, but needs only its types.
         .args(["-gcflags=all=-N -l -dwarf=false"]);
     vet.command.current_dir(module).env("GOOS", "wasip1").env("GOARCH", "wasm");
     vet.command.env("GOCACHE", cache().join("lint/go"));

@@ -1,4 +1,5 @@
-//! Prettier, ESLint and TypeScript's compiler.
+//! Formats and lints our JavaScript and TypeScript, with Prettier, ESLint and TypeScript's
+//! compiler.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -13,7 +14,7 @@ use crate::run::{recreate_folder, root};
 
 const SDK_TYPES: &str = "guests/javascript/sdk/pumphouse.d.ts";
 
-/// The host's interfaces have no types.
+/// Declares the host's interfaces without types, so that tsc accepts imports of them.
 const HOST_TYPES: &str = r#"declare module "pumphouse:*"; declare module "wasi:*";"#;
 
 const CACHE: [&str; 3] = ["--cache", "--cache-strategy=content", "--cache-location"];
@@ -42,8 +43,9 @@ pub(super) fn linters(sources: &Sources) -> Result<Vec<Check>> {
     Ok(vec![eslint, typescript, javascript])
 }
 
-/// In the repository, tsc would read `pumphouse.d.ts` for each import of `pumphouse.js` next to it.
-/// The copy has the types in another folder.
+/// Copies the JavaScript SDK and examples into a folder for tsc, and returns that folder. In the
+/// repository, `pumphouse.d.ts` is next to `pumphouse.js`, so tsc would read the types instead of
+/// the code for each import. The copy has the types in another folder.
 fn copy_for_tsc(sources: &Sources) -> Result<PathBuf> {
     let folder = recreate_folder("lint/tsc")?;
     fs::copy(config("tsconfig.json"), folder.join("tsconfig.json"))?;
@@ -51,7 +53,8 @@ fn copy_for_tsc(sources: &Sources) -> Result<PathBuf> {
     fs::write(folder.join("host.d.ts"), HOST_TYPES)?;
     symlink(npm_folder().join("node_modules"), folder.join("node_modules"))?;
 
-    // The SDK imports from the last two. They add properties to objects freely, which tsc refuses.
+    // The SDK imports from `engine` and `platform`, so they are copied too, but not checked. They
+    // add properties to objects freely, which tsc refuses.
     let unchecked = "// @ts-nocheck\n";
     let parts = [("sdk", ""), ("examples", ""), ("engine", unchecked), ("platform", unchecked)];
     for (part, first_line) in parts {

@@ -1,4 +1,4 @@
-//! Ruff and mypy.
+//! Formats and lints our Python code, with Ruff and mypy.
 
 use super::check::Check;
 use super::sources::Sources;

@@ -11,7 +11,7 @@ use crate::run::{output, root};
 const EXCLUDED: [&str; 4] = [
     // Fixtures that imitate other people's packages. Patches match their exact text.
     ":!*/node_modules/*",
-    // Generated.
+    // The web UI's generated bundle.
     ":!host/admin/ui/public",
     // Tests apply the diffs in docs/guides/consumers.md to these two.
     ":!tests/consumers/javascript",

@@ -11,7 +11,8 @@ use super::images::{BaseImages, stand_in};
 use super::wait::wait_for;
 use crate::run::{check, output, run};
 
-/// Leaves PostgreSQL running.
+/// Checks that the Compose file's hosts handle a message. Leaves PostgreSQL running, because the
+/// rollout test uses it.
 pub(super) fn test(bases: &BaseImages, folder: &Path) -> Result<()> {
     let overrides = write_overrides(bases, folder)?;
     let compose = |arguments: &[&str]| -> Command {
@@ -31,7 +32,8 @@ pub(super) fn test(bases: &BaseImages, folder: &Path) -> Result<()> {
     check(&mut compose(&["stop", "host-1", "host-2"]))
 }
 
-/// Selects the stand-ins. It also removes the published ports, which may be in use.
+/// Writes a second Compose file, and returns its path. That file selects the stand-ins for the base
+/// images, if there are any. It also removes the published ports, which may be in use.
 fn write_overrides(bases: &BaseImages, folder: &Path) -> Result<PathBuf> {
     let build = format!("build: {{ args: {:?} }}", bases.build_arguments());
     let image = match bases {

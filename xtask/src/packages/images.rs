@@ -1,4 +1,5 @@
-//! Builds the Dockerfile, on the real base images or on stand-ins.
+//! Builds the Dockerfile, on the real base images or on stand-ins. A stand-in is an image made from
+//! this machine's files, for machines that can't reach a registry.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -12,7 +12,8 @@ use crate::run::{check, output};
 
 const PROBES: [&str; 3] = ["startupProbe", "livenessProbe", "readinessProbe"];
 
-/// The keys of a container that we translate, or that make no difference here.
+/// The keys of a container's manifest that we translate into Docker's options, or that make no
+/// difference here.
 const CONTAINER_KEYS: &str = "name image imagePullPolicy ports startupProbe livenessProbe \
     readinessProbe lifecycle resources securityContext volumeMounts terminationMessagePath \
     terminationMessagePolicy";
@@ -80,7 +81,8 @@ impl<'a> Pod<'a> {
         Ok(options)
     }
 
-    /// Sets the owner and the modes as a kubelet does. Returns the option that mounts the volume.
+    /// Creates and fills a volume, with the owner and the modes that a kubelet would set. Returns
+    /// Docker's option that mounts the volume.
     fn create_volume(&self, mount: &Value, sources: &Path) -> Result<String> {
         ensure_known_keys(mount, "name mountPath readOnly")?;
         let name = text(mount, "/name")?;
@@ -113,7 +115,8 @@ impl<'a> Pod<'a> {
         }
     }
 
-    /// Returns `false` if the probe may still succeed later.
+    /// Runs one of the container's HTTP probes once. Returns `false` if it hasn't succeeded yet but
+    /// still may, and an error if it has failed.
     fn probe(&self, name: &str) -> Result<bool> {
         self.ensure_running()?;
         let request = field(self.container, &format!("/{name}/httpGet"))?;
@@ -167,14 +170,16 @@ impl<'a> Pod<'a> {
     }
 }
 
-/// Uses PostgreSQL's image, because ours has no shell.
+/// Runs a shell script in a temporary container. It uses PostgreSQL's image, because ours has no
+/// shell.
 fn run_shell(options: &[&str], script: &str) -> Result<String> {
     let image = inspect(POSTGRES, ".Image")?;
     let mut run = docker(&["run", "--rm", "--user=0", "--network=none", "--entrypoint=sh"]);
     output(run.args(options).args([&image, "-ec", script]))
 }
 
-/// Otherwise the test would pass without a setting that was added to the manifest.
+/// Fails if the object has a key that isn't in `known`. Otherwise a setting that somebody adds to
+/// the manifest would be ignored, and the test would still pass.
 fn ensure_known_keys(object: &Value, known: &str) -> Result<()> {
     for key in object.as_object().context("expected an object")?.keys() {
         let is_known = known.split(' ').any(|name| name == key);

@@ -77,7 +77,7 @@ fn write_secrets(sources: &Path) -> Result<PathBuf> {
     let folder = sources.join("pumphouse-tls");
     certificate::create(&folder, &format!("DNS:{HOSTNAME}"))?;
     let certificate = folder.join("tls.crt");
-    // The client runs as the image's user.
+    // The client runs as the image's user, so the certificate must be readable by everyone.
     fs::set_permissions(&certificate, Permissions::from_mode(0o644))?;
     Ok(certificate)
 }
@@ -94,7 +94,8 @@ fn check_walls(pod: &Pod, client: &Client) -> Result<()> {
         ensure!(*problems == json!([]), "the workers have problems: {problems}");
     }
 
-    // The kernel must agree. The host, which is process 1, has only Docker's filter.
+    // Check with the kernel that each worker has added a seccomp filter. The host, which is process
+    // 1, has only Docker's filter, so no worker may have the same number of filters.
     let host = pod.debug("grep Seccomp_filters /proc/1/status")?;
     let workers = pod.debug(
         "grep -h Seccomp_filters /dev/null $(grep -l 'Name:.pumphouse-work' /proc/[0-9]*/status)",

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 const TIMEOUT: Duration = Duration::from_mins(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// An error of `condition` ends the wait.
+/// Waits until `condition` returns true. Fails if it returns an error, or after the timeout.
 pub(super) fn wait_for(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
     let start = Instant::now();
     while !condition()? {

@@ -1,6 +1,6 @@
 //! `cargo xtask quickstart --ui`: runs a small shop until Ctrl-C, and opens the web UI.
 //!
-//! The terminal sends that signal to the host too, which then drains and exits.
+//! The terminal sends Ctrl-C to the host too, which then finishes its calls and exits.
 
 use std::ops::Range;
 use std::thread::sleep;
