@@ -4,7 +4,8 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-/// Each constant, its folder in the repository, and the files and folders to take from there.
+/// For each constant: its name, its folder in the repository, and the files and subfolders to take
+/// from that folder. `""` means the whole folder.
 const CONSTANTS: &[(&str, &str, &[&str])] = &[
     ("WIT", "wit", &["", "README.md", "other-hosts/README.md"]),
     ("C_SDK", "guests/c/sdk", &[""]),
@@ -53,13 +54,15 @@ fn main() -> Result<(), Box<dyn Error>> {
 
         let folder = Path::new("../..").join(folder);
         for part in *parts {
-            // The builder finds a library by listing this folder, so no other file changes with it.
+            // No other file mentions a new library, because the builders find libraries by listing
+            // this folder. So Cargo must watch the folder itself to notice one.
             if *part == "libraries" {
                 println!("cargo::rerun-if-changed={}", folder.join(part).display());
             }
             for file in list_sources(folder.join(part))? {
-                // Watching the folders would rebuild the program whenever Python writes a cache. A
-                // new file is found when another one changes, for example to import it.
+                // Watch the files, not their folders, or the program would be rebuilt whenever
+                // Python writes a cache. We still notice a new file, because adding one normally
+                // changes a watched file too, for example with an import.
                 println!("cargo::rerun-if-changed={}", file.display());
 
                 let source = format!(r#"concat!(env!("CARGO_MANIFEST_DIR"), "/", {file:?})"#);
@@ -71,7 +74,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(fs::write(Path::new(&env::var("OUT_DIR")?).join("guests.rs"), code)?)
 }
 
-/// The file itself, or the sources in a folder, without hidden files and tests.
+/// Lists the source files in and below a folder, without hidden files and tests. If `path` is a
+/// file, returns only that file.
 fn list_sources(path: PathBuf) -> io::Result<Vec<PathBuf>> {
     if !path.is_dir() {
         return Ok(vec![path]);

@@ -1,4 +1,5 @@
-//! The files that a handler can read.
+//! Bundles files into a component, so that its handler can read them at run time. They are stored
+//! as a tar archive in a custom section.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,12 +11,13 @@ use wasm_encoder::{CustomSection, Section as _};
 
 use crate::project::Project;
 
-/// The files on this machine, by the path that the handler sees, without its leading slash.
+/// The files to bundle. Maps the path that the handler sees, without its leading slash, to the
+/// file's path on this machine.
 #[derive(Debug, Default)]
 pub(crate) struct Bundle(BTreeMap<PathBuf, PathBuf>);
 
 impl Bundle {
-    /// Adds files of a folder, by their paths inside it.
+    /// Adds `files`, whose paths are relative to `folder`. The handler sees them under these paths.
     pub(crate) fn add(&mut self, folder: &Path, files: impl IntoIterator<Item = PathBuf>) {
         self.0.extend(files.into_iter().map(|path| (path.clone(), folder.join(path))));
     }
@@ -36,7 +38,7 @@ impl Bundle {
         self.0.remove(path);
     }
 
-    /// Adds up the sizes of the files in each direct entry of a folder.
+    /// Returns the total size in bytes of each file or subfolder directly in the bundle's `folder`.
     pub(crate) fn sizes_in(&self, folder: &Path) -> Result<BTreeMap<String, u64>> {
         let mut sizes = BTreeMap::new();
         for (path, source) in &self.0 {
@@ -70,11 +72,11 @@ impl Bundle {
     }
 }
 
-/// What a language's tools have made of a project.
+/// The result of a language's build: the component, and the files that must still be added to it.
 pub(crate) struct Built {
     pub(crate) component: Vec<u8>,
     pub(crate) files: Bundle,
-    /// The bytes of each package's code. Empty for compiled languages.
+    /// The size in bytes of each package's code, by name. Empty for compiled languages.
     pub(crate) package_sizes: BTreeMap<String, u64>,
 }
 
@@ -86,7 +88,8 @@ impl Built {
     /// Bundles the project's folder `assets`. Compiled code needs no other files.
     pub(crate) fn with_assets(component: Vec<u8>, project: &Project) -> Result<Self> {
         let mut files = Bundle::default();
-        // Listing a project takes long if it has compiled files that Git doesn't ignore.
+        // List the project's files only if it has assets. Listing is slow if the project has build
+        // output that Git doesn't ignore.
         if project.folder.join("assets").is_dir() {
             let own = project.own_files()?.into_iter();
             files.add(&project.folder, own.filter(|path| path.starts_with("assets")));

@@ -12,18 +12,20 @@ use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
 
-/// `guests/python/build/cargo.py` installs the same version into the same folder.
+/// Keep this in sync with `guests/python/build/cargo.py`, which installs Zig into the same folder.
 const ZIG_VERSION: &str = "0.17.1";
 const ZIG_REQUIREMENTS: &str =
     include_str!("../../../guests/python/build/requirements/ziglang.txt");
 
-/// The folders with the sources, as in the template's Makefile.
+/// The project's folders with C files. The Makefile of a new project uses the same two.
 const SOURCE_FOLDERS: [&str; 2] = ["", "sdk"];
+/// The file with the project's tests, which isn't part of the handler.
 const TESTS: &str = "test.c";
 
 const FLAGS: &[&[&str]] = &[
     &["-target", "wasm32-wasi", "-mexec-model=reactor", "-std=gnu11", "-Wall", "-Wextra", "-Isdk"],
-    // `-g` keeps the functions' names for stack traces. Zig removes `assert` with `-O2` alone.
+    // `-g` keeps the functions' names for stack traces. `-UNDEBUG` keeps `assert`, which Zig would
+    // otherwise remove because of `-O2`.
     &["-O2", "-g", "-UNDEBUG"],
     // Growing memory is slower than starting with enough: 2 MiB, 256 KiB of it for the stack.
     &["-Wl,-z,stack-size=262144", "-Wl,--initial-memory=2097152"],
@@ -50,7 +52,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     Built::with_assets(component, project)
 }
 
-/// The paths are relative, because the handler's errors show them.
+/// Lists the C files to compile. Their paths are relative to the project, because they appear in
+/// the handler's errors.
 fn sources(project: &Path) -> Result<Vec<PathBuf>> {
     let mut sources = Vec::new();
     for folder in SOURCE_FOLDERS.iter().filter(|folder| project.join(folder).is_dir()) {
@@ -66,7 +69,9 @@ fn sources(project: &Path) -> Result<Vec<PathBuf>> {
     Ok(sources)
 }
 
-/// Returns the compiler's path. Concurrent builds download it once, and never see a part of it.
+/// Downloads Zig if it is missing, and returns the compiler's path. A lock makes concurrent builds
+/// download it only once. Its folder is renamed into place at the end, so no build sees half a
+/// download.
 fn install_zig(tools: &Path) -> Result<PathBuf> {
     let folder = tools.join(format!("zig-{ZIG_VERSION}"));
     let lock = File::create(tools.join("zig.lock"))?;

@@ -1,6 +1,7 @@
 //! Keeps a project's entry point in its configuration, as `build.entry`.
 //!
-//! Reads any TOML instead of a valid configuration, because this program may lack its brokers.
+//! Reads the file as plain TOML, and doesn't validate it as a configuration. Validation could fail
+//! on a broker that this program was compiled without.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -25,7 +26,8 @@ pub fn save_entry(path: &Path, entry: &str) -> Result<()> {
     if parse(&text)?.as_deref() == Some(entry) {
         return Ok(());
     }
-    // A stranger's project must not get a copy of the link's target.
+    // Saving would replace the link with a copy of its target. An untrusted project could use that
+    // to get a private file copied into its folder.
     ensure!(!path.is_symlink(), "it is a symbolic link");
 
     let old = toml_span::parse(&text)?.pointer(POINTER).map(|value| value.span);
@@ -48,7 +50,8 @@ fn read_text(path: &Path) -> Result<String> {
     }
 }
 
-/// Refuses a misspelled key, because the build would then choose another function.
+/// Returns the value of `build.entry`, if there is one. Fails if `[build]` has only other keys.
+/// They are probably misspelled, and the build would silently choose another function.
 fn parse(text: &str) -> Result<Option<String>> {
     let toml = toml_span::parse(text)?;
     let Some(build) = toml.pointer("/build") else { return Ok(None) };

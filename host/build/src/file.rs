@@ -4,10 +4,11 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-/// The user's umask applies, as for any other new file.
+/// The permissions of a new file. The user's umask reduces them, as usual.
 pub(crate) const NEW_FILE_MODE: u32 = 0o666;
 
-/// Writes the file in one step, because a running host may be watching it.
+/// Replaces the file atomically, because a running host may be watching it, and must not load half
+/// a file.
 pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> std::io::Result<()> {
     let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder)?;

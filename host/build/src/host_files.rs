@@ -1,4 +1,5 @@
-//! Finds the host's files in a project's folder, so that its secrets stay out of the component.
+//! Finds the files in a project's folder that belong to a Pumphouse host, such as its configuration
+//! and its secrets. The build must not bundle them into the component.
 
 use std::collections::HashSet;
 use std::fs;
@@ -8,8 +9,8 @@ use anyhow::{Context, Result};
 use ignore::Walk;
 use toml_span::Value;
 
-/// Returns the real paths of the host's configurations among these files, of their default state
-/// folders, and of what they name.
+/// Looks for host configurations among `files`. Returns the canonical paths of those
+/// configurations, of their default state folders, and of the files and folders that they refer to.
 pub(crate) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
     let mut paths = Vec::new();
     for file in files.flatten() {
@@ -21,7 +22,8 @@ pub(crate) fn find(files: Walk) -> Result<HashSet<PathBuf>> {
     Ok(paths.iter().filter_map(|path| path.canonicalize().ok()).collect())
 }
 
-/// Returns nothing if the file isn't a host configuration.
+/// Lists a configuration file, its default state folder, and the paths that it refers to. The list
+/// is empty if the file isn't a host configuration.
 fn list_host_paths(file: &Path) -> Result<Vec<PathBuf>> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let has_host_name = name.starts_with("pumphouse");
@@ -37,19 +39,22 @@ fn list_host_paths(file: &Path) -> Result<Vec<PathBuf>> {
     };
 
     let mut named = find_paths(&configuration);
+    // `state` is the host's default state folder, unless it is a Python package.
     if !file.with_file_name("state/__init__.py").exists() {
         named.push("state");
     }
     Ok(named.into_iter().map(|path| file.with_file_name(path)).chain([file.to_owned()]).collect())
 }
 
-/// A project's own settings may have tenants too, but those have no handlers.
+/// Whether some tenant in the file has handlers, which marks a host configuration. The key
+/// `tenants` alone isn't enough, because an application's own settings may use it too.
 fn has_handlers(toml: &Value<'_>) -> bool {
     let tenants = toml.pointer("/tenants").and_then(Value::as_table);
     tenants.is_some_and(|tenants| tenants.values().any(|tenant| tenant.has_key("handlers")))
 }
 
-/// Reads any TOML instead of a valid configuration, because this build may lack its brokers.
+/// Returns the values of all keys named `file`, `state` or `*_file`, at any depth. Searches plain
+/// TOML, because a configuration may not validate if this program was compiled without its brokers.
 fn find_paths<'a>(table: &'a Value<'_>) -> Vec<&'a str> {
     let mut paths = Vec::new();
     for (key, value) in table.as_table().into_iter().flatten() {

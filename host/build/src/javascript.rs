@@ -19,7 +19,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     Ok(built)
 }
 
-/// Projects refer to these two files, and expect them directly in `.pumphouse/sdk`.
+/// Returns where a file of the builder goes inside `.pumphouse/sdk`. Two files move up a level,
+/// because users' projects refer to them there.
 fn installed_path(path: &str) -> &str {
     match path {
         "sdk/pumphouse.d.ts" => "pumphouse.d.ts",
@@ -34,7 +35,7 @@ mod tests {
 
     use super::*;
 
-    /// A missing module of the runtime would only show in a user's build.
+    /// Without this test, a file that `build.rs` misses would be noticed only when a user builds.
     #[test]
     fn every_file_of_the_runtime_is_embedded() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../guests/javascript");

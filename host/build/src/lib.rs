@@ -3,8 +3,8 @@
 //! Each language has a module that builds the code and chooses the files to bundle. The host
 //! compiles only the code, so a change to the files takes effect without compiling.
 //!
-//! Start at [`build`]. Below it are the languages, then the steps that they share (`script`, `wrap`,
-//! `bundle`, `tool`), and then `project`, which knows the user's folder.
+//! Start at [`build`], which calls the module of the project's language. Those modules share the
+//! steps in `script`, `wrap`, `bundle` and `tool`. `project` describes the user's folder.
 
 mod bundle;
 mod c;
@@ -47,13 +47,14 @@ pub struct Output {
     pub size: usize,
     /// The bytes of memory with which an instance starts.
     pub initial_memory: u64,
-    /// The name and the bytes of code of each package, largest first. Empty for compiled languages.
+    /// Each package's name and the size of its code in bytes, largest first. Empty for compiled
+    /// languages.
     pub packages: Vec<(String, u64)>,
 }
 
-/// Builds the project in the current folder. `entry` is `MODULE.FUNCTION`, for Python and
-/// JavaScript, or a package's folder for Go. A Cloud Run function has only its name. Without
-/// `output`, the component gets the folder's name.
+/// Builds the project in the current folder. `entry` is `MODULE.FUNCTION` for Python and
+/// JavaScript, or a package's folder for Go. For a Cloud Run function, it is only the function's
+/// name. Without `output`, the component's file is named after the folder.
 ///
 /// # Errors
 /// [`AlreadyReported`] if a tool has explained the failure. Any other error is a text for the user.

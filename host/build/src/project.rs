@@ -8,20 +8,20 @@ use ignore::{DirEntry, WalkBuilder};
 
 use crate::host_files;
 
-/// The folder of a project that has its test cases. Python can't import a name with a hyphen, so
-/// leaving it out of the component never removes code.
+/// The folder for a project's test cases, which the build leaves out of the component. That can't
+/// remove Python code by accident, because Python can't import a name with a hyphen.
 pub const CASES_FOLDER: &str = "test-cases";
 
 /// The folder in a project where builds keep their intermediate results.
 const WORK_FOLDER: &str = ".pumphouse";
 
-/// The links in that folder that each build creates again.
+/// The symbolic links that each build creates in `WORK_FOLDER`.
 const OWN_LINKS: [&str; 2] = ["sdk/node_modules", "files/python"];
 /// Where npm links to the programs of packages. Builds don't use them.
 const NPM_LINKS_FOLDER: &str = "node_modules/.bin";
 
-/// Files that show the language, in the order of their importance. A name that starts with a dot is
-/// an ending.
+/// File names that show a project's language. The first entry that matches decides. A name that
+/// starts with a dot matches any file with that extension.
 const LANGUAGE_MARKERS: [(Language, &[&str]); 8] = [
     (Language::Rust, &["Cargo.toml"]),
     (Language::Go, &["go.mod"]),
@@ -50,8 +50,8 @@ pub(crate) struct Project {
     /// The name of the folder.
     pub(crate) name: String,
     pub(crate) language: Language,
-    /// The entry point, as `MODULE.FUNCTION`. In Go, it is the folder of a package. A Cloud Run
-    /// function has only its name.
+    /// The entry point, as `MODULE.FUNCTION`. In Go, it is the folder of a package. For a Cloud Run
+    /// function, it is only the function's name.
     pub(crate) entry: Option<String>,
 }
 
@@ -80,17 +80,19 @@ impl Project {
         Ok(Self { name: name.into_owned(), folder, language, entry })
     }
 
-    /// Makes other builds of this project wait until the result is dropped. They would overwrite
-    /// this build's intermediate results.
+    /// Makes other builds of this project wait until the returned file is dropped. Otherwise, they
+    /// would overwrite this build's intermediate results.
     pub(crate) fn lock(&self) -> Result<File> {
         File::open(&self.folder)
             .and_then(|folder| folder.lock().map(|()| folder))
             .with_context(|| format!("can't lock {}", self.folder.display()))
     }
 
-    /// Fails if the intermediate results contain a link. A project can come with that folder, and a
-    /// build would overwrite or bundle the link's target. Removes the links that builds create,
-    /// because a project can forge those too.
+    /// Fails if `WORK_FOLDER` contains a symbolic link. An untrusted project could ship that folder
+    /// with a link in it, and the build would then overwrite or bundle the link's target.
+    ///
+    /// The links that builds create themselves aren't an error. But they could be forged too, so
+    /// this function removes them.
     pub(crate) fn refuse_links(&self) -> Result<()> {
         let work = self.folder.join(WORK_FOLDER);
         let mut pending = vec![work.clone()];
@@ -139,7 +141,8 @@ impl Project {
     pub(crate) fn own_files(&self) -> Result<Vec<PathBuf>> {
         let mut walk = walk(&self.folder);
 
-        // A configuration that Git ignores may name a secret file that Git tracks.
+        // Search ignored files for configurations too. An ignored configuration may name a secret
+        // file that Git doesn't ignore.
         let mut all_files = WalkBuilder::new(&self.folder);
         all_files.standard_filters(false).filter_entry(should_bundle);
         let host_paths = host_files::find(all_files.build())?;
@@ -155,8 +158,8 @@ impl Project {
         Ok(files)
     }
 
-    /// The folder that has all of the project's code. In Go, that is the module's, which may be
-    /// above.
+    /// The folder that has all of the project's code. In Go, that is the folder with `go.mod`,
+    /// which may be above the project's folder.
     pub(crate) fn source_folder(&self) -> &Path {
         if self.language != Language::Go {
             return &self.folder;
@@ -168,7 +171,8 @@ impl Project {
 
 /// Visits everything in a folder that Git doesn't ignore.
 pub(crate) fn walk(folder: &Path) -> WalkBuilder {
-    // Only committed rules count, so that every machine builds the same component.
+    // Use only `.gitignore` files, and not the user's global or local excludes, so that every
+    // machine builds the same component.
     let is_in_repository = folder.ancestors().any(|folder| folder.join(".git").exists());
     let mut walk = WalkBuilder::new(folder);
     walk.standard_filters(false).git_ignore(true);
@@ -196,7 +200,8 @@ fn detect_language(names: &[String]) -> Option<Language> {
         .map(|(language, _)| *language)
 }
 
-/// Whether something in a project isn't hidden, installed, built or in a reserved folder.
+/// Whether a file or folder may go into the component. False for hidden files, installed packages,
+/// build output and reserved folders.
 pub(crate) fn should_bundle(entry: &DirEntry) -> bool {
     let name = entry.file_name().to_string_lossy();
     let path = entry.path();

@@ -10,13 +10,15 @@ use crate::guests::PYTHON_BUILDER;
 use crate::project::Project;
 use crate::script;
 
-/// Where the component has the installed packages.
+/// The folder of the bundled files that has the installed packages. componentize-py chooses this
+/// name.
 const LIBRARIES_FOLDER: &str = "0";
 
 pub(crate) fn build(project: &Project) -> Result<Built> {
     let mut built = script::build(project, "python3", "build.py", PYTHON_BUILDER)?;
 
-    // Packages that were installed into the project's folder are now among the libraries.
+    // The script lists the project's files that must not be bundled. For example, packages that
+    // were installed into the project's folder are now in `LIBRARIES_FOLDER` too.
     let left_out = fs::read_to_string(project.work_folder()?.join("left-out.txt"))?;
     left_out.lines().for_each(|path| built.files.remove(Path::new(path)));
     built.package_sizes = built.files.sizes_in(LIBRARIES_FOLDER.as_ref())?;
@@ -31,7 +33,8 @@ mod tests {
         };
     }
 
-    /// A build doesn't follow links, so the project that tests the examples has copies.
+    /// The test project in `tests/libraries` has copies of these examples, because a build doesn't
+    /// follow links. The copies must stay equal to the examples.
     #[test]
     fn the_examples_are_tested_as_they_are() {
         assert_eq!(

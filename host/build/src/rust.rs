@@ -59,7 +59,8 @@ fn cargo(project: &Project, command: &str) -> Command {
     cargo
 }
 
-/// Without the target, cargo would print an error for each crate.
+/// Fails if Rust's WebAssembly target isn't installed. Cargo would notice that too, but would print
+/// an error for each crate.
 fn check_target(project: &Project) -> Result<()> {
     let mut rustc = Command::new("rustc");
     rustc.args(["--print", "target-libdir", "--target", TARGET]).current_dir(&project.folder);

@@ -1,9 +1,10 @@
 //! Builds projects in Python and JavaScript, with a script in the same language.
 //!
-//! The script gets the folders of the project, of the intermediate results and of the tools, and
-//! the entry if there is one. Among the intermediate results, `own-files.txt` lists the
-//! project's files that the component gets. The script writes `component.wasm` there, and puts the
-//! files that its runtime needs into `files` next to it. It explains its own errors.
+//! The script's arguments are the project's folder, the *work folder* for intermediate results, the
+//! folder for tools, and the entry point if there is one. In the work folder, we write
+//! `own-files.txt`, which lists the project's files that the component gets. The script writes
+//! `component.wasm` there, and puts more files to bundle into the subfolder `files`. It prints its
+//! own errors.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +17,8 @@ use crate::guests::Files;
 use crate::project::Project;
 use crate::{tool, wit};
 
-/// `sdk` has the files that the script consists of, and those that it builds into the component.
+/// Writes `sdk` into the work folder, and runs the file `script` from there with `program`. `sdk`
+/// has the script's own files, and the runtime that the script builds into the component.
 pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files) -> Result<Built> {
     let work = project.work_folder()?;
     replace_files(&work.join("sdk"), sdk)?;
@@ -37,7 +39,8 @@ pub(crate) fn build(project: &Project, program: &str, script: &str, sdk: &Files)
     Ok(Built::new(fs::read(work.join("component.wasm"))?, files))
 }
 
-/// A file that only an earlier release had would otherwise stay, and could hide one of this release.
+/// Empties the folder before writing the files. Otherwise, a file from an earlier release of
+/// Pumphouse would stay, and could be imported instead of a current one.
 fn replace_files(folder: &Path, files: &Files) -> Result<()> {
     if folder.exists() {
         fs::remove_dir_all(folder).with_context(|| format!("can't remove {}", folder.display()))?;

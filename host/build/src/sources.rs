@@ -1,4 +1,5 @@
-//! The files whose changes need a new build.
+//! Lists a project's source files, so that `pumphouse dev` can build again when one of them
+//! changes.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,13 +17,14 @@ const TEMPORARY_ENDINGS: [&str; 9] =
 /// Vim creates this file to test whether it can write to a folder.
 const VIM_PROBE: &str = "4913";
 
-/// Endings of what package managers write during a build.
+/// Endings of the files that package managers write during a build. If they counted as sources,
+/// each build could trigger another.
 const BUILD_ENDINGS: [&str; 3] = ["Cargo.lock", "package-lock.json", ".egg-info"];
 
 /// The source files of a project, and its `pumphouse.toml`.
 pub struct Sources(Project);
 
-/// All sources at one time.
+/// The state of all source files at one moment. Two snapshots differ if a file has changed.
 pub type Snapshot = BTreeSet<SourceFile>;
 
 /// A file, with the metadata that changes when it is saved.
@@ -40,10 +42,11 @@ impl Sources {
         Project::open(folder, None).map(Self)
     }
 
-    /// Skips what can't be read, because files come and go while an editor saves.
+    /// Takes a snapshot. Skips files that can't be read, because files come and go while an editor
+    /// saves.
     pub fn scan(&self) -> Snapshot {
         let entries = walk(self.0.source_folder()).filter_entry(is_source).build().flatten();
-        // Git may ignore the configuration.
+        // Add the configuration explicitly, because the walk skips it if Git ignores it.
         let paths = entries.map(DirEntry::into_path).chain([self.0.folder.join("pumphouse.toml")]);
         paths.filter_map(|path| self.describe(&path)).collect()
     }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 #[error("the build failed")]
 pub struct AlreadyReported;
 
-/// Returns the tool's standard output, unless the command sends it elsewhere.
+/// Runs a tool, and returns its standard output. That is empty if the caller has redirected it.
 pub(crate) fn run(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
     let output = command.stderr(Stdio::inherit()).output();
@@ -18,7 +18,8 @@ pub(crate) fn run(command: &mut Command) -> Result<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// A tool explains its own failure, unless a signal has ended it.
+/// Turns a tool's exit status into a result. A tool that exits with an error code has printed why,
+/// so the error is `AlreadyReported`. A tool that a signal has killed gets an error that says so.
 pub fn check_exit(program: &str, status: ExitStatus) -> Result<()> {
     match status.code() {
         Some(0) => Ok(()),
@@ -27,8 +28,8 @@ pub fn check_exit(program: &str, status: ExitStatus) -> Result<()> {
     }
 }
 
-/// Returns what the tool prints, if anything. For finding the cause of an error that it has already
-/// reported.
+/// Runs a tool, and returns its standard output. Hides its errors, and ignores a failure. Use it to
+/// look for the cause of a failed build, whose errors the user has already seen.
 pub(crate) fn ask(command: &mut Command) -> String {
     let printed = command.output().map(|output| output.stdout).unwrap_or_default();
     String::from_utf8_lossy(&printed).into_owned()

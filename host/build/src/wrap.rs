@@ -14,8 +14,9 @@ use wit_parser::{Resolve, UnresolvedPackageGroup, WorldId};
 
 use crate::wit;
 
-/// The start of the world for a module. The component imports only the interfaces that the module
-/// imports. But a module must have all exports of its world, so the optional ones are added later.
+/// The start of the WIT world that describes a module. The world may list more imports than the
+/// module uses, because the component keeps only the used ones. But the module must have every
+/// export of its world. So `world` appends only the optional exports that the module has.
 const WORLD_START: &str = "
     package pumphouse:wrap;
 
@@ -52,15 +53,16 @@ pub fn wrap_module(module: &[u8]) -> Result<Vec<u8>> {
     ComponentEncoder::default().validate(true).module(&module)?.adapter(PREVIEW1, ADAPTER)?.encode()
 }
 
-/// Whether Go built the module as a program. Its runtime would never be initialized, and every call
-/// would trap.
+/// Whether Go built the module as a program instead of a library. A program initializes Go's
+/// runtime in `_start`, which the host never calls, so every call would trap.
 fn is_go_program(module: &[u8]) -> bool {
     let is_go = payloads(module)
         .any(|payload| matches!(payload, Payload::CustomSection(it) if it.name() == "go:buildid"));
     is_go && exports(module).any(|name| name == "_start")
 }
 
-/// Refuses a module with other exports for Pumphouse, because the component would silently lack them.
+/// Returns the entries of `OPTIONAL_EXPORTS` that the module exports. Fails if it exports an
+/// unknown interface of Pumphouse, because the component would silently lack that export.
 fn optional_exports(module: &[u8]) -> Result<BTreeSet<&'static str>> {
     let mut found = BTreeSet::new();
     // The canonical ABI has several spellings, but each contains the name of the interface.
@@ -82,13 +84,13 @@ fn exports(module: &[u8]) -> impl Iterator<Item = &str> {
     sections.flatten().map_while(Result::ok).map(|export| export.name)
 }
 
-/// Ends at the first invalid part.
+/// Iterates over the parts of a module, and stops silently at the first invalid one.
 fn payloads(module: &[u8]) -> impl Iterator<Item = Payload<'_>> {
     Parser::new(0).parse_all(module).map_while(Result::ok)
 }
 
-/// Removes DWARF, which the host doesn't read. Zig can only remove it together with the functions'
-/// names.
+/// Removes DWARF debug information, which the host doesn't read. We can't leave that to Zig,
+/// because it would also remove the functions' names, which stack traces need.
 fn without_debug_info(module: &[u8]) -> Result<Vec<u8>> {
     let mut kept = [MAGIC, CORE_MODULE].concat();
     let mut start = kept.len();

@@ -1,4 +1,5 @@
-//! Cloud Run functions. See ADR 108.
+//! Builds a Go project that is a Google Cloud Run function (ADR 108). Such a project has no package
+//! `main`, so the build generates a program that calls the function.
 
 use std::fs;
 use std::path::PathBuf;
@@ -11,18 +12,22 @@ use super::toolchain::{Changes, GOOGLE_PACKAGE, SDK_PACKAGE, Toolchain};
 const FRAMEWORK_PACKAGE: &str = "github.com/GoogleCloudPlatform/functions-framework-go/functions";
 const METADATA_PACKAGE: &str = "cloud.google.com/go/functions/metadata";
 
-/// It seems to be in the function's folder, so that it can import an internal package too.
+/// The folder of the generated program. It exists only in Go's overlay, which places it inside the
+/// function's folder. From there, Go lets the program import the function's package even if that
+/// package is internal.
 const PROGRAM_FOLDER: &str = "pumphouse-main";
 
-/// A function of the package in the project's folder.
+/// A Cloud Run function. Its package is directly in the project's folder.
 pub(super) struct Function<'a> {
     package: &'a Package,
-    /// Empty for the only function that is registered.
+    /// The function's name. Empty if the user has named none, which selects the only function that
+    /// the package registers with Google's framework.
     name: &'a str,
 }
 
 impl<'a> Function<'a> {
-    /// Returns `None` if the project is a program. `own` has the packages in its folder and below.
+    /// Finds the project's function. Returns `None` if the project is an ordinary program instead.
+    /// `own` has the packages in and below the project's folder.
     pub(super) fn find(
         go: &Toolchain,
         own: &'a [Package],
@@ -39,7 +44,7 @@ impl<'a> Function<'a> {
         Ok(is_function.then_some(Self { package, name: entry.unwrap_or_default() }))
     }
 
-    /// Adds a program that calls the function, and returns its folder.
+    /// Adds a program that calls the function to `changes`, and returns the program's folder.
     pub(super) fn add_program(
         &self,
         go: &Toolchain,
@@ -64,7 +69,9 @@ impl<'a> Function<'a> {
             changes.insert(folder.join("functions.go"), read("functions/functions.go")?);
         }
 
-        // Our library reports a panic's place in the folder around it, which here isn't the project.
+        // To report where a panic happened, our SDK looks for the project's code in the SDK's
+        // parent folder. Here, the SDK is in the standard library instead, so give it the project's
+        // path.
         let errors = go.package_folder(SDK_PACKAGE).join("errors.go");
         let project = format!("`{}`", package.import_path);
         let text = fs::read_to_string(&errors)?.replace("path.Dir(library)", &project);
@@ -86,7 +93,8 @@ impl<'a> Function<'a> {
     }
 }
 
-/// A registered function's name needn't be an identifier.
+/// Whether the entry point can be a function's name. Hyphens are allowed, because a function can be
+/// registered under a name that isn't a Go identifier.
 fn is_name(entry: &str) -> bool {
     entry.chars().all(|it| it.is_alphanumeric() || it == '_' || it == '-')
 }

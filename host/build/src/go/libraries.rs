@@ -1,4 +1,5 @@
-//! Adapts other people's packages. `guests/go/libraries/README.md` has the rules.
+//! Adapts third-party Go packages that need a patch or a build tag to work in a handler.
+//! `guests/go/libraries/README.md` describes the files `library.toml` that list these changes.
 
 use anyhow::{Context, Result, ensure};
 use toml_span::de_helpers::TableHelper;
@@ -8,21 +9,25 @@ use super::packages::{Package, has_package};
 use super::toolchain::Changes;
 use crate::guests::Files;
 
-/// The packages of all files named `library.toml`.
+/// The packages to adapt, from all files named `library.toml`.
 pub(super) struct Libraries(Vec<AdaptedPackage>);
 
 struct AdaptedPackage {
     path: String,
+    /// The newest version of the package's module that we have tested.
     tested: String,
+    /// A build tag to set if the program imports this package.
     tag: Option<String>,
     patches: Vec<Patch>,
 }
 
-/// Adds text to an existing line, so that stack traces stay true.
+/// Adds the text `insert` behind the text `after`, in each line that has `after` and isn't a
+/// comment. A patch adds no lines, so the line numbers in stack traces stay correct.
 struct Patch {
     after: String,
     insert: String,
     is_optional: bool,
+    /// An import path. If set, the patch is needed only if the program also imports that package.
     needed_with: Option<String>,
 }
 
@@ -86,7 +91,8 @@ impl Patch {
         !self.is_optional && self.needed_with.as_ref().is_none_or(|it| has_package(packages, it))
     }
 
-    /// Returns whether the patch fits.
+    /// Adds the patched files to `changes`. Returns whether the patch fits, which means that it has
+    /// changed at least one line.
     fn apply(&self, package: &Package, changes: &mut Changes) -> Result<bool> {
         let mut fits = false;
         for (path, original) in package.read_files().context("can't read a dependency")? {
@@ -110,7 +116,7 @@ impl Patch {
     }
 }
 
-/// The numbers of a version. A prerelease counts as its release.
+/// The major, minor and patch numbers of a version. Ignores a suffix such as `-rc1`.
 fn release(version: &str) -> Vec<u64> {
     let parts = version.trim_start_matches('v').split(['.', '-', '+']);
     parts.take(3).map_while(|part| part.parse().ok()).collect()

@@ -1,9 +1,10 @@
 //! Builds projects in Go.
 //!
-//! Go's target for WASI has no network. So the build overlays a few files of the standard library,
-//! which make `net/http` and `net` call the host (ADRs 41 and 103). A Lambda function also gets a
-//! runtime, and a file that starts it (ADR 73), and so does a Cloud Run function (ADR 108). Neither
-//! Go's installation nor the project is changed.
+//! Go's target for WASI has no network. So the build replaces a few files of the standard library
+//! with ours, which make `net/http` and `net` call the host (ADRs 41 and 103). A function for AWS
+//! Lambda (ADR 73) or Cloud Run (ADR 108) also gets our runtime for that service, and a file that
+//! starts the runtime. All this happens in a temporary folder, so neither Go's installation nor the
+//! project is changed.
 
 mod google;
 mod libraries;
@@ -30,8 +31,9 @@ use crate::project::Project;
 use crate::tool;
 use crate::wrap::wrap_module;
 
-/// Starts `main`, so it must follow the project's `init` functions. They run in the order of their
-/// files' names.
+/// The file that the build adds to a Lambda function. Its `init` starts `main`, so it must run
+/// after the project's own `init` functions. Go runs them in the order of their files' names, hence
+/// the `zzzz`.
 const ENTRY_FILE: &str = "zzzz_pumphouse.go";
 
 /// The text in the entry file that becomes the name of the function's trigger.
@@ -43,7 +45,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     let scratch = tempfile::tempdir().context("can't create a temporary folder")?;
     let mut go = Toolchain::create(&project.folder, scratch.path())?;
 
-    // Google's build completes a function's modules. A program's must be complete.
+    // Google's build adds missing requirements to a Cloud Run function's `go.mod`, so we do that
+    // too, in a copy. An ordinary program must have a complete `go.mod`, as Go normally demands.
     let completing = go.completing_modules().context("can't copy go.mod and go.sum")?;
     let own = list(&completing, &["-find", "./..."])?;
     let function = Function::find(&completing, &own, project.entry.as_deref())?;
@@ -56,7 +59,8 @@ pub(crate) fn build(project: &Project) -> Result<Built> {
     let packages = list(&go, &["-deps"])?;
     let libraries = Libraries::parse(GO_LIBRARIES)?;
     let tags = tags_flag(&go, &libraries, &packages)?;
-    // Without `-trimpath`, Go's cache would miss, and each component would be different.
+    // Each build uses a new temporary folder. Without `-trimpath`, that folder's path would make
+    // Go's cache miss, and would make each component different.
     go.flags.extend(["-trimpath".to_owned(), tags]);
 
     let (mut changes, note) = libraries.patch(&packages)?;
@@ -100,12 +104,14 @@ fn not_a_handler() -> String {
     )
 }
 
-/// Repeats the tags from the user's `GOFLAGS`, which the flag replaces.
+/// Returns the flag `-tags` with the tags that the program's libraries need. The flag overrides the
+/// tags in the user's `GOFLAGS`, so it includes those too.
 fn tags_flag(go: &Toolchain, libraries: &Libraries, packages: &[Package]) -> Result<String> {
     let format = r#"{{join context.BuildTags " "}}"#;
     let users = tool::run(go.command("list").args(["-e", "-find", "-f", format]))?;
     let mut tags: Vec<_> = users.split_whitespace().chain(libraries.tags(packages)).collect();
-    // This tag changes other libraries too, so only programs that can't compile without it get it.
+    // With the tag `appengine`, old versions of logrus compile for WASI. The tag changes other
+    // libraries too, so set it only if the program can't compile without it.
     if packages.iter().any(Package::is_logrus_with_old_terminal) {
         tags.push("appengine");
     }
@@ -128,7 +134,8 @@ fn expected_trigger(sources: &str) -> Option<&'static str> {
     }
 }
 
-/// Finds the packages that a failed build should be blamed on.
+/// After a failed build, returns an error that names the packages that don't compile for WASI.
+/// `None` if it finds no such package.
 fn explain(go: &Toolchain) -> Option<anyhow::Error> {
     // With `-export`, Go compiles every package that it can, and records each failure.
     let compiled = list(go, &["-deps", "-export"]).ok()?;

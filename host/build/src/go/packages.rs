@@ -23,7 +23,8 @@ pub(super) const BROKER_ADVICE: &str = "instead of a client for Kafka, AMQP or S
 const NO_MAIN: &str = "the project has no package `main`; for a Cloud Run function, build in its \
                        folder, and use --entry with its name";
 
-/// Parts of the paths of brokers' clients.
+/// If a package that doesn't compile has one of these in its path, it is probably a client for a
+/// message broker. The error then includes `BROKER_ADVICE`.
 const BROKER_CLIENTS: [&str; 3] = ["kafka", "sarama", "amqp"];
 
 #[derive(Debug, Default, Deserialize)]
@@ -63,12 +64,13 @@ impl Package {
         Ok(files)
     }
 
-    /// Whether it is the copy of our library that `pumphouse new` writes.
+    /// Whether this is the copy of our SDK that `pumphouse new` puts into a project.
     fn is_sdk(&self) -> bool {
         self.name == "pumphouse" && self.go_files.iter().any(|name| name == "abi.go")
     }
 
-    /// Early releases of logrus use `ssh/terminal`, which supports WASI only through `x/term`.
+    /// Whether this is a version of logrus that can't compile for WASI. Early versions import
+    /// `ssh/terminal`, which supports WASI only if it is new enough to use `x/term`.
     pub(super) fn is_logrus_with_old_terminal(&self) -> bool {
         let needs = |path: &str| self.deps.iter().any(|it| it == path);
         self.import_path == "github.com/sirupsen/logrus"
@@ -96,8 +98,8 @@ pub(super) fn has_package(packages: &[Package], path: &str) -> bool {
     packages.iter().any(|package| package.import_path == path)
 }
 
-/// Makes a file import the project's copy of our library, if it has one. Two copies would export
-/// the same functions.
+/// Changes the text of a Go file to import the project's copy of our SDK, if the project has one.
+/// If the program had both that copy and the built-in one, they would export the same functions.
 pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
     match packages.iter().find(|package| package.is_sdk()) {
         Some(sdk) => text.replace(SDK_PACKAGE, &sdk.import_path),
@@ -105,7 +107,7 @@ pub(super) fn with_own_sdk(text: String, packages: &[Package]) -> String {
     }
 }
 
-/// Returns the folder of the project's copy of our library, if that is older than batches.
+/// Returns the folder of the project's copy of our SDK, if that copy is too old to support batches.
 pub(super) fn find_outdated_sdk(packages: &[Package]) -> Option<&Path> {
     let folder = packages.iter().find(|package| package.is_sdk())?.dir.as_deref()?;
     let code = fs::read_to_string(folder.join("abi.go")).ok()?;
@@ -132,7 +134,9 @@ pub(super) fn find_main(
     Ok(folder.join(choose_main(&mains.collect::<Vec<_>>(), entry)?))
 }
 
-/// The paths are relative to the project's folder, so its own is empty.
+/// Chooses among the folders with a package `main`: the one that `entry` names, or else the
+/// project's folder, or else the only one. The paths are relative, so the project's folder is the
+/// empty path.
 fn choose_main<'a>(mains: &[&'a Path], entry: Option<&str>) -> Result<&'a Path> {
     let wanted = Path::new(entry.unwrap_or_default());
     let wanted = wanted.strip_prefix(".").unwrap_or(wanted);
@@ -160,7 +164,8 @@ pub(super) fn explain(compiled: &[Package], with_cgo: &[Package]) -> Option<anyh
     let uses_cgo = |package: &Package| {
         with_cgo.iter().any(|it| it.import_path == package.import_path && !it.cgo_files.is_empty())
     };
-    // Other errors in the project's own code are its author's to read.
+    // Blame one of the project's own packages only if it uses cgo. For other errors in the
+    // project's code, Go's own message is more useful.
     let is_blamed = |package: &&Package| !package.module.main || uses_cgo(package);
     let failed = compiled.iter().filter(|package| package.error.is_some() && package.dir.is_some());
     let failed: Vec<_> = failed.filter(is_blamed).collect();

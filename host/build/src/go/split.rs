@@ -1,7 +1,8 @@
 //! Splits the very large functions of a module that Go built.
 //!
-//! Go initializes a package's variables in one function. In version 1 of the AWS SDK, that has
-//! about 2 MB. The host's compiler needs more than its limit on memory for such a function.
+//! Go initializes all variables of a package in one function. In version 1 of the AWS SDK, that
+//! function has about 2 MB of code. Compiling it would exceed the memory limit of the host's
+//! compiler.
 //!
 //! Go must be able to resume a function after each call. So a function is a flat list of
 //! *segments*, and its parameter, the *program counter*, selects one:
@@ -27,16 +28,18 @@ use wasmparser::{BinaryReader, FunctionBody, Operator, OperatorsReader, Parser, 
 /// Larger functions are split into parts of about this size.
 const MAX_FUNCTION_BYTES: usize = 64 * 1024;
 
-/// The index of the local.
+/// The index of the local variable that holds the program counter.
 const PROGRAM_COUNTER: u32 = 0;
 
-/// A part's result if the next segment is in another part. Go's functions return 0 or 1.
+/// A part returns this if the next segment to run is in another part. It can't be confused with a
+/// real result, because Go's functions return only 0 or 1.
 const CONTINUE: i32 = -1;
 
 /// Starts the type of a function in the binary format.
 const FUNCTION_TYPE: u8 = 0x60;
 
-/// Parts follow all other functions, so that no index changes.
+/// Returns the module with its large functions split. The parts are added after all existing
+/// functions, so that no function's index changes.
 pub(super) fn split_large_functions(module: &[u8]) -> Result<Vec<u8>> {
     let payloads = Parser::new(0).parse_all(module).collect::<Result<Vec<_>, _>>()?;
     let (mut types, mut functions) = (Additions::default(), Additions::default());
@@ -47,14 +50,15 @@ pub(super) fn split_large_functions(module: &[u8]) -> Result<Vec<u8>> {
     for payload in &payloads {
         match payload {
             Payload::TypeSection(section) => types.count = section.count(),
-            // Go imports only functions.
+            // Imported functions have indexes too. Go imports nothing else, so count all imports.
             Payload::ImportSection(section) => next_function += section.count(),
             Payload::FunctionSection(section) => {
                 functions.count = section.count();
                 next_function += section.count();
             }
             Payload::CodeSectionEntry(body) => {
-                // Another version of Go may use another layout. Its functions stay whole.
+                // If a function doesn't have the expected layout, as may happen with another
+                // version of Go, leave it whole.
                 let is_large = body.as_bytes().len() > MAX_FUNCTION_BYTES;
                 let Some(Ok(layout)) = is_large.then(|| Layout::parse(body, module)) else {
                     code.raw(body.as_bytes());
@@ -64,6 +68,8 @@ pub(super) fn split_large_functions(module: &[u8]) -> Result<Vec<u8>> {
                 let first_part = next_function;
                 for segments in layout.groups() {
                     parts.push(layout.part(segments)?);
+                    // Declare the part. Its type is added after this loop, at the index
+                    // `types.count`.
                     types.count.encode(functions.push());
                     next_function += 1;
                 }
@@ -98,18 +104,19 @@ pub(super) fn split_large_functions(module: &[u8]) -> Result<Vec<u8>> {
 /// New entries for the end of a section.
 #[derive(Default)]
 struct Additions {
-    /// Includes the section's own entries.
+    /// The total number of entries, old and new.
     count: u32,
     bytes: Vec<u8>,
 }
 
 impl Additions {
-    /// Returns where to write the entry.
+    /// Counts one more entry, and returns the buffer to which the caller must append it.
     fn push(&mut self) -> &mut Vec<u8> {
         self.count += 1;
         &mut self.bytes
     }
 
+    /// Returns the contents of `section` with the new count, followed by the new entries.
     fn after(&self, section: &[u8]) -> Result<Vec<u8>> {
         let mut reader = BinaryReader::new(section, 0);
         let _old_count = reader.read_var_u32()?;
@@ -124,7 +131,7 @@ impl Additions {
 
 /// A function in the layout that this module's documentation shows.
 struct Layout<'a> {
-    /// Starts with the program counter.
+    /// The types of the local variables. The first is the parameter, which is the program counter.
     locals: Vec<ValType>,
     prologue: &'a [u8],
     /// The `block` and the `loop`.
@@ -141,7 +148,9 @@ struct Segment<'a> {
 }
 
 enum Instruction<'a> {
-    /// `label` counts outwards from the head. `depth` counts the segment's own open blocks.
+    /// A branch that leaves its segment. `label` is its target: 0 for the innermost block of the
+    /// head, 1 for the next one outside, and so on. `depth` is the number of blocks that are open
+    /// inside the segment at this instruction.
     Leave {
         label: u32,
         depth: u32,
@@ -191,7 +200,8 @@ impl<'a> Layout<'a> {
         Ok(Self { locals: read_locals(body)?, prologue, head: opened, segments, tail })
     }
 
-    /// The segments of each part.
+    /// Groups consecutive segments until they reach `MAX_FUNCTION_BYTES`. Each group becomes one
+    /// part.
     fn groups(&self) -> impl Iterator<Item = &[Segment<'a>]> {
         let mut bytes = 0;
         self.segments.split_inclusive(move |segment| {
@@ -211,8 +221,10 @@ impl<'a> Layout<'a> {
         [&[ValType::I32], self.locals.as_slice()].concat().encode(output);
     }
 
-    /// Replaces the function. It calls the parts in turn, until one returns the function's result.
+    /// Creates the function that replaces the large one. It calls the parts in a loop, until one of
+    /// them returns a real result instead of `CONTINUE`.
     fn dispatcher(&self, parts: std::ops::Range<u32>) -> Function {
+        // The index of an additional local, which holds a part's result.
         let result = self.locals.len() as u32;
         let locals = self.locals.iter().skip(1).copied().chain([ValType::I32]);
         let mut function = Function::new_with_locals_types(locals);
@@ -234,18 +246,22 @@ impl<'a> Layout<'a> {
         function
     }
 
+    /// Creates a part: a function with the same layout as the original, but with only these
+    /// segments.
     fn part(&self, segments: &[Segment<'a>]) -> Result<Function> {
         let counters = || segments.iter().flat_map(|segment| &segment.counters);
         let (first, last) = counters().min().zip(counters().max()).context("a part is empty")?;
         let count = segments.len() as u32;
         let table = (0..).zip(segments).flat_map(|(index, it)| vec![index; it.counters.len()]);
 
-        // This block takes the place of the function. The tail ends it.
+        // This block stands for the original function's body. A `return` becomes a branch out of
+        // it, so that the part can still add the locals to its results. The tail closes the block.
         let mut part = Function::new([]);
         part.instructions().block(BlockType::Result(ValType::I32));
         write(&mut part, &self.head, 0);
 
-        // The additional block is for segments of other parts.
+        // Open one block for each segment, and one more. The table jumps to the end of that last
+        // block if the program counter selects a segment of another part.
         let mut code = part.instructions();
         for _ in 0..=count {
             code.block(BlockType::Empty);
@@ -258,6 +274,7 @@ impl<'a> Layout<'a> {
             write(&mut part, &segment.instructions, open_blocks);
         }
         let mut code = part.instructions();
+        // After this part's last segment, continue with the first segment of the next part.
         code.i32_const(last + 1).local_set(PROGRAM_COUNTER).end();
         code.i32_const(CONTINUE).br(self.head.len() as u32);
 
@@ -270,7 +287,8 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// `open_blocks` is the number of blocks between the head and the instructions.
+/// Appends instructions to a part, and adjusts the targets of their branches. `open_blocks` is the
+/// number of blocks that are open between the head and the instructions.
 fn write(part: &mut Function, instructions: &[Instruction<'_>], open_blocks: u32) {
     for instruction in instructions {
         match *instruction {
@@ -322,7 +340,8 @@ impl<'a> Reader<'a> {
         Ok((operator, self.since(start)))
     }
 
-    /// Also reads the `end` after the segment. `following` is the number of segments after it.
+    /// Reads one segment, and the `end` after it. `following` is the number of segments after this
+    /// one.
     fn read_segment(&mut self, following: u32, head_length: u32) -> Result<Segment<'a>> {
         let start = self.position();
         let mut instructions = Vec::new();

@@ -1,5 +1,6 @@
-//! Runs Go with some files replaced. Its installation, its module cache and the project stay as
-//! they are.
+//! Runs Go with some files replaced by ours, without changing Go's installation, its module cache
+//! or the project. The replacements live in a temporary folder, in trees of links to the real
+//! files.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
@@ -14,7 +15,9 @@ use serde_json::json;
 use crate::guests::{GO_CLOUD_RUN, GO_LAMBDA, GO_PLATFORM, GO_SDK};
 use crate::tool;
 
-/// Files of the standard library that the overlay needs changed, with a text and its replacement.
+/// Edits to Go's standard library that our files in `guests/go/platform` rely on. Each has the
+/// file, the text to find, and its replacement. The field `owner` lets the runtime tell which call
+/// a goroutine or a timer belongs to.
 const PATCHES: [(&str, &str, &str); 8] = [
     ("runtime/runtime2.go", "\tparentGoid ", "\towner uint64\n\tparentGoid "),
     ("runtime/proc.go", "newg.parentGoid = ", "newg.owner = callergp.owner; newg.parentGoid = "),
@@ -26,7 +29,8 @@ const PATCHES: [(&str, &str, &str); 8] = [
     ("crypto/x509/root.go", "= loadSystemRoots()", "= loadHostRoots()"),
 ];
 
-/// Our packages in the standard library. Go initializes packages in the order of their paths.
+/// The paths under which we add our packages to the standard library. Go initializes packages in
+/// the order of their paths, so the `0` makes ours come first.
 pub(super) const GOOGLE_PACKAGE: &str = "0pumphouse/google";
 pub(super) const LAMBDA_PACKAGE: &str = "0pumphouse/lambda";
 pub(super) const SDK_PACKAGE: &str = "0pumphouse/sdk";
@@ -49,7 +53,7 @@ struct Environment {
 pub(super) struct Toolchain {
     /// The folder that commands run in.
     pub(super) folder: PathBuf,
-    /// Every command gets these.
+    /// The flags to pass to every command.
     pub(super) flags: Vec<String>,
     scratch: PathBuf,
     environment: Environment,
@@ -73,10 +77,12 @@ impl Toolchain {
         let mut go = Command::new(goroot.join("bin/go"));
         go.arg(name).args(&self.flags).current_dir(&self.folder);
         go.env("GOROOT", goroot).env("GOMODCACHE", gomodcache).env("GOTOOLCHAIN", "local");
-        // Go prefers this spelling of the folder, and the user's may contain links.
+        // Go reports paths as `PWD` spells them. The inherited `PWD` may contain links, and the
+        // paths then wouldn't match ours.
         go.env("PWD", &self.folder);
         go.env("GOOS", "wasip1").env("GOARCH", "wasm").env("CGO_ENABLED", "0");
-        // Go would store another index of the standard library for each temporary root.
+        // Turn off Go's index of packages, or its cache would grow by another index of the standard
+        // library for each temporary `GOROOT`.
         go.env("GODEBUG", "goindex=0");
         go
     }
@@ -86,8 +92,9 @@ impl Toolchain {
         self.environment.goroot.join("src").join(package)
     }
 
-    /// Lets Go add what `go.mod` and `go.sum` lack, in copies of them. Changes nothing if the
-    /// project gets its modules in another way.
+    /// Returns a toolchain that lets Go add missing requirements to temporary copies of `go.mod`
+    /// and `go.sum`. Returns an unchanged toolchain if the project has no `go.mod`, or uses a
+    /// workspace, vendoring, or its own `-mod` or `-modfile`.
     pub(super) fn completing_modules(&self) -> io::Result<Self> {
         let mut go = self.clone();
         let Environment { gomod, gowork, goflags, .. } = &self.environment;
@@ -107,8 +114,9 @@ impl Toolchain {
         Ok(go)
     }
 
-    /// Makes later commands see the changes. Go refuses an overlay in its module cache, so they get
-    /// a cache that consists of the changed files, and of links to the rest.
+    /// Makes later commands see the changes, mostly through Go's flag `-overlay`. Go refuses an
+    /// overlay for files in its module cache. For those, we create a temporary cache that has the
+    /// changed files, and links to everything else.
     pub(super) fn apply(&mut self, changes: &Changes) -> io::Result<()> {
         let cache = self.scratch.join("modules");
         let real_cache = self.environment.gomodcache.clone();
@@ -132,7 +140,8 @@ impl Toolchain {
     }
 }
 
-/// Creates an installation of Go that consists of the overlay, and of links to the project's Go.
+/// Creates a temporary installation of Go at `root`. It has our patched and added files, and links
+/// to everything else in the installation at `real`.
 fn create_root(real: &Path, root: &Path) -> Result<()> {
     symlink(real, root)?;
 
@@ -173,7 +182,8 @@ fn replace_file(root: &Path, path: &Path, text: &str) -> io::Result<()> {
     fs::write(at, text)
 }
 
-/// Creates a folder. If a link to one is in its place, it gets a link to each entry of that.
+/// Makes `path` a real folder. If it is a link to a folder, replaces the link with a folder that
+/// has a link to each entry of the target.
 fn make_own_folder(path: &Path) -> io::Result<()> {
     if !path.is_symlink() {
         return fs::create_dir_all(path);
