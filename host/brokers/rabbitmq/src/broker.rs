@@ -102,8 +102,9 @@ impl Broker for RabbitmqBroker {
         let route = |routing_key| Route { exchange: exchange.clone(), routing_key };
         let bindings = routing_keys.into_iter().map(route).collect();
         let spec = SourceSpec { queue: queue?, kind, bindings, republish, ..SourceSpec::default() };
-        // List `NAME.dropped` as a place for failed messages even without `provision = "create"`,
-        // because an earlier start of the host may have created that queue.
+        // A quorum queue that the host creates moves rejected and expired messages to the queue
+        // `NAME.dropped`. List that queue even without `provision = "create"`, because an earlier
+        // start of the host may have created it.
         let dropped = SinkSpec::to_queue(&spec.dropped_queue()).into_endpoint(connection);
         let failed_messages = if kind == Kind::Quorum { vec![dropped] } else { Vec::new() };
         Some(SourceConfig { failed_messages, ..to_source(connection, spec) })
@@ -137,6 +138,7 @@ impl Broker for RabbitmqBroker {
         Some(spec.into_endpoint(connection))
     }
 
+    /// Reads a subscription's table `native`, which describes the queue's own delivery limit.
     fn read_native(&self, table: &Table<'_>, source: Option<&mut SourceConfig>) {
         let limit = table.optional("delivery_limit", integer(0..=MAX_LIMIT));
         let dead_letter = table.table("dead_letter").optional("queue", name("queue name"));

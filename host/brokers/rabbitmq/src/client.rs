@@ -119,7 +119,8 @@ impl Client {
         Transport::open(node, stream, &credentials.login, virtual_host, *max_silence).await
     }
 
-    /// Opens a TCP or TLS stream to the preferred node. The caller signs in, over AMQP 0-9-1.
+    /// Opens a TCP or TLS stream to the preferred node, without signing in. The module `repair`
+    /// uses the stream and the login for AMQP 0-9-1.
     pub(crate) async fn connect_stream(&self) -> Result<(Box<dyn Stream>, Login), Error> {
         self.connect_stream_to(self.addresses().next().unwrap_or_default()).await
     }
@@ -186,7 +187,7 @@ fn denied(error: TextError) -> Error {
 /// ended.
 pub(crate) struct Reconnecting<T> {
     current: Mutex<Option<Arc<T>>>,
-    /// Locked while connecting.
+    /// When and why the last attempt to connect failed. Locked while connecting.
     last_failure: tokio::sync::Mutex<Option<(Instant, Error)>>,
 }
 
@@ -202,7 +203,8 @@ impl<T: AsRef<Session>> Reconnecting<T> {
         self.current.lock().clone().filter(|it| !T::as_ref(it).ended().is_cancelled())
     }
 
-    /// Concurrent callers share one attempt to connect, and its error.
+    /// Returns the current session, or connects if there is none. Concurrent callers share one
+    /// attempt to connect, and its error.
     pub(crate) async fn get_or_connect<F>(
         &self,
         connect: impl FnOnce() -> F,

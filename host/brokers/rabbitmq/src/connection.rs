@@ -31,7 +31,8 @@ impl Rabbitmq {
         Self { client: Arc::new(client), tested_queues: Mutex::default() }
     }
 
-    /// Whether RabbitMQ has a memory or disk alarm. Always false without a queue.
+    /// Whether RabbitMQ has a memory or disk alarm that would block the checks of `queue`. Always
+    /// false if there is no queue to check.
     ///
     /// An alarm blocks the requests that check a queue, and may last until a subscription has
     /// emptied its queue. So callers postpone their checks during an alarm, and let the host start.
@@ -42,7 +43,9 @@ impl Rabbitmq {
         })
     }
 
-    /// The returned queue is `None` if it is missing, and `provision = "assume"` tolerates that.
+    /// Checks or creates a source's queue. Returns the queue's settings, and a description with
+    /// warnings. The settings are `None` if the queue is missing and `provision = "assume"` allows
+    /// that.
     async fn check_source(
         &self,
         source: &SourceConfig,
@@ -208,7 +211,8 @@ impl Connection for Rabbitmq {
         })
     }
 
-    /// Answers from the configuration. RabbitMQ adds a header that names the queue from which it
+    /// Whether RabbitMQ itself moves the source's failed messages to `destination`. Only the
+    /// configuration decides that. RabbitMQ does add a header that names the queue from which it
     /// has moved a message, but a sender can forge that header.
     fn moves_messages<'a>(
         &'a self,

@@ -23,7 +23,7 @@ pub fn encode(message: &Outgoing) -> Bytes {
     wire::encode(message, "fuzzed", Timestamp(0))
 }
 
-/// Makes the copy of a message that is republished.
+/// Encodes the copy that the host publishes when it republishes a received message.
 #[must_use]
 pub fn encode_again(payload: &[u8]) -> Bytes {
     wire::encode_again(payload, &wire::hash(payload), 1, Some(Timestamp(1)))

@@ -158,7 +158,8 @@ fn describe(route: &Route) -> String {
 }
 
 /// Returns the queue behind the dead-letter exchange, so that the host can report how many dead
-/// letters wait there (S-7).
+/// letters wait there (S-7). Also returns a warning if that queue is unknown or missing, or has
+/// messages that nobody expects there.
 async fn find_dead_letters(
     client: &Client,
     spec: &SourceSpec,

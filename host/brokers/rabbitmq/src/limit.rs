@@ -64,8 +64,8 @@ impl Limit {
                 "reading a dead letter counts as a delivery, and RabbitMQ removes it after {max}; {REMOVE_LIMIT_ADVICE}"
             )),
             (Self::Drops(max), Purpose::Subscription { budget, handlers, .. }) => {
-                // The handlers of a subscription share a message's count, and each handler after
-                // the first can need one more delivery (C-20).
+                // `budget` is the subscription's `max_deliveries`. Its handlers share a message's
+                // count, and each handler after the first can need one more delivery (C-20).
                 let max_budget = max.saturating_sub(RESERVE + handlers.saturating_sub(1));
                 let problem = format!("RabbitMQ drops a message after {max} deliveries");
                 match budget {
@@ -119,8 +119,9 @@ fn stated_limit(queue: &Queue, spec: &SourceSpec) -> Option<i64> {
 
 /// Whether the host may let the delivery limit move messages to another queue.
 ///
-/// A move to `NAME.dropped` is only a last resort, so the host avoids that move as it avoids a
-/// drop. The exception is a subscription with `native`, whose operator has asked for the limit.
+/// `NAME.dropped` is the queue that the host creates to catch messages that RabbitMQ would drop. It
+/// is only a last resort, so the host avoids a move there as it avoids a drop. The exception is a
+/// subscription with the table `native`, whose operator has asked for the limit.
 fn is_move_wanted(queue: &Queue, spec: &SourceSpec) -> bool {
     moves_to(queue, spec).is_some_and(|to| spec.native.is_some() || to != spec.dropped_queue())
 }
@@ -160,9 +161,9 @@ pub(crate) fn check_queue(queue: &Queue, spec: &SourceSpec) -> Result<(), TextEr
         ));
     }
 
-    // A queue with `x-delivery-limit = -1` passes this check, although a policy could still limit
-    // it. The host creates its dead-letter queues that way, and a subscription may read one of
-    // them.
+    // A queue with `x-delivery-limit = -1` passes the next check, although a policy could still
+    // limit it. We allow that because the host creates its dead-letter queues that way, and a
+    // subscription must be able to read one of them.
     if may_hide_limit(queue, spec) && !is_stated && queue.delivery_limit != Some(NO_LIMIT) {
         let advice = match queue.dead_letter_route {
             Some(_) => "name the queue behind its dead-letter exchange in `native`",

@@ -18,7 +18,8 @@ const CONFLICT: u16 = 409;
 /// separate session. Keeping that many idle sessions avoids reconnecting for each measurement.
 const MAX_IDLE_SESSIONS: usize = 16;
 
-/// What RabbitMQ reports about a queue. Its policy is included only with `management_port`.
+/// The settings of a queue, as RabbitMQ reports them. They include the effects of its policy only
+/// if `management_port` is set.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
     pub(crate) kind: Kind,
@@ -253,7 +254,7 @@ fn keep_session(client: &Client, session: Session) {
     idle.truncate(MAX_IDLE_SESSIONS);
 }
 
-/// Passes the body of a successful response to `read`.
+/// Sends a management request, and passes the body of a successful response to `read`.
 async fn request<T>(
     client: &Client,
     method: &str,

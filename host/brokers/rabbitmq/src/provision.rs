@@ -109,6 +109,9 @@ pub(crate) async fn sink(
     Ok(queue)
 }
 
+/// Checks or creates a destination's queue and its binding. `None` if the destination is an
+/// exchange.
+///
 /// If the destination has a route, its queue must be bound to that exchange with exactly that
 /// routing key. RabbitMQ confirms a message that reaches any queue, so a confirmed publish doesn't
 /// prove that the message has reached the destination's queue.

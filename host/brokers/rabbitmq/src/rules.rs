@@ -1,5 +1,8 @@
 //! Checks the rules that involve several keys of a subscription's configuration, or several
 //! subscriptions.
+//!
+//! Some rules concern `NAME.dropped`. If the host creates a quorum queue `NAME`, it creates that
+//! queue too, to catch the messages that RabbitMQ would otherwise drop.
 
 use pumphouse_broker_common::{ConnectionConfig, Endpoint, Provision, Settings, SubscriptionView};
 use pumphouse_contract::Rule;

@@ -15,7 +15,7 @@ pub(crate) const NO_LIMIT: i64 = -1;
 /// quorum queue and of its virtual host must fit into 255 bytes together.
 const MAX_BYTES_BEFORE_SUFFIX: usize = 200;
 
-/// `[rabbitmq]`.
+/// The settings of the section `[rabbitmq]`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ClientSettings {
     pub(crate) addresses: Vec<String>,
@@ -41,10 +41,12 @@ pub(crate) enum Kind {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct SourceSpec {
     pub(crate) queue: String,
-    /// The kind to create, and to assume until the server has told us.
+    /// The type of queue to create. The host also assumes this type until the server reports the
+    /// real one.
     pub(crate) kind: Kind,
     pub(crate) bindings: Vec<Route>,
-    /// Whether a deferral on a classic queue publishes the message again, with its count.
+    /// Whether a retry on a classic queue publishes a copy of the message that carries its delivery
+    /// count. A classic queue doesn't count deliveries itself.
     pub(crate) republish: bool,
     /// Whether the subscription has a `dead_letter`. Otherwise RabbitMQ routes its rejections.
     pub(crate) has_dead_letter: bool,
@@ -110,7 +112,7 @@ pub(crate) struct Native {
     pub(crate) dead_letter: Option<String>,
 }
 
-/// Who receives from a queue.
+/// The reason for which the host receives from a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Purpose {
     /// The jobs that list, redrive and discard dead letters.

@@ -52,8 +52,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Makes new connections try the next node first, unless they already prefer another node than
-    /// this one.
+    /// Makes new connections try the next node first. Does nothing if they have already moved on
+    /// from this node.
     pub(super) fn avoid(&self) {
         let Self { index, preferred } = self;
         let _ = preferred.compare_exchange(*index, index + 1, Ordering::Relaxed, Ordering::Relaxed);
@@ -193,7 +193,7 @@ pub(super) async fn read_frame(
     }
 }
 
-/// Cancel-safe.
+/// Appends the next bytes from the stream to `input`. Cancel-safe.
 pub(super) async fn read_more(
     stream: &mut (impl AsyncRead + Unpin),
     input: &mut BytesMut,

@@ -1,8 +1,9 @@
 //! The link that receives messages.
 //!
-//! RabbitMQ sends one message for each unit of *credit*, which we grant in a *flow* frame. We grant
-//! only as much as the waiting receives ask for, so the host gets only messages that it can start
-//! (C-18). Received messages wait in the *inbox* until a receive takes them.
+//! A *receive* is one request of the host for messages. RabbitMQ sends one message for each unit of
+//! *credit*, which we grant in a *flow* frame. We grant only as much as the waiting receives ask
+//! for, so the host gets only messages that it can start (C-18). Received messages wait in the
+//! *inbox* until a receive takes them.
 //!
 //! If a receive leaves credit unused, we keep that credit for the next receive, because a quorum
 //! queue writes each change of credit to its disks. A *drain* takes unused credit back: RabbitMQ
@@ -24,6 +25,7 @@ use super::frame::{
     ACCEPTED, DISPOSITION, FLOW, INCOMING_WINDOW, MODIFIED, OUTGOING_WINDOW, Output, REJECTED,
 };
 
+/// The number that identifies the receiving link in frames.
 pub(super) const HANDLE: u32 = 1;
 /// The most credit that we grant at a time. RabbitMQ passes a larger amount to the queue in several
 /// steps, and meanwhile delays its answer to our flow frame.
@@ -80,7 +82,8 @@ pub(super) struct Receiver {
 }
 
 impl Receiver {
-    /// Returns the value that `drains_done` has after this drain.
+    /// Asks for a drain that may bring up to `demand` more messages. Returns the value that
+    /// `drains_done` will have when this drain is complete.
     pub(super) fn request_drain(&mut self, demand: usize) -> u64 {
         *self.drain_demand.get_or_insert(0) += demand;
         self.drains_sent + 1
@@ -102,7 +105,7 @@ impl Receiver {
         }
     }
 
-    /// The first fields of each flow.
+    /// The fields about the session with which each flow frame starts.
     fn session_fields(&self, output: &Output) -> [Field<'static>; 4] {
         let window = INCOMING_WINDOW.saturating_sub(self.used_window);
         [output.next_incoming_id, window, output.next_outgoing_id, OUTGOING_WINDOW].map(Uint)
@@ -153,8 +156,9 @@ impl Receiver {
         }
     }
 
-    /// Writes the outcomes as *disposition* frames. They must be sorted by id to share frames.
-    /// Returns the value that `dispositions_done` has when RabbitMQ has confirmed all of them.
+    /// Writes the outcomes as *disposition* frames. Sort them by id first, so that neighbours can
+    /// share a frame. Returns the value that `dispositions_done` will have when RabbitMQ has
+    /// confirmed all of them.
     pub(super) fn settle(&mut self, outcomes: &[(u32, DeliveryState)], output: &mut Output) -> u64 {
         // Deliveries with consecutive ids and the same outcome share one frame. A quorum queue then
         // stores them with one write.

@@ -1,4 +1,7 @@
-//! The link that sends messages.
+//! The state of the AMQP link that sends messages to RabbitMQ.
+//!
+//! RabbitMQ limits us in two ways. The link's *credit* says how many more messages we may send, and
+//! the session's *window* says how many more frames. Messages wait here until both allow them.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -16,7 +19,7 @@ pub(super) const HANDLE: u32 = 0;
 /// Room for a frame's header and its performative.
 const TRANSFER_OVERHEAD: usize = 64;
 
-/// Gets RabbitMQ's answer to a message.
+/// Passes RabbitMQ's answer to the caller that has published a message.
 pub(super) type Confirmation = oneshot::Sender<Result<(), Error>>;
 
 struct Unsent {
@@ -34,9 +37,8 @@ pub(super) struct Sender {
     pub(super) max_message_bytes: Option<usize>,
     /// The number of messages sent, which is also the id of the next one.
     delivery_count: u32,
-    /// The `delivery_count` at which our credit for sending is used up. This has nothing to do with
-    /// a queue's delivery limit.
-    pub(super) delivery_limit: u32,
+    /// The `delivery_count` at which our credit for sending is used up.
+    pub(super) credit_end: u32,
     unsent: VecDeque<Unsent>,
     pub(super) unconfirmed: HashMap<u32, Confirmation>,
 }
@@ -54,7 +56,7 @@ impl Sender {
 
         loop {
             let id = self.delivery_count;
-            let may_send = output.may_transfer() && is_before(id, self.delivery_limit);
+            let may_send = output.may_transfer() && is_before(id, self.credit_end);
             if !may_send {
                 return;
             }

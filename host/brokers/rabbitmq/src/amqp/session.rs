@@ -1,4 +1,5 @@
-//! A session and its task.
+//! An AMQP session on its own connection to RabbitMQ, and the task that runs it. The module `amqp`
+//! explains links, and `receiver.rs` explains credit, drains, the window and the inbox.
 //!
 //! Callers change the shared [`State`], which appends frames to its output buffer. The session's
 //! background task writes those frames to the socket. It also reads RabbitMQ's frames, applies them
@@ -120,7 +121,7 @@ impl Session {
         &self.shared.ended
     }
 
-    /// Returns why the session has ended.
+    /// Waits until the session ends, and returns why.
     pub(crate) async fn wait_for_end(&self) -> Error {
         let Err(error) = self.wait(|_| None::<Infallible>).await;
         error
@@ -279,7 +280,8 @@ impl Drop for Demand<'_> {
     }
 }
 
-/// Returns the number of links.
+/// Writes an attach frame for each link, which asks RabbitMQ to open it. Returns the number of
+/// links.
 fn write_attaches(output: &mut Output, links: Links<'_>) -> usize {
     let (Links::Sender(address) | Links::Receiver(address) | Links::Pair(address)) = links;
     let (handles, is_pair): (&[u32], _) = match links {
@@ -489,9 +491,7 @@ impl State {
 
         let (delivery_count, credit) = (number(delivery_count), number(credit));
         match handle.integer() {
-            Some(sender::HANDLE) => {
-                self.sender.delivery_limit = delivery_count.wrapping_add(credit)
-            }
+            Some(sender::HANDLE) => self.sender.credit_end = delivery_count.wrapping_add(credit),
             Some(receiver::HANDLE) => self.receiver.on_flow(delivery_count, credit),
             _ => {}
         }
@@ -521,7 +521,8 @@ fn number(value: Value<'_>) -> u32 {
 mod tests {
     use super::*;
 
-    /// The test server is too old to send this frame.
+    /// Builds the frame by hand, because the RabbitMQ of our integration tests is too old to send
+    /// it.
     #[test]
     fn a_consumer_timeout_ends_the_session_and_confirms_no_settlement() {
         let (is_receiver, is_settled) = (Bool(false), Bool(false));

@@ -1,4 +1,5 @@
-//! The part of AMQP 0-9-1 that reads a message and replaces it.
+//! A minimal client of AMQP 0-9-1. The module `repair` uses it to read a message that RabbitMQ
+//! can't deliver over AMQP 1.0, and to replace that message with a corrected copy.
 
 use std::time::Duration;
 
@@ -81,7 +82,7 @@ impl Channel {
         Ok(channel)
     }
 
-    /// `None` if no message waits.
+    /// Reads the queue's next message, without acknowledging it. `None` if no message waits.
     pub(super) async fn get(&mut self, queue: &str) -> Result<Option<Message>, Error> {
         self.send(GET, &[vec![0, 0], short(queue.as_bytes()), vec![0]].concat());
         let answer = self.read().await?;
@@ -135,7 +136,7 @@ impl Channel {
         self.expect(answer_to(method)).await.map(drop)
     }
 
-    /// Returns the method's arguments.
+    /// Reads the next frame, which must be this method, and returns its arguments.
     async fn expect(&mut self, method: Method) -> Result<Vec<u8>, Error> {
         arguments_of(method, &self.read().await?).map(<[u8]>::to_vec)
     }

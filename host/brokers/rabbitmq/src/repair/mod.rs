@@ -22,12 +22,13 @@ use crate::limit::Limit;
 /// The most messages that a pass reads. This is more than a session holds unsettled, so a pass
 /// reaches all messages that a crash has requeued.
 const MAX_READS: usize = 3 * MAX_MESSAGES;
-/// Each pass counts as a delivery for every message that it reads. After this many failed passes,
-/// we give up on a queue whose delivery limit drops messages, so that the passes don't reach it.
+/// Each pass counts as a delivery for every message that it reads. If the queue's delivery limit
+/// drops messages, we give up after this many failed passes, so that the passes don't push messages
+/// over that limit.
 const MAX_FAILED_PASSES: usize = 2;
 const ADVICE: &str = "remove the message with a client of AMQP 0-9-1";
 
-/// What a source knows about its crashed sessions.
+/// The state of a source's repairs, which is kept from one session to the next.
 #[derive(Default)]
 pub(crate) struct Repair {
     /// The error of the last session, if a repair is due.
@@ -106,7 +107,8 @@ impl Repair {
     }
 }
 
-/// Returns the number of faulty messages.
+/// Runs one pass, and returns the number of faulty messages that it has replaced. For
+/// `distrusts_bodies`, see `properties::rewrite`.
 async fn replace_messages(
     mut channel: Channel,
     queue: &str,

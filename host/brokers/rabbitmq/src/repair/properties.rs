@@ -33,7 +33,8 @@ pub(crate) struct Rewritten {
     pub(crate) returns: u32,
 }
 
-/// `None` if the properties are invalid.
+/// Returns the properties for a copy of the message, without the faults. `None` if the message's
+/// properties can't be parsed.
 ///
 /// If a message's `type` is `amqp-1.0`, RabbitMQ decodes its whole body as AMQP 1.0. We check only
 /// the body's top-level sections, so we can miss a fault. With `distrusts_bodies`, every such body
@@ -45,10 +46,11 @@ pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewri
     let is_body_faulty = || distrusts_bodies || !wire::is_encoded_body(&message.body);
 
     let mut copy = Rewritten::default();
-    let (mut own_headers, mut headers, mut properties) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let (mut added_headers, mut headers, mut properties) =
+        (Vec::new(), Vec::new(), BTreeMap::new());
     if !message.exchange.is_empty() {
-        own_headers.extend(text_header(exchange, &message.exchange));
-        own_headers.extend(text_header(routing_key, &message.routing_key));
+        added_headers.extend(text_header(exchange, &message.exchange));
+        added_headers.extend(text_header(routing_key, &message.routing_key));
     }
 
     for bit in (2..16).rev().map(|shift| 1 << shift).filter(|bit| flags & bit != 0) {
@@ -58,7 +60,7 @@ pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewri
             TIMESTAMP => _ = properties.insert(bit, input.split_off(..8)?.to_vec()),
             // RabbitMQ refuses a message whose user id isn't the publisher's. So the copy keeps the
             // original's user id in a header.
-            USER_ID => own_headers.extend(text_header(user_id, take_short(&mut input)?)),
+            USER_ID => added_headers.extend(text_header(user_id, take_short(&mut input)?)),
             _ => {
                 let text = take_short(&mut input)?;
                 let header = match bit {
@@ -72,12 +74,12 @@ pub(crate) fn rewrite(message: &Message, distrusts_bodies: bool) -> Option<Rewri
                     }
                 };
                 copy.was_faulty = true;
-                own_headers.extend(text_header(header, text));
+                added_headers.extend(text_header(header, text));
             }
         }
     }
 
-    properties.insert(HEADERS, long(&[own_headers, headers].concat()));
+    properties.insert(HEADERS, long(&[added_headers, headers].concat()));
     copy.properties = properties.keys().sum::<u16>().to_be_bytes().into();
     copy.properties.extend(properties.into_values().rev().flatten());
     Some(copy)

@@ -33,7 +33,8 @@ use crate::sink::SYSTEM;
 const MAX_BATCH: usize = 256;
 const LOST: &str = "the connection that delivered it has ended";
 
-/// `queue` has the settings that the server has reported, if any. They take priority over `spec`.
+/// Describes what a source on this queue can do. `queue` has the settings that the server has
+/// reported, if any. They take priority over `spec`.
 pub(crate) fn capabilities(spec: &SourceSpec, queue: Option<&Queue>) -> Capabilities {
     let Constraints { kind, max_delay, .. } = Constraints::new(queue, spec);
     Capabilities {
@@ -98,8 +99,8 @@ impl QueueSource {
                 // RabbitMQ's session has crashed, probably on a message that it can't convert. Try
                 // again: the next consumer first repairs the queue, or reports why it can't.
                 Err(error) if error.status == Some(INTERNAL_ERROR) => {}
-                // The consumer has held back every message that it received (see `admit`), but the
-                // queue may have more. Receive again.
+                // The consumer has held back every message that it received, for example because
+                // none was due yet. The queue may have more, so receive again.
                 Ok(deliveries)
                     if deliveries.is_empty()
                         && Instant::now() < deadline
@@ -170,11 +171,11 @@ impl Source for QueueSource {
             let Some(consumer) = self.consumer.current() else {
                 return batch.into_iter().map(gone).map(Err).collect();
             };
-            let (are_known, removals) = consumer.begin_settling(&batch);
+            let (receipt_is_valid, removals) = consumer.begin_settling(&batch);
             let removed = with_timeout(self.shared.client.timeouts.settle, removals).await;
 
-            let result = |(settlement, is_known): (Settlement, bool)| match &removed {
-                _ if !is_known => Err(gone(settlement)),
+            let result = |(settlement, is_valid): (Settlement, bool)| match &removed {
+                _ if !is_valid => Err(gone(settlement)),
                 // Report the delivery as gone, so that the host doesn't retry the removal. Either
                 // our frame still reaches RabbitMQ, or the connection ends and RabbitMQ requeues
                 // the message.
@@ -183,7 +184,7 @@ impl Source for QueueSource {
                 }
                 _ => Ok(()),
             };
-            batch.into_iter().zip(are_known).map(result).collect()
+            batch.into_iter().zip(receipt_is_valid).map(result).collect()
         })
     }
 

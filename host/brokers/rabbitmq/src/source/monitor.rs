@@ -30,12 +30,12 @@ const MAX_REFRESH_TIME: Duration = Duration::from_secs(5);
 /// the consumer still has time to return its messages.
 const MAX_REFRESH_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
-/// What a queue's settings mean for its consumer.
+/// The rules that a consumer must follow because of its queue's settings.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Constraints {
-    /// False until the host has read the queue's settings, as after a start during an alarm. Until
-    /// then, the other fields assume RabbitMQ's defaults.
-    pub(super) are_known: bool,
+    /// Whether the host has read the queue's settings. It can't, for example, if it starts while
+    /// RabbitMQ has a memory or disk alarm. The other fields then assume RabbitMQ's defaults.
+    pub(super) knows_settings: bool,
     pub(super) kind: Kind,
     pub(super) limit: Limit,
     /// Whether a delivery limit, even one that a policy sets later, would drop messages. True for a
@@ -55,10 +55,11 @@ impl Constraints {
     pub(super) fn new(known: Option<&Queue>, spec: &SourceSpec) -> Self {
         let assumed = Queue { kind: spec.kind, ..Queue::default() };
         let queue = known.unwrap_or(&assumed);
+        // RabbitMQ would delete such a queue if our consumer disconnected.
         let needs_consumer = matches!(queue.lifetime, Lifetime::AutoDelete | Lifetime::Expiring);
         let problem = known.and_then(|queue| limit::check_queue(queue, spec).err());
         Self {
-            are_known: known.is_some(),
+            knows_settings: known.is_some(),
             kind: queue.kind,
             limit: Limit::of(queue, spec),
             drops_at_limit: queue.kind == Kind::Quorum && limit::moves_to(queue, spec).is_none(),
@@ -80,11 +81,11 @@ impl Constraints {
     /// once they are known, only the policy can change, and we see it only through
     /// `management_port`.
     pub(super) fn can_change(&self, client: &Client) -> bool {
-        !self.are_known || client.settings.management_port.is_some()
+        !self.knows_settings || client.settings.management_port.is_some()
     }
 }
 
-/// What a source knows about its queue.
+/// Keeps a source's constraints up to date with its queue's settings and policy.
 pub(super) struct Monitor {
     constraints: watch::Sender<Constraints>,
     provision: Provision,
@@ -129,9 +130,9 @@ impl Monitor {
         // An alarm blocks the request for the settings, and may last until we have emptied the
         // queue. So don't wait for the alarm to end. Keep the known constraints, or else check over
         // HTTP that a subscription can safely start.
-        let may_skip = old.are_known || spec.purpose != Purpose::DeadLetters;
+        let may_skip = old.knows_settings || spec.purpose != Purpose::DeadLetters;
         if may_skip && management::has_alarm(client).await? {
-            if !old.are_known {
+            if !old.knows_settings {
                 provision::check_during_alarm(client, spec).await?;
             }
             return Ok(());
@@ -139,7 +140,7 @@ impl Monitor {
 
         // A source that started during an alarm has skipped provisioning, so do that now. Only a
         // temporary error fails the refresh. The host's regular checks report the other errors.
-        if !old.are_known
+        if !old.knows_settings
             && self.provision == Provision::Create
             && let Err(error) = Box::pin(provision::source(client, spec, self.provision)).await
             && error.is_retryable()
@@ -147,7 +148,7 @@ impl Monitor {
             return Err(Error::unavailable(error.to_string()));
         }
 
-        let queue = if old.are_known && old.refusal.is_none() {
+        let queue = if old.knows_settings && old.refusal.is_none() {
             let policy = self.policy.lock().clone();
             management::get_queue_with(client, &spec.queue, &policy).await
         } else {

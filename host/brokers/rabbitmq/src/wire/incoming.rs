@@ -31,7 +31,7 @@ pub(crate) struct Decoded {
     pub(crate) has_due: bool,
 }
 
-/// What a message says about its earlier deliveries.
+/// The counts of a message's earlier deliveries, from its header section and its annotations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Counters {
     /// The deliveries before the message was last republished, from our own annotation. A sender
@@ -68,7 +68,7 @@ pub(crate) fn decode(payload: &Bytes, purpose: Purpose) -> Decoded {
         error = Some("it has more than 10,000 headers");
     }
     if error.is_none() {
-        message.headers = own_headers(&sections).collect();
+        message.headers = read_headers(&sections).collect();
         add_properties(&mut message, &sections, purpose);
         add_body(&mut message, &sections, payload);
         match original::describe(&sections) {
@@ -107,7 +107,10 @@ fn counters(sections: &Sections<'_>) -> Counters {
     }
 }
 
-fn own_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderValue)> {
+/// Converts the application properties and the annotations to headers. Leaves out our own
+/// annotations, and RabbitMQ's about this delivery. Renames a header `amqp-user-id`, so that a
+/// sender can't pass it off as the user that RabbitMQ has verified.
+fn read_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderValue)> {
     let is_hidden = |name: &str| {
         name.starts_with(OWN_PREFIX)
             || name == TYPE_ANNOTATION
@@ -123,6 +126,8 @@ fn own_headers(sections: &Sections<'_>) -> impl Iterator<Item = (String, HeaderV
     })
 }
 
+/// Adds the standard AMQP properties, and the message's route, as headers whose names start with
+/// `amqp-`.
 fn add_properties(
     Message { headers, .. }: &mut Message,
     sections: &Sections<'_>,

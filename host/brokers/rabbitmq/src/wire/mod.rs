@@ -47,7 +47,7 @@ pub(crate) const RETURNS_ANNOTATION: &str = "x-delivery-count";
 const DELIVERY_ANNOTATIONS: [&str; 4] =
     [EXCHANGE_ANNOTATION, ROUTING_KEY_ANNOTATION, RETURNS_ANNOTATION, "x-acquired-count"];
 
-// The headers that a publish turns into properties again.
+// The headers that stand for standard properties. Publishing turns them into properties again.
 const SUBJECT: &str = "amqp-subject";
 pub(crate) const REPLY_TO: &str = "amqp-reply-to";
 pub(crate) const CORRELATION_ID: &str = "amqp-correlation-id";
@@ -62,7 +62,8 @@ pub(crate) const ENCODED_BODY_TYPE: &str = "amqp-1.0";
 /// The header with the publishing user, which RabbitMQ has verified. We fill it only from the
 /// `user-id` property, never from a header or an annotation, because a sender can forge those.
 const USER_ID: &str = "amqp-user-id";
-/// On a copy, the user that published the original. Any sender can forge it.
+/// The header of a republished message that names the user who published the original. Any sender
+/// can forge it.
 const ORIGINAL_USER_ID: &str = "amqp-original-user-id";
 
 /// The headers that say where a message was published, and by whom. Each is paired with the

@@ -102,8 +102,8 @@ fn to_priority(text: &str) -> Option<u8> {
     text.parse().ok().filter(|priority: &u8| priority.to_string() == text)
 }
 
-/// A number is sent as text if the receiver would otherwise see another spelling, such as `12.5`
-/// for `12.50`.
+/// Converts a header's value to AMQP. A number is sent as text if the receiver would otherwise see
+/// another spelling, such as `12.5` for `12.50`.
 fn to_field(value: &HeaderValue) -> Field<'_> {
     match value {
         HeaderValue::Text(text) => Text(text),
@@ -118,8 +118,9 @@ fn to_field(value: &HeaderValue) -> Field<'_> {
     }
 }
 
-/// Makes the copy of a delivered message that is republished. Changes as little as possible, so
-/// that headers keep their types.
+/// Encodes a copy of a delivered message, which the host publishes to the same queue in place of
+/// the original. The copy carries the message's id, its delivery `count`, and when its retry is
+/// `due`. Changes as little else as possible, so that headers keep their types.
 pub(crate) fn encode_again(payload: &[u8], id: &str, count: u32, due: Option<Timestamp>) -> Bytes {
     let sections = Sections::split(payload);
 

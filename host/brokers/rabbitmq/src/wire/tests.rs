@@ -28,6 +28,7 @@ fn message(sections: &[(u64, Field<'_>)]) -> Message {
     decoded.message
 }
 
+/// Returns the header that a handler sees for this encoded AMQP value.
 fn header(encoded: &[u8]) -> HeaderValue {
     let message = message(&[(APPLICATION_PROPERTIES, Map(&[(Text("h"), Encoded(encoded))]))]);
     message.headers.get("h").unwrap().clone()
@@ -79,7 +80,7 @@ fn headers_of_all_types_are_read() {
 
 #[test]
 fn a_sender_cannot_exhaust_the_stack_or_the_memory() {
-    // Lists within lists, each with its size and one item.
+    // 7,000 nested lists. Each has its type code, its size in bytes, and the count 1.
     let mut nested = Vec::new();
     for inner in (0..7_000_u32).rev() {
         nested.extend([&[0xd0][..], &(inner * 9 + 5).to_be_bytes(), &[0, 0, 0, 1]].concat());

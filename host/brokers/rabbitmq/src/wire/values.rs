@@ -10,8 +10,8 @@ use crate::amqp::{Data, Value};
 /// encoding, because converting it would need too much memory or stack.
 pub(super) const MAX_JSON_BYTES: usize = 64 << 10;
 pub(super) const MAX_JSON_DEPTH: usize = 16;
-/// RabbitMQ checks whether a header of AMQP 0-9-1 is text only up to this length. It delivers a
-/// longer header as bytes, so we check those bytes for UTF-8 ourselves.
+/// If a sender uses AMQP 0-9-1, RabbitMQ delivers a header that is longer than this as bytes, even
+/// if it is text. So we check such a header for UTF-8 ourselves.
 const MAX_CHECKED_TEXT: usize = 4_096;
 
 /// Converts an id to text. A binary id becomes hex, because a lossy conversion to UTF-8 could turn
@@ -61,7 +61,8 @@ pub(super) fn to_header(value: Value<'_>) -> HeaderValue {
     }
 }
 
-/// `None` if it's nested too deeply.
+/// Converts a value to JSON. `None` if it is nested too deeply, or if a map has a key that isn't
+/// text.
 fn to_json(value: Value<'_>, depth: usize) -> Option<Json> {
     let nested = |value| if depth < MAX_JSON_DEPTH { to_json(value, depth + 1) } else { None };
     match value.data() {

@@ -8,13 +8,14 @@ use serde_json::json;
 use crate::common::{CLASSIC, Setup, assert_says, next, poll, server};
 use crate::policies::read_policies;
 
-/// The user's password is `secret`.
+/// Adds a user with all permissions and the password `secret`.
 async fn add_user(server: &RabbitMq, user: &str) {
     let add = format!("rabbit_auth_backend_internal:add_user(<<{user:?}>>, <<\"secret\">>, <<>>)");
     server.eval(&format!("ok = {add}")).await.unwrap();
     permit(server, user, [".*"; 3]).await;
 }
 
+/// Sets a user's three permissions. Each is a pattern for the names that it applies to.
 pub(crate) async fn permit(server: &RabbitMq, user: &str, [configure, write, read]: [&str; 3]) {
     let arguments = [user, "/", configure, write, read, "test"].map(|text| format!("<<{text:?}>>"));
     let set =
@@ -22,7 +23,8 @@ pub(crate) async fn permit(server: &RabbitMq, user: &str, [configure, write, rea
     server.eval(&set).await.unwrap();
 }
 
-/// Returns the user's name and the file with its password.
+/// Adds a new user, and makes `setup` sign in as that user. Returns the user's name and the file
+/// with its password.
 pub(crate) async fn sign_in(
     server: &RabbitMq,
     setup: &mut Setup,

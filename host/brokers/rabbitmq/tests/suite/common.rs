@@ -30,20 +30,23 @@ pub(crate) async fn server() -> RwLockReadGuard<'static, RabbitMq> {
     lock().await.read().await
 }
 
-/// For a test that disturbs the whole server.
+/// Waits until no other test uses the server. For a test that disturbs the whole server.
 pub(crate) async fn server_alone() -> RwLockWriteGuard<'static, RabbitMq> {
     lock().await.write().await
 }
 
-/// The configuration of a test. In its keys, `QUEUE` stands for the name of its queue.
+/// The configuration of a test. In its TOML snippets, `QUEUE` stands for the name of its queue.
 #[derive(Clone)]
 pub(crate) struct Setup {
     pub(crate) queue: String,
     pub(crate) addresses: Vec<String>,
     pub(crate) provision: &'static str,
+    /// More TOML for the section `[rabbitmq]`.
     pub(crate) section: String,
+    /// More TOML for the subscription.
     pub(crate) keys: String,
-    /// `native.delivery_limit`, unless `keys` has it.
+    /// The value for `native.delivery_limit`, by which an operator tells the host the queue's
+    /// limit. Ignored if `keys` sets anything in `native`.
     pub(crate) stated_limit: Option<u64>,
     pub(crate) has_dead_letter: bool,
     /// Where the handler may publish.
@@ -52,7 +55,8 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    /// `keys` are those of the subscription. Its dead letters go to `QUEUE-dead`.
+    /// A setup with a new queue name. `keys` is TOML for the subscription, whose dead letters go to
+    /// `QUEUE-dead`.
     pub(crate) fn new(server: &RabbitMq, keys: &str) -> Self {
         Self {
             queue: unique("orders"),
@@ -67,8 +71,8 @@ impl Setup {
         }
     }
 
-    /// Creates the queue with these arguments, as another program would. States its limit if that
-    /// drops messages.
+    /// Creates the queue with these arguments, as another program would. If the queue's delivery
+    /// limit drops messages, sets `stated_limit` to that limit.
     pub(crate) async fn existing(server: &RabbitMq, arguments: Value, keys: &str) -> Self {
         let drops =
             arguments["x-queue-type"] != "classic" && arguments["x-dead-letter-exchange"].is_null();
@@ -148,7 +152,7 @@ impl Host {
         self.try_source().await.err().expect("an error")
     }
 
-    /// Publishes to the source.
+    /// Opens a sink that publishes to the source's queue.
     pub(crate) async fn sink(&self) -> Arc<dyn Sink> {
         self.connection
             .open_sink(self.subscription.source.publisher.as_ref().unwrap())
@@ -187,12 +191,12 @@ impl Host {
     }
 }
 
-/// Returns what the queue has now.
+/// Receives up to `max` messages, without waiting for new ones.
 pub(crate) async fn poll(source: &dyn Source, max: usize) -> Result<Vec<Delivery>, ReceiveError> {
     source.receive(request(max, Duration::ZERO, LEASE)).await
 }
 
-/// Waits for the next message, also through an outage.
+/// Waits for the next message. Retries after errors, so it also works across an outage.
 pub(crate) async fn next(source: &dyn Source) -> Delivery {
     let request = request(1, Duration::from_secs(1), LEASE);
     eventually_some("a message", async || source.receive(request).await.ok()?.pop()).await

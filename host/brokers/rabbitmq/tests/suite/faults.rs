@@ -1,4 +1,7 @@
-//! Connections, queues and servers that fail.
+//! Tests sources and sinks when connections, queues and servers fail.
+//!
+//! A *receipt* identifies a delivery when the host settles it. During a memory or disk *alarm*,
+//! RabbitMQ still delivers messages, but accepts none.
 
 use std::time::Duration;
 
@@ -30,7 +33,8 @@ async fn a_receipt_of_a_replaced_connection_is_gone_and_settles_nothing() {
     proxy.network().disconnect().await;
     within_a_minute(source.wait_until_lost(&old.receipt)).await;
 
-    // Both are the first delivery of their connection.
+    // Both deliveries are the first of their connection, so RabbitMQ gives them the same number.
+    // The old receipt must not settle the new delivery.
     let new = next(&*source).await;
     let extension = source.extend(old.receipt.clone(), LEASE).await;
     for result in [extension, settle(&*source, &old, Action::Remove).await] {
@@ -81,7 +85,7 @@ async fn a_connection_in_progress_does_not_send_the_next_one_to_another_node() {
     };
     within_a_minute(connect_twice).await;
 
-    // Both callers have given up.
+    // Both attempts were dropped without an answer, so the next one must start at the second node.
     tokio::select! {
         _ = second.accept() => {}
         _ = first.accept() => panic!("the first node was silent"),
@@ -127,7 +131,7 @@ async fn a_message_that_cannot_be_republished_is_retried_from_memory() {
     assert_eq!((&again.message, count(&again)), (&delivery.message, Count(1)));
     assert_eq!(server.depth(&setup.queue).await.unwrap(), 2);
 
-    // With room, the count reaches the queue.
+    // Acknowledge the filler. The queue then has room for the copy, which carries the count.
     ack(&*source, &next(&*source).await).await;
     release(&*source, &again, Duration::from_secs(2)).await;
     source.close().await;
@@ -136,7 +140,8 @@ async fn a_message_that_cannot_be_republished_is_retried_from_memory() {
     wait_for_depth(&server, &setup.queue, 1).await;
 }
 
-/// Like a queue on a node that is cut off from its cluster.
+/// Suspends the queue's Erlang process, so that it behaves like a queue on a node that is cut off
+/// from its cluster.
 #[tokio::test]
 async fn a_queue_that_does_not_answer_sends_the_host_to_the_next_node_and_delays_no_other() {
     let server = server().await;
@@ -193,13 +198,15 @@ async fn an_alarm_stops_publishing_but_not_receiving() {
     assert_says(&error.unwrap_err(), "memory or disk alarm");
     assert_eq!(body(&received.unwrap()[0]), "b");
 
-    // Only our heartbeats have kept its connection open during that wait.
+    // The source's connection was idle while the publish timed out, and the server expects a
+    // heartbeat every two seconds. So this ack succeeds only if we have sent heartbeats.
     ack(&*source, &held).await;
     sink.publish(outgoing("c")).await.unwrap();
     assert_eq!(body(&next(&*source).await), "c");
 }
 
-/// An alarm may last until the host has emptied the queue.
+/// The source must not wait for the alarm to end, because an alarm may last until the host has
+/// emptied the queue.
 #[tokio::test]
 async fn a_source_connects_during_an_alarm() {
     let server = server_alone().await;
@@ -294,7 +301,8 @@ async fn c_1_messages_and_counts_survive_a_crash_of_the_server() {
         release(&*source, &next(&*source).await, Duration::ZERO).await;
         sources.push((next(&*source).await, source, sink));
 
-        // A copy can be delivered before it is stored. It is stored when its original is gone.
+        // RabbitMQ can deliver a republished copy before it has stored it. The host removes the
+        // original only once the copy is stored, so wait for that before the crash.
         wait_for_depth(&server, &setup.queue, 1).await;
     }
 

@@ -1,4 +1,8 @@
-//! A quorum queue's delivery limit must never drop a message.
+//! Tests that a quorum queue's delivery limit never drops a message. The host refuses a
+//! subscription whose retries could reach the limit, and republishes a message that gets close to
+//! it.
+//!
+//! A prefix such as `c_14` in a test's name refers to a rule in `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -41,7 +45,7 @@ async fn a_subscription_that_would_run_into_the_limit_is_refused() {
         (&short_classic, "source.rabbitmq.kind = 'classic'", None),
         (&short_classic, "max_deliveries = 2", Some("it is a classic queue")),
     ] {
-        // Even this setting checks the limit.
+        // The host checks the limit even with `provision = "assume"`, which skips other checks.
         let setup = Setup { keys: keys.to_owned(), provision: "assume", ..queue.clone() };
         match (setup.connect().await.try_source().await, refusal) {
             (Err(error), Some(text)) => assert_says(&error, text),
@@ -111,7 +115,8 @@ async fn dead_letters_are_not_read_from_a_limited_queue() {
     assert_says(&host.dead_letter_warnings().await, "removes it after 21");
 }
 
-/// The host keeps releasing a message whose dead letter it can't publish.
+/// A message can return more often than `max_deliveries` allows: if the host can't publish its dead
+/// letter, it keeps returning the message to the queue.
 #[tokio::test]
 async fn c_14_a_message_outlives_the_limit_with_its_id_and_its_count() {
     let server = server().await;
@@ -130,7 +135,8 @@ async fn c_14_a_message_outlives_the_limit_with_its_id_and_its_count() {
     wait_for_depth(&server, &setup.queue, 1).await;
 }
 
-/// The crash guard needs a count that rises and an id that stays, even if the sender sets none.
+/// The crash guard rejects a message that keeps killing its host. To recognize such a message, it
+/// needs a count that rises and an id that stays the same, even if the sender has set no id.
 #[tokio::test]
 async fn c_17_lost_connections_count_and_drop_nothing() {
     let server = server().await;
@@ -143,7 +149,8 @@ async fn c_17_lost_connections_count_and_drop_nothing() {
         let mut deliveries = Vec::new();
         for _ in 0..10 {
             let delivery = next(&*source).await;
-            // The original of a republished message must be gone, or it would return too.
+            // If the host has republished the message, wait until the original is removed.
+            // Otherwise, the disconnect would requeue both.
             wait_for_depth(&server, &setup.queue, 1).await;
             proxy.network().disconnect().await;
             within_a_minute(source.wait_until_lost(&delivery.receipt)).await;

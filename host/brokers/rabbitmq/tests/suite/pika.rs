@@ -1,4 +1,6 @@
-//! Exchanges messages with pika, a client of AMQP 0-9-1.
+//! Exchanges messages with pika, a Python client of AMQP 0-9-1, to test that properties and headers
+//! survive the conversion to and from AMQP 1.0. The prefix `c_11` in a test's name refers to a rule
+//! in `docs/how-it-works/rules.md`.
 
 use std::time::Duration;
 
@@ -31,7 +33,8 @@ channel.basic_publish('QUEUE-shop', 'order.placed', b'\x00\xff', properties)"#;
     server.pika(&code.replace("QUEUE", &setup.queue)).await.unwrap();
 }
 
-/// Removes a message. Values that JSON lacks are in Python's notation.
+/// Takes one message from the queue with pika, and returns its properties and its body as JSON.
+/// Values that JSON can't represent are strings in Python's notation.
 async fn read(server: &RabbitMq, queue: &str) -> Value {
     let code = format!(
         "_, properties, body = channel.basic_get('{queue}', auto_ack=True)\n\
@@ -47,7 +50,7 @@ fn assert_includes(actual: &Value, expected: &Value) {
     }
 }
 
-/// What pika must find in each copy of its message.
+/// The body and the properties from `publish` that each copy of that message must still have.
 fn properties() -> Value {
     json!({
         "body": r"b'\x00\xff'", "correlation_id": "c-1", "reply_to": "answers/é", "type": "ordér",

@@ -1,4 +1,6 @@
-//! What a queue's owner has set up is obeyed, or the host refuses it.
+//! Tests that the host obeys the arguments and policies that a queue's owner has set, or else
+//! refuses the queue. A *policy* is RabbitMQ's way to change a queue's settings at any time. The
+//! host sees policies only if `management_port` is set.
 
 use std::time::Duration;
 
@@ -12,7 +14,8 @@ use crate::common::{Setup, assert_says, next, poll, server, wait_for_depth};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Lets the host read policies, with the weakest tag for that. Returns the password's file.
+/// Lets the host read policies, as a user with the least privileged tag that allows it. Returns the
+/// file with the user's password, which the caller must keep alive.
 pub(crate) async fn read_policies(server: &RabbitMq, setup: &mut Setup) -> NamedTempFile {
     let (user, file) = sign_in(server, setup).await;
     let tag = format!("rabbit_auth_backend_internal:set_tags(<<{user:?}>>, [management], <<>>)");
@@ -200,7 +203,9 @@ async fn a_limit_that_is_set_just_before_a_retry_drops_no_message() {
     assert_says(&poll(&*source, 1).await.unwrap_err(), "drops a message after 6");
 }
 
-/// The host keeps only 32 MiB of deferred messages for republishing.
+/// To republish a deferred message, the host needs its payload, but it keeps only 32 MiB of
+/// payloads. That is enough for 16 of these 18 messages. The other two must stay in the host until
+/// the limit is raised again.
 #[tokio::test]
 async fn a_message_over_a_new_limit_stays_in_the_host_if_it_cannot_be_republished() {
     const MESSAGES: u64 = 18;

@@ -1,4 +1,5 @@
-//! Creating and checking queues, exchanges and bindings.
+//! Tests how the host creates and checks queues, exchanges and bindings. A prefix such as `c_13` in
+//! a test's name refers to a rule in `docs/how-it-works/rules.md`.
 
 use pumphouse_contract::ports::PublishError;
 use pumphouse_test_support::{body, outgoing};
@@ -44,7 +45,8 @@ async fn an_existing_queue_and_exchange_are_used_unchanged() {
     server.pika(&declare).await.unwrap();
     let source = setup.connect().await.source().await;
 
-    // RabbitMQ refuses a declaration that differs from what exists.
+    // Declare both again. RabbitMQ refuses a declaration that differs from what exists, so this
+    // fails if the host has changed either.
     let publish = format!("channel.basic_publish('{}-events', 'x.*', 'a')", setup.queue);
     server.pika(&format!("{declare}\n{publish}")).await.unwrap();
     assert_eq!(body(&next(&*source).await), "a");
@@ -68,7 +70,8 @@ async fn c_13_a_dead_letter_that_reaches_no_queue_is_not_confirmed() {
     assert!(matches!(error, PublishError::Missing(..)));
     assert_says(&error, "check the exchange's bindings");
 
-    // Another queue would make RabbitMQ confirm it.
+    // If another queue is bound to the exchange, RabbitMQ confirms a dead letter that never reaches
+    // the dead-letter queue. So the host must notice the missing binding when it opens the sink.
     let audit = format!(
         "channel.queue_declare('{0}', durable=True)\nchannel.queue_bind('{0}', '{0}-dlx', '#')",
         setup.queue

@@ -1,4 +1,8 @@
-//! Credit, delays, sizes, and messages without ids.
+//! Tests receiving: credit, delays, large messages, and messages without ids.
+//!
+//! *Credit* is the number of messages that RabbitMQ may send to a source. To *republish* a message
+//! is to replace it with a copy in the same queue. A prefix such as `c_18` in a test's name refers
+//! to a rule in `docs/how-it-works/rules.md`.
 
 use std::time::{Duration, Instant};
 
@@ -59,7 +63,8 @@ async fn large_messages_wait_at_the_server_while_the_host_has_enough() {
         let source = host.source().await;
         host.send(&[&*"x".repeat(2 << 20); MESSAGES]).await;
 
-        // All have credit now, but at most 8 MiB and one more window arrive.
+        // This receive grants credit for all 30 messages. But the host stops RabbitMQ once it has
+        // buffered 8 MiB, and at most 8 MiB more can be in flight by then.
         let first = source.receive(request(MESSAGES, LONG_WAIT, LEASE)).await.unwrap();
         eventually("a full inbox", || source.buffered() >= 4).await;
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -72,7 +77,8 @@ async fn large_messages_wait_at_the_server_while_the_host_has_enough() {
         for _ in 0..10 {
             deliveries.push(next(&*source).await);
         }
-        // A pause also returns those that the server has kept for this host.
+        // A pause also returns the messages that RabbitMQ has assigned to this host, but not yet
+        // sent.
         source.set_paused(true);
         let other = host.source().await;
         assert!(deliveries.iter().all(|delivery| count(delivery) == Count(0)));
@@ -194,14 +200,15 @@ async fn a_large_message_arrives_and_a_larger_one_is_refused() {
 #[tokio::test]
 async fn messages_that_are_too_large_to_republish_count_and_stop_no_others() {
     let server = server().await;
-    // Its first return brings a message near the limit.
+    // With this limit, the host wants to republish a message after its first return to the queue.
     let limited = Setup::existing(&server, json!({ "x-delivery-limit": 4 }), "max_deliveries = 1");
     for setup in [Setup::new(&server, CLASSIC), limited.await] {
         let host = setup.connect().await;
         let source = host.source().await;
         let publish = format!("channel.basic_publish('', '{}', b'x' * (16 << 20))", setup.queue);
 
-        // Four of them would fill the delay queue.
+        // Four such messages would fill the host's memory for deferred messages, if it kept them
+        // all.
         for deliveries in [3, 2, 2, 2] {
             server.pika(&publish).await.unwrap();
             for expected in 0..deliveries {
@@ -218,7 +225,8 @@ async fn messages_that_are_too_large_to_republish_count_and_stop_no_others() {
     }
 }
 
-/// Returns the ids of the next two messages, which have this count.
+/// Receives two messages, checks that their delivery count is `expected`, and releases them for a
+/// retry after `delay`. Returns their sorted ids.
 async fn release_two(source: &dyn Source, expected: u32, delay: Duration) -> Vec<String> {
     let deliveries = [next(source).await, next(source).await];
     let mut ids = Vec::new();

@@ -1,4 +1,6 @@
-//! Messages of AMQP 0-9-1 that RabbitMQ can't convert to AMQP 1.0.
+//! Tests the repair of messages of AMQP 0-9-1 that RabbitMQ can't convert to AMQP 1.0. Such a
+//! *faulty* message crashes the session, which also requeues its *neighbours*: the valid messages
+//! that were being delivered with it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,7 +28,7 @@ async fn send(server: &RabbitMq, queue: &str, lines: &[&str]) {
     server.pika(&code.replace("QUEUE", queue)).await.unwrap();
 }
 
-/// Asks for so many messages that a faulty one takes its neighbours with it.
+/// Asks for up to 100 messages, so that the crash on a faulty message also hits its neighbours.
 async fn receive(source: &dyn Source) -> Result<Vec<Delivery>, String> {
     let result = source.receive(request(100, Duration::from_millis(100), LEASE)).await;
     result.map_err(|error| error.to_string())
@@ -121,7 +123,8 @@ async fn the_host_stops_before_failing_repairs_make_the_limit_drop_messages() {
     let server = server().await;
     let setup = Setup::with_default_limit(&server, "max_deliveries = 10").await;
     let source = setup.connect().await.source().await;
-    // As text, these don't fit into a frame.
+    // The repair turns decimals into text. These headers then no longer fit into a frame, so each
+    // repair fails.
     let too_large = "send('a', headers={str(n): Decimal('1e-255') for n in range(1000)})";
     send(&server, &setup.queue, &[too_large, TEN_GOOD]).await;
 
@@ -153,7 +156,8 @@ async fn a_body_that_only_looks_valid_is_repaired_in_the_second_pass() {
     let server = server().await;
     let setup = Setup::new(&server, CLASSIC);
     let source = setup.connect().await.source().await;
-    // A list whose item has no known type.
+    // The body is a well-formed AMQP 1.0 section with a list, but the list's item has no known
+    // type.
     let code = r"send(b'\x00\x53\x77\xc0\x02\x01\x01', type='amqp-1.0')";
     send(&server, &setup.queue, &[code]).await;
 

@@ -1,6 +1,7 @@
-//! What the host does about each type, flag, argument and policy key of a queue.
+//! Tests whether the host accepts, warns about or refuses each type, flag, argument and policy key
+//! of a queue.
 //!
-//! The lists are those of RabbitMQ's `rabbit_amqqueue:declare_args` and `rabbit_policies`.
+//! The rows cover the keys in RabbitMQ's `rabbit_amqqueue:declare_args` and `rabbit_policies`.
 //! `limits.rs` and `policies.rs` have more combinations with the delivery limit.
 //!
 //! `alternate-exchange` and the keys for sharding apply to exchanges. They only choose the queues
@@ -33,8 +34,9 @@ const ALL: &[Place] = &[Arguments, Policy, OperatorPolicy];
 const BOTH: &[Place] = &[Arguments, Policy];
 const UNREADABLE: Decision = Warns("can't be listed or redriven");
 
-/// The queue's type, its settings, and where they can be. Then the decisions for a source without
-/// `dead_letter`, for a queue of dead letters, and for a queue that a handler publishes to.
+/// Each row has a queue's type, its settings, and the places in which to try those settings. Then
+/// come the expected decisions for three uses of the queue: as a source without `dead_letter`, as a
+/// queue of dead letters, and as a queue that a handler publishes to.
 #[rustfmt::skip]
 const ROWS: &[(&str, &str, &[Place], [Decision; 3])] = &[
     ("classic", "", &[Arguments], [Works; 3]),
@@ -64,10 +66,10 @@ const ROWS: &[(&str, &str, &[Place], [Decision; 3])] = &[
     ("classic", "consumer-timeout=60000", BOTH, [Warns("after 60s"), Works, Works]),
     ("classic", "federation-upstream-set=all", &[Policy], [Warns("federated"); 3]),
     ("classic", "federation-upstream=other", &[Policy], [Warns("federated"); 3]),
-    // From RabbitMQ 4.3 on. The test server only stores these.
+    // These settings exist since RabbitMQ 4.3. The older test server stores them, but ignores them.
     ("quorum", "delivery-limit=-1 delayed-retry-type=all delayed-retry-min=9 delayed-retry-max=9 consumer-disconnected-timeout=9",
         &[Arguments], [Works, Warns("hides"), Works]),
-    // The host promises no order on RabbitMQ.
+    // Priorities change the order, but the host promises no order on RabbitMQ anyway.
     ("classic", "max-priority=5", &[Arguments], [Works; 3]),
     // These only say where messages are stored.
     ("classic", "queue-mode=lazy queue-version=2 queue-leader-locator=balanced", BOTH, [Works; 3]),
@@ -107,7 +109,8 @@ async fn create(server: &RabbitMq, name: &str, kind: &str, settings: &str, place
     server.eval(&declare).await.unwrap();
 }
 
-/// Checks one queue in its three roles. Opening it must agree with each check.
+/// Validates one queue for the three uses in `ROWS`, and returns the three results. Also asserts
+/// that opening the queue succeeds or fails as its validation does.
 async fn validate(
     setup: &Setup,
     name: &str,

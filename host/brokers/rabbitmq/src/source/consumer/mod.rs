@@ -43,7 +43,7 @@ const MIN_REMAINING_DELAY: Duration = Duration::from_millis(500);
 /// How far another host's clock may be ahead.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(1);
 
-/// What a source shares with its consumers.
+/// The state that a source shares with each of its consumers, and that outlasts a connection.
 pub(super) struct Shared {
     pub(super) client: Arc<Client>,
     pub(super) spec: SourceSpec,
@@ -166,19 +166,19 @@ impl Consumer {
         let constraints = self.shared.monitor.constraints();
         Ok(transfers
             .into_iter()
-            .filter_map(|transfer| self.admit(transfer, lease, &constraints))
+            .filter_map(|transfer| self.deliver_or_hold_back(transfer, lease, &constraints))
             .collect())
     }
 
     /// Turns a received message into a delivery for the host. Returns `None` if the message must go
     /// back to its queue before a handler may get it. The message then waits in a delay queue.
-    fn admit(
+    fn deliver_or_hold_back(
         &self,
         transfer: Transfer,
         lease: Lease,
         constraints: &Constraints,
     ) -> Option<Delivery> {
-        let Constraints { are_known, kind, limit, .. } = *constraints;
+        let Constraints { knows_settings, kind, limit, .. } = *constraints;
         let Transfer { id, payload, is_local } = transfer;
         let Decoded { mut message, error, counters, due, has_due } =
             wire::decode(&payload, self.shared.spec.purpose);
@@ -195,8 +195,10 @@ impl Consumer {
             id: message.id.clone(),
             count,
         };
-        let needs_fallback =
-            !are_known || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
+        // If the delivery limit is unknown or can change, keep the payload as a *fallback*. We can
+        // then still republish the message if the limit turns out to be too low for a requeue.
+        let needs_fallback = !knows_settings
+            || (kind == Kind::Quorum && constraints.can_change(&self.shared.client));
         let has_room = || {
             self.shared.spec.purpose != Purpose::DeadLetters
                 || self.unsettled.lock().len() < MAX_DEAD_LETTER_FALLBACKS
@@ -206,6 +208,8 @@ impl Consumer {
             Held { id, method, fallback, deliveries, due }
         };
 
+        // The queue's delivery limit could soon drop this message. Republish it before any call, so
+        // that the queue counts its deliveries from zero again.
         if limit.is_near(deliveries) && !is_local {
             hold(republish(count), count, due).wait_in(&self.deferred, Duration::ZERO);
             return None;
@@ -245,7 +249,7 @@ impl Consumer {
         // After a start during an alarm, the constraints are unknown, and the consumer returns no
         // messages until the alarm ends. The message would be stuck, so the handler gets it
         // instead.
-        if skips_handler && are_known {
+        if skips_handler && knows_settings {
             held.wait_in(&self.deferred, Duration::ZERO);
             return None;
         }
@@ -322,11 +326,11 @@ impl Consumer {
         batch: &[Settlement],
     ) -> (Vec<bool>, impl Future<Output = Result<(), Error>> + use<'_>) {
         let activity = self.activity.token();
-        let (mut are_known, mut removals) = (Vec::new(), Vec::new());
+        let (mut receipt_is_valid, mut removals) = (Vec::new(), Vec::new());
         for Settlement { receipt, action } in batch {
             let id = self.delivery_id(receipt);
             let delivery = id.and_then(|id| self.unsettled.lock().remove_entry(&id));
-            are_known.push(delivery.is_some());
+            receipt_is_valid.push(delivery.is_some());
 
             let Some((id, Unsettled { held, on_removal, .. })) = delivery else { continue };
             match *action {
@@ -342,12 +346,13 @@ impl Consumer {
             let _activity = activity;
             self.session.settle(removals).await
         };
-        (are_known, remove)
+        (receipt_is_valid, remove)
     }
 
-    /// Defers a message. Republishing needs the payload, but a full delay queue stops receiving. So
-    /// if the payload doesn't fit, a message from a classic queue drops it, and is requeued
-    /// instead.
+    /// Puts a message into the delay queue until its retry. A message that will be republished
+    /// keeps its payload there, and a full delay queue stops receiving. So if the payload doesn't
+    /// fit, a message from a classic queue is kept without its payload, and is requeued instead of
+    /// republished.
     fn release(&self, mut message: Held, delay: Duration) {
         let Shared { spec, publisher, monitor, .. } = &*self.shared;
         let Constraints { kind, limit, max_delay, .. } = monitor.constraints();
@@ -361,8 +366,8 @@ impl Consumer {
 
         match kind {
             _ if !needs_payload || self.deferred.has_room_for(bytes) => defer(message),
-            // The requeued message comes back marked as redelivered, and `admit` republishes it
-            // then.
+            // The requeued message comes back marked as redelivered, and `deliver_or_hold_back`
+            // republishes it then.
             Kind::Classic => {
                 let method = ReleaseMethod::Requeue { new_id: None, has_due: false };
                 defer(Held { method, ..message });

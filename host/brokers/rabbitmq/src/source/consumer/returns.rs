@@ -1,5 +1,8 @@
 //! The background tasks of a consumer. They return messages to the queue: deferred messages, and
 //! messages that RabbitMQ has sent but that no receive has taken.
+//!
+//! To *requeue* a message is to hand its delivery back to RabbitMQ. To *republish* it is to publish
+//! a copy and remove the original, which resets the queue's count of deliveries.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -42,11 +45,11 @@ impl Consumer {
         loop {
             // Return no due messages while the queue's delivery limit is unknown, because that
             // limit could drop a message when it returns.
-            let Constraints { are_known, leaves_on_pause, .. } = *changes.borrow();
+            let Constraints { knows_settings, leaves_on_pause, .. } = *changes.borrow();
             let must_leave = leaves_on_pause && *pauses.borrow();
             tokio::select! {
-                due = self.deferred.take_due(), if are_known => self.return_all(due).await?,
-                due = self.early.take_due(), if are_known => self.return_all(due).await?,
+                due = self.deferred.take_due(), if knows_settings => self.return_all(due).await?,
+                due = self.early.take_due(), if knows_settings => self.return_all(due).await?,
                 // The constraints have changed, so the messages that we hold may exceed a new
                 // delivery limit or consumer timeout. Return them all now.
                 Ok(()) = changes.changed() => self.return_everything().await?,
@@ -102,9 +105,9 @@ impl Consumer {
                 // would lose that count, so keep the copy for the next receive.
                 self.session.redeliver(transfer.id, transfer.payload);
             } else if constraints.limit.is_near(returns.saturating_add(1)) {
-                // A requeue would bring the message too close to the delivery limit. `admit` sees
-                // that too, and schedules the message for republishing.
-                self.admit(
+                // A requeue would bring the message too close to the delivery limit.
+                // `deliver_or_hold_back` sees that too, and schedules the message for republishing.
+                self.deliver_or_hold_back(
                     transfer,
                     Lease::from(client.clock.mono(), Duration::ZERO),
                     &constraints,
@@ -162,6 +165,7 @@ impl Consumer {
                 }
                 let mut annotations = Vec::new();
                 annotations.extend(new_id.map(|new_id| (wire::ID_ANNOTATION, new_id)));
+                // Overwrite an old or forged due time with one in the past.
                 let due = if due.is_none() && has_due { Some(Timestamp(0)) } else { due };
                 annotations.extend(due.map(|due| (wire::DUE_ANNOTATION, due.0.to_string())));
                 return Some((id, DeliveryState::Failed(annotations)));
